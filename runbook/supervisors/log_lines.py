@@ -19,8 +19,8 @@ LENGTH = 240
 CUT = "\n----\n"
 """Separates a status from the log that follows it."""
 
-_WORST = re.compile(r'"level":"(?:fatal|d?panic)"|^panic: |^fatal error: |^F\d{4} ')
-_BAD = re.compile(
+_FATAL = re.compile(r'"level":"(?:fatal|d?panic)"|^panic: |^fatal error: |^F\d{4} ')
+_ERROR = re.compile(
     r'"level":"error"|^E\d{4} |^(?i:error)[: ]'
     r"|^flag provided but not defined|^invalid (?:boolean )?value |^unknown flag"
     r"|^flag needs an argument|^bad flag syntax"
@@ -34,22 +34,22 @@ _ONLY_ERROR = re.compile(r'"(?:command failed|Unhandled Error|Error syncing pod,
 _BOOKKEEPING = re.compile(r' (?:logger|reflector|auditID)="[^"]*"| event="&Event.*')
 """klog puts these after the error, where they would take its place in a shortened line."""
 _SOURCE = re.compile(r"[\w-]+\.go:\d+")
-_DOUBT = re.compile(r'"level":"warn".*"error":')
+_WARNING = re.compile(r'"level":"warn".*"error":')
 _LEFT_OUT = ("level", "ts", "caller", "msg", "error", "stacktrace")
 
 
 def is_fatal(line: str) -> bool:
     """Return True for a line with which a component gives up."""
-    return _kind(line) == 0 or bool(_FAILED.search(line))
+    return _severity_rank(line) == 0 or bool(_FAILED.search(line))
 
 
 def worst(log: Sequence[str]) -> list[str]:
     """Return the lines of the most serious kind that the log has, and last words that bypassed the logger."""
-    kind = min(map(_kind, log), default=0)
-    found = [line for line in log if _kind(line) == kind]
-    if kind and source(found[-1]) and _has_bypassed_logger(log[-1]):
-        found.append(log[-1])
-    return found
+    rank = min(map(_severity_rank, log), default=0)
+    lines = [line for line in log if _severity_rank(line) == rank]
+    if rank and source(lines[-1]) and _has_bypassed_logger(log[-1]):
+        lines.append(log[-1])
+    return lines
 
 
 def _has_bypassed_logger(line: str) -> bool:
@@ -65,34 +65,34 @@ def source(line: str) -> str:
 def sentence(line: str) -> str:
     """Return what a line says, without its time, its place in the source, and the escapes of its quotes."""
     logrus = LOGRUS.match(line)
-    said = logrus["said"] if logrus else _KLOG.sub("", _entry(line.strip()))
-    said = said.partition(", path: &TypeMeta")[0]  # a kubelet's whole configuration follows
-    if error := _ONLY_ERROR.match(said):
-        said = error[1]
-    said = _BOOKKEEPING.sub("", said)
-    return cut(printable(re.sub(r'\\+"', '"', said)), 1200)
+    message = logrus["said"] if logrus else _KLOG.sub("", _format_entry(line.strip()))
+    message = message.partition(", path: &TypeMeta")[0]  # a kubelet's whole configuration follows
+    if error := _ONLY_ERROR.match(message):
+        message = error[1]
+    message = _BOOKKEEPING.sub("", message)
+    return cut(printable(re.sub(r'\\+"', '"', message)), 1200)
 
 
 def telling(log: Sequence[str]) -> list[str]:
     """Return the lines with the reason: the last of the worst kind, then of the next; else just the last lines."""
     lines = [line.strip() for line in log if line.strip()]
-    fatal, errors, warnings = ([line for line in lines if _kind(line) == kind] for kind in range(3))
+    fatal, errors, warnings = ([line for line in lines if _severity_rank(line) == rank] for rank in range(3))
     groups = [fatal, errors] if fatal or errors else [warnings or lines]
-    found: list[str] = []
+    reasons: list[str] = []
     for group in groups:
-        shortened = dict.fromkeys(short(_entry(line)) for line in group)
-        new_lines = [line for line in shortened if line not in found]
-        room = LINES - len(found)
+        shortened = dict.fromkeys(short(_format_entry(line)) for line in group)
+        new_lines = [line for line in shortened if line not in reasons]
+        room = LINES - len(reasons)
         if room > 0:
-            found += new_lines[-room:]
-    return found
+            reasons += new_lines[-room:]
+    return reasons
 
 
-def _kind(line: str) -> int:
-    return next((kind for kind, form in enumerate((_WORST, _BAD, _DOUBT)) if form.search(line)), 3)
+def _severity_rank(line: str) -> int:
+    return next((rank for rank, pattern in enumerate((_FATAL, _ERROR, _WARNING)) if pattern.search(line)), 3)
 
 
-def _entry(line: str) -> str:
+def _format_entry(line: str) -> str:
     """Format an etcd log entry as a sentence, without its stack trace; return other lines unchanged."""
     try:
         entry = load(line) if line.startswith("{") else None
@@ -100,9 +100,9 @@ def _entry(line: str) -> str:
         entry = None
     if not isinstance(entry, dict):
         return line
-    said = [str(entry[key]) for key in ("level", "msg", "error") if entry.get(key)]
-    more = [f"{key} {value}" for key, value in entry.items() if key not in _LEFT_OUT and value not in ("", None)]
-    return ": ".join(said) + (f" ({', '.join(more)})" if more else "")
+    parts = [str(entry[key]) for key in ("level", "msg", "error") if entry.get(key)]
+    details = [f"{key} {value}" for key, value in entry.items() if key not in _LEFT_OUT and value not in ("", None)]
+    return ": ".join(parts) + (f" ({', '.join(details)})" if details else "")
 
 
 def short(line: str) -> str:

@@ -45,7 +45,7 @@ class Mixed(Supervisor):
     etcd: Supervisor
     clients: Supervisor
 
-    def _of(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
+    def _by_supervisor(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
         groups = []
         for supervisor, supervised in ((self.clients, API_AND_CONTROLLERS), (self.etcd, (ETCD,))):
             names = [name for name in services if name in supervised]
@@ -56,9 +56,9 @@ class Mixed(Supervisor):
     def _supervisor_of_file(self, name: str) -> Supervisor:
         return self.etcd if name in self.etcd.config_files() else self.clients
 
-    def _one(self, *services: str) -> Supervisor:
-        ((found, _),) = self._of(services)
-        return found
+    def _supervisor_of(self, *services: str) -> Supervisor:
+        ((supervisor, _),) = self._by_supervisor(services)
+        return supervisor
 
     def read_config(self) -> Command:
         """Read both configurations."""
@@ -88,7 +88,7 @@ class Mixed(Supervisor):
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """Ask the service's."""
-        return self._one(name).show_log(name)
+        return self._supervisor_of(name).show_log(name)
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """Return those of both."""
@@ -124,28 +124,28 @@ class Mixed(Supervisor):
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Stop etcd last."""
-        return [command for one, names in self._of(services) for command in one.stop(*names)]
+        return [command for supervisor, names in self._by_supervisor(services) for command in supervisor.stop(*names)]
 
     def stopped(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.stopped(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.stopped(*names) for supervisor, names in self._by_supervisor(services)])
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """The services belong to one supervisor, and ``unless`` to the other."""
-        start = self._one(*services).start(*services, lift=lift)
-        return in_turn(self._one(unless).start(unless=unless), start) if unless else start
+        start = self._supervisor_of(*services).start(*services, lift=lift)
+        return in_turn(self._supervisor_of(unless).start(unless=unless), start) if unless else start
 
     def undo_stop(self, *services: str) -> Command:
         """The services belong to one supervisor."""
-        return self._one(*services).undo_stop(*services)
+        return self._supervisor_of(*services).undo_stop(*services)
 
     def enabled(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.enabled(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.enabled(*names) for supervisor, names in self._by_supervisor(services)])
 
     def running(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.running(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.running(*names) for supervisor, names in self._by_supervisor(services)])
 
     def etcd_serves_peers(self) -> Probe:
         """Ask etcd's."""
@@ -153,11 +153,11 @@ class Mixed(Supervisor):
 
     def running_log(self, name: str, lines: int) -> Command:
         """Ask the service's."""
-        return self._one(name).running_log(name, lines)
+        return self._supervisor_of(name).running_log(name, lines)
 
     def log_tail(self, name: str) -> Probe:
         """Ask the service's."""
-        return self._one(name).log_tail(name)
+        return self._supervisor_of(name).log_tail(name)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Ask etcd's."""
@@ -181,5 +181,5 @@ class Mixed(Supervisor):
         return lines
 
 
-def _all(probes: Sequence[Probe]) -> Probe:
-    return probes[0] & _all(probes[1:]) if probes else EMPTY_PROBE
+def _combine_probes(probes: Sequence[Probe]) -> Probe:
+    return probes[0] & _combine_probes(probes[1:]) if probes else EMPTY_PROBE

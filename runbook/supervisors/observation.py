@@ -9,11 +9,11 @@ from typing import TypeVar
 
 from runbook.model.step import Command, Result
 
-_Seen = TypeVar("_Seen")
-Observing = Generator[Mapping[str, Command], Mapping[str, Result], _Seen]
+_Observed = TypeVar("_Observed")
+Observing = Generator[Mapping[str, Command], Mapping[str, Result], _Observed]
 """Yields read-only questions by name, is sent their answers, and returns what it has seen."""
 
-_FROM_OUTSIDE = (0, 130, 137, 143, 255)
+_SIGNAL_EXIT_CODES = (0, 130, 137, 143, 255)
 """Exit codes after a signal. containerd gives 255 to the containers that a reboot has ended."""
 _SCHEDULER_STOPS = "finished without leader elect"
 """The error with which a scheduler may answer SIGTERM."""
@@ -46,7 +46,7 @@ class Exit:
         if self.fatal:
             return self.fatal == (_SCHEDULER_STOPS,)
         # As a container's first process, a Go program without a handler for SIGTERM ends with 2.
-        by_signal = self.code in _FROM_OUTSIDE or (self.code == 2 and (self.lasted or 0) > 15)
+        by_signal = self.code in _SIGNAL_EXIT_CODES or (self.code == 2 and (self.lasted or 0) > 15)
         return by_signal and self.reason != OUT_OF_MEMORY
 
 

@@ -26,11 +26,11 @@ _NAMES_TLS = re.compile(r"cert|key|ca-?file")
 
 def rows(text: str) -> dict[str, list[str]]:
     """Return the rest of each line of a script's output, by the line's first word."""
-    found: dict[str, list[str]] = {}
+    by_kind: dict[str, list[str]] = {}
     for line in text.split("\n"):
         kind, _, rest = line.partition(" ")
-        found.setdefault(kind, []).append(rest)
-    return found
+        by_kind.setdefault(kind, []).append(rest)
+    return by_kind
 
 
 def sentences(lines: Iterable[str]) -> tuple[str, ...]:
@@ -78,7 +78,7 @@ def with_settings(service: Service, config: ServiceConfig | None) -> Service:
 
 def needed_files(config: ServiceConfig | None) -> list[MissingFile]:
     """Return the files that the service reads at its start, each as it is reported if it is missing."""
-    found: dict[str, MissingFile] = {}
+    by_path: dict[str, MissingFile] = {}
     if not config:
         return []
     for name, setting in config.settings.items():
@@ -87,8 +87,8 @@ def needed_files(config: ServiceConfig | None) -> list[MissingFile]:
             on_host = config.file(name)
             is_tls = on_host in config.tls_files if isinstance(config, MemberConfig) else bool(_NAMES_TLS.search(name))
             file = MissingFile(on_host or setting.value, setting.by, is_mounted=bool(on_host), is_tls=is_tls)
-            found.setdefault(file.path, file)
-    return list(found.values())
+            by_path.setdefault(file.path, file)
+    return list(by_path.values())
 
 
 def files_question(files: Sequence[MissingFile]) -> Command:
@@ -103,10 +103,10 @@ def kinds(files: Sequence[MissingFile], answer: Result) -> dict[str, str]:
     return dict(zip((file.path for file in files), answer.out.split(), strict=False))
 
 
-def missing(files: Sequence[MissingFile], found: Mapping[str, str]) -> Iterator[MissingFile]:
+def missing(files: Sequence[MissingFile], kind_by_path: Mapping[str, str]) -> Iterator[MissingFile]:
     """Yield those of the files that the service would not find. Only a certificate or a key must have content."""
     for file in files:
-        kind = found.get(file.path, file.wanted)
+        kind = kind_by_path.get(file.path, file.wanted)
         may_lack_content = file.wanted == "file" and not file.is_tls
         fits = kind == file.wanted or (may_lack_content and kind in ("empty", "other"))
         if not (fits and file.is_mounted):

@@ -53,7 +53,7 @@ def api_editor(target: Target) -> Editor:
 
 def mover(target: Target) -> Mover:
     """Return the same for ``new-directory``, which ``runbook.planfile.layout`` refuses for a unit."""
-    found = editor(target)
-    if not isinstance(found, Mover):
+    supervisor = editor(target)
+    if not isinstance(supervisor, Mover):
         raise TypeError(f"the data directory of etcd on {target.name} cannot be changed")
-    return found
+    return supervisor

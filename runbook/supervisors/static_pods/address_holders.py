@@ -15,7 +15,7 @@ FLAGS = ("--address", "--vip")
 """Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
 
 
-def _holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Container]]:
+def _find_holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Container]]:
     control_plane = manifest_files.programs_by_name(files)
     pods = {file.name: file.pod for file in files.values() if file.pod and file.name not in control_plane}
     return [
@@ -28,12 +28,12 @@ def _holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Contai
 
 def manifests(text: str) -> list[str]:
     """Return the names of their files."""
-    return [name for name, _ in _holders(manifest_files.files(text))]
+    return [name for name, _ in _find_holders(manifest_files.files(text))]
 
 
 def containers(text: str) -> list[str]:
     """Return the names of their containers."""
-    return [container.name for _, container in _holders(manifest_files.files(text))]
+    return [container.name for _, container in _find_holders(manifest_files.files(text))]
 
 
 def addresses(text: str) -> list[str]:
@@ -43,26 +43,26 @@ def addresses(text: str) -> list[str]:
 
 def addresses_in(files: Mapping[str, manifest_files.File]) -> list[str]:
     """Return the same for manifests that are parsed already."""
-    found = []
-    for _, container in _holders(files):
+    values = []
+    for _, container in _find_holders(files):
         words = [part for word in container.command for part in word.split("=", 1)]
-        found += [value for flag, value in pairwise(words) if flag in FLAGS]
-        found += [value.text for name, value in container.variables.items() if name in VARIABLES]
-    return [one.strip() for value in found for one in value.split(",")]
+        values += [value for flag, value in pairwise(words) if flag in FLAGS]
+        values += [value.text for name, value in container.variables.items() if name in VARIABLES]
+    return [address.strip() for value in values for address in value.split(",")]
 
 
 def write_list(target: Target, path: str, find: Callable[[str], list[str]]) -> Upload:
     """Return the action that writes the result of one of these functions to the host, one entry on each line."""
 
-    def lines(text: str) -> str:
-        return "".join(f"{one}\n" for one in find(text))
+    def format_lines(text: str) -> str:
+        return "".join(f"{entry}\n" for entry in find(text))
 
-    what = f"the {find.__name__} of {' and '.join(ADDRESS_HOLDERS)}"
+    description = f"the {find.__name__} of {' and '.join(ADDRESS_HOLDERS)}"
     return Upload(
         path,
         "",
-        what,
+        description,
         timeout=target.plan.timeouts.command,
         source_command=manifest_files.read_all(target),
-        transform=lines,
+        transform=format_lines,
     )

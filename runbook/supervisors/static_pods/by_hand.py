@@ -40,9 +40,9 @@ def start(target: Target) -> Sequence[str]:
     """Return the lines of one command that puts all saved manifests back."""
     manifests = shlex.quote(target.node.paths.manifests)
     run_dir = shlex.quote(target.run_dir)
-    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
+    copy = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
-        f"for f in {run_dir}/manifests/*.yaml; do {one} &&",
+        f"for f in {run_dir}/manifests/*.yaml; do {copy} &&",
         f"  to={_name_in_place(f'{run_dir}/manifests', '${f##*/}')} &&",
         '  if [ -e "${f%/*}/.${f##*/}.fenced" ]; then to=.$to.fenced; fi &&',
         f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"$to"; done',
@@ -59,8 +59,8 @@ def follow_data(target: Target) -> str:
     new = shlex.quote(directory)
     saved = shlex.quote(file)
     remove = shlex.quote(f"s/-{target.inputs.run}//")
-    ask = shlex.quote(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
-    return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {ask}; fi"
+    request = shlex.quote(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
+    return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {request}; fi"
 
 
 def give_back(target: Target, names: Sequence[str]) -> Sequence[str]:

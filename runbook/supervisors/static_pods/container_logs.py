@@ -13,7 +13,7 @@ OWN = "--label io.kubernetes.pod.namespace=kube-system"
 """Selects the control plane's containers. A workload may have a container named etcd too."""
 KEPT = "\n---- kept\n"
 """Precedes the log that was kept when the component was stopped."""
-_PLAIN = ("", "Error", "Completed")
+_PLAIN_REASONS = ("", "Error", "Completed")
 """Reasons from the runtime that add nothing to the exit code; ``OOMKilled`` does."""
 _CRI_CLIENT = re.compile(r"^E\d{4} .* (?:remote_runtime|log)\.go:\d+\] ")
 
@@ -24,30 +24,30 @@ def show(name: str) -> tuple[str, ...]:
     return "sh", "-c", log
 
 
-def of(name: str, said: str) -> str:
+def of(name: str, output: str) -> str:
     """Describe how a component's newest ended container ended; "" if there is none.
 
-    ``said`` has the output of ``crictl inspect``, a line ``----``, and the end of the container's log, both streams;
+    ``output`` has the output of ``crictl inspect``, a line ``----``, and the end of the container's log, both streams;
     then a line ``---- kept`` and the log that was kept when the component was stopped. The kept log is used if there is
     no other.
     """
-    said, _, kept = said.partition(KEPT)
-    before = _before(name, kept)
-    if not said.strip():
-        return before
-    about, _, log = said.partition(CUT)
-    every = redact(log).splitlines()
-    crictl = list(filter(None, map(LOGRUS.match, every)))
-    lines = telling([line for line in every if not LOGRUS.match(line)])
+    output, _, kept = output.partition(KEPT)
+    earlier_failure = _describe_earlier_failure(name, kept)
+    if not output.strip():
+        return earlier_failure
+    inspect_output, _, log = output.partition(CUT)
+    all_lines = redact(log).splitlines()
+    crictl_messages = list(filter(None, map(LOGRUS.match, all_lines)))
+    lines = telling([line for line in all_lines if not LOGRUS.match(line)])
     ending = f"; last log lines: {' / '.join(lines)}" if lines else ", and its log is empty"
-    if not lines and crictl and crictl[-1]["level"] == "fatal":
-        ending = f"; its log cannot be read: {short(crictl[-1]['said'])}"
-        if before:
-            ending += f"; {before}"
-    return f"the last container {name} ended with {_end(about)}{ending}"
+    if not lines and crictl_messages and crictl_messages[-1]["level"] == "fatal":
+        ending = f"; its log cannot be read: {short(crictl_messages[-1]['said'])}"
+        if earlier_failure:
+            ending += f"; {earlier_failure}"
+    return f"the last container {name} ended with {_describe_exit(inspect_output)}{ending}"
 
 
-def _before(name: str, kept: str) -> str:
+def _describe_earlier_failure(name: str, kept: str) -> str:
     """Return why the component failed before this run stopped it; "" if the kept log shows no failure."""
     fatal = [line for line in redact(kept).splitlines() if is_fatal(line)]
     if not fatal:
@@ -60,25 +60,25 @@ def is_of_crictl(line: str) -> bool:
     return bool(LOGRUS.match(line) or _CRI_CLIENT.match(line))
 
 
-def status_of(about: str) -> Untrusted:
+def status_of(inspect_output: str) -> Untrusted:
     """Return the container's status in the output of ``crictl inspect``. Raises ParseError."""
-    inspected = from_json(about, "crictl inspect")
+    inspected = from_json(inspect_output, "crictl inspect")
     # Since 1.30 crictl prints a list if several containers were requested.
-    found = inspected[0] if isinstance(inspected, list) and inspected else inspected
-    return Untrusted(found, "crictl inspect").maybe("status")
+    container = inspected[0] if isinstance(inspected, list) and inspected else inspected
+    return Untrusted(container, "crictl inspect").maybe("status")
 
 
-def _end(about: str) -> str:
+def _describe_exit(inspect_output: str) -> str:
     """Describe the exit code, the runtime's reason, and the number of restarts by the kubelet until then."""
     try:
-        status = status_of(about)
+        status = status_of(inspect_output)
         code = status.number("exitCode")
         attempt = status.maybe("metadata").number("attempt", 0)
-        why = [status.text(key, "") for key in ("reason", "message")]
+        reasons = [status.text(key, "") for key in ("reason", "message")]
     except ParseError:
         return "an unknown exit code"
-    shown = ": ".join(short(redact(word)) for word in why if word not in _PLAIN)
-    often = f"after {plural(attempt, 'restart')}" if attempt else "at its first start"
-    if shown:
-        return f"exit code {code} ({shown}), {often}"
-    return f"exit code {code}, {often}"
+    reason = ": ".join(short(redact(word)) for word in reasons if word not in _PLAIN_REASONS)
+    when = f"after {plural(attempt, 'restart')}" if attempt else "at its first start"
+    if reason:
+        return f"exit code {code} ({reason}), {when}"
+    return f"exit code {code}, {when}"

@@ -35,24 +35,24 @@ class Container:
 
 def containers(text: str) -> tuple[Container, ...]:
     """Parse ``crictl ps -a -o json``, which has no exit codes (``crictl inspect`` has them)."""
-    top = Untrusted(from_json(text, "crictl ps"), "crictl ps")
-    if "containers" not in list(top):  # an empty list is printed too; without one this is other output
+    document = Untrusted(from_json(text, "crictl ps"), "crictl ps")
+    if "containers" not in list(document):  # an empty list is printed too; without one this is other output
         raise ParseError(f"the output of `crictl ps` has no list of containers: {brief(text)}")
-    return tuple(_container(c) for c in top.children("containers"))
+    return tuple(_parse_container(entry) for entry in document.children("containers"))
 
 
-def _container(c: Untrusted) -> Container:
-    labels = c.maybe("labels")
-    meta = c.maybe("metadata")
+def _parse_container(entry: Untrusted) -> Container:
+    labels = entry.maybe("labels")
+    metadata = entry.maybe("metadata")
     return Container(
-        id=c.text("id"),
-        name=labels.text("io.kubernetes.container.name", meta.text("name", "")),
+        id=entry.text("id"),
+        name=labels.text("io.kubernetes.container.name", metadata.text("name", "")),
         namespace=labels.text("io.kubernetes.pod.namespace", ""),
         pod=labels.text("io.kubernetes.pod.name", ""),
-        state=c.text("state"),
-        attempt=meta.number("attempt", 0),
-        created=c.number("createdAt", 0) // 10**9,
-        image=c.maybe("image").text("userSpecifiedImage", ""),
+        state=entry.text("state"),
+        attempt=metadata.number("attempt", 0),
+        created=entry.number("createdAt", 0) // 10**9,
+        image=entry.maybe("image").text("userSpecifiedImage", ""),
     )
 
 
@@ -77,20 +77,20 @@ class Sandbox:
 
 def sandboxes(text: str) -> tuple[Sandbox, ...]:
     """Parse ``crictl pods -o json``."""
-    top = Untrusted(from_json(text, "crictl pods"), "crictl pods")
-    if "items" not in list(top):  # as for containers
+    document = Untrusted(from_json(text, "crictl pods"), "crictl pods")
+    if "items" not in list(document):  # as for containers
         raise ParseError(f"the output of `crictl pods` has no list of pods: {brief(text)}")
-    return tuple(_sandbox(s) for s in top.children("items"))
+    return tuple(_parse_sandbox(entry) for entry in document.children("items"))
 
 
-def _sandbox(s: Untrusted) -> Sandbox:
-    labels = s.maybe("labels")
-    meta = s.maybe("metadata")
-    control_plane = labels.text("tier", "") == "control-plane"
+def _parse_sandbox(entry: Untrusted) -> Sandbox:
+    labels = entry.maybe("labels")
+    metadata = entry.maybe("metadata")
+    is_control_plane = labels.text("tier", "") == "control-plane"
     return Sandbox(
-        id=s.text("id"),
-        pod=meta.text("name", labels.text("io.kubernetes.pod.name", "")),
-        namespace=meta.text("namespace", labels.text("io.kubernetes.pod.namespace", "")),
-        component=labels.text("component", "") if control_plane else "",
-        state=s.text("state"),
+        id=entry.text("id"),
+        pod=metadata.text("name", labels.text("io.kubernetes.pod.name", "")),
+        namespace=metadata.text("namespace", labels.text("io.kubernetes.pod.namespace", "")),
+        component=labels.text("component", "") if is_control_plane else "",
+        state=entry.text("state"),
     )

@@ -49,37 +49,37 @@ def readdressed(text: str, old: str, new: str) -> str:
     return with_own_addresses(text, lambda value: whole_word(old).sub(new, value))
 
 
-def with_own_addresses(text: str, moved: Callable[[str], str]) -> str:
-    """Return a component's manifest after ``moved`` has edited the host's own addresses.
+def with_own_addresses(text: str, move: Callable[[str], str]) -> str:
+    """Return a component's manifest after ``move`` has edited the host's own addresses.
 
     No others change: an issuer of tokens, for example, must be the same on all hosts.
     """
     pod = pod_manifest.manifest(text)
 
     def change(name: str, value: str) -> str:
-        own = _OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
-        return moved(value) if own else value
+        is_host_address = _OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
+        return move(value) if is_host_address else value
 
-    def elsewhere(data: Any) -> None:
-        notes = Untrusted(data["metadata"], "metadata").maybe("annotations")
-        for name in filter(_OWN_ADDRESS.search, notes):
-            data["metadata"]["annotations"][name] = moved(notes.text(name, ""))
+    def edit_other_fields(data: Any) -> None:
+        annotations = Untrusted(data["metadata"], "metadata").maybe("annotations")
+        for name in filter(_OWN_ADDRESS.search, annotations):
+            data["metadata"]["annotations"][name] = move(annotations.text(name, ""))
         for mapping in _mappings(data["spec"]):
             for key in ("host", "value"):  # of a probe, and of a variable that a flag may refer to
                 if isinstance(mapping.get(key), str) and parse_ip_address(mapping[key]):
-                    mapping[key] = moved(mapping[key])
+                    mapping[key] = move(mapping[key])
 
-    return edited(_with_settings(text, change, {}), elsewhere)
+    return edited(_with_settings(text, change, {}), edit_other_fields)
 
 
 def with_peers(text: str, change: Callable[[str], str]) -> str:
     """Return a component's manifest after ``change`` has edited its lists of members."""
 
-    def of_lists(name: str, value: str) -> str:
+    def change_member_lists(name: str, value: str) -> str:
         lists_members = name == "initial-cluster" or (name == "etcd-servers" and "," in value)
         return change(value) if lists_members else value
 
-    return _with_settings(text, of_lists, {})
+    return _with_settings(text, change_member_lists, {})
 
 
 def whole_word(word: str) -> re.Pattern[str]:
@@ -119,10 +119,10 @@ class _Word(NamedTuple):
 
 def _change_flags(container: dict[str, Any], change: Change) -> None:
     keys = [key for key in ("command", "args") if container.get(key)]
-    left = [_Word(key, text) for key in keys for text in container[key]]
+    remaining = [_Word(key, text) for key in keys for text in container[key]]
     done = []
-    while left:
-        word = left.pop(0)
+    while remaining:
+        word = remaining.pop(0)
         flag, equals, value = word.text.partition("=")
         name = flag.lstrip("-").replace("_", "-")
         if not flag.startswith("-"):
@@ -131,8 +131,8 @@ def _change_flags(container: dict[str, Any], change: Change) -> None:
             new = change(name, value)
             if new is not None:
                 done.append(_Word(word.key, f"{flag}={new}"))
-        elif name not in ETCD_BOOLEANS and left and not left[0].text.startswith("-"):
-            following = left.pop(0)
+        elif name not in ETCD_BOOLEANS and remaining and not remaining[0].text.startswith("-"):
+            following = remaining.pop(0)
             new = change(name, following.text)
             if new is not None:
                 done += [word, _Word(following.key, new)]

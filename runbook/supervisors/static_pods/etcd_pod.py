@@ -21,29 +21,27 @@ def unknown(pod: StaticPod) -> Iterator[str]:
     if config and main.elsewhere.config is None:
         why = f"{pod.config_file} cannot be read on the host" if pod.config_file else "no host path is mounted there"
         yield (
-            _filled("config-file", config)
+            _describe_unresolved("config-file", config)
             or f"{config.by} is {config.value}, which has all of etcd's settings, but {why}"
         )
     yield from dangers.discovers(settings)
     for name in dangers.NEEDED:
-        if name in settings and (why := _filled(name, settings[name])):
+        if name in settings and (why := _describe_unresolved(name, settings[name])):
             yield why
     if main.imports:
         yield "envFrom imports variables that runbook cannot see; any of them may change etcd's settings (ETCD_…)"
     yield from main.settings.faults
-    etcds = [c.name for c in pod.containers if c.program == "etcd"]
+    etcds = [container.name for container in pod.containers if container.program == "etcd"]
     if len(etcds) > 1:
         yield f"several containers run etcd: {', '.join(etcds)}"
 
 
-def _filled(name: str, it: Setting) -> str:
-    if not it.filled:
+def _describe_unresolved(name: str, setting: Setting) -> str:
+    if not setting.filled:
         return ""
-    if it.variable:
-        return (
-            f"--{name} is set by the variable {it.by}, and only the kubelet knows its value ({it.value or it.filled})"
-        )
-    return f"{it.by} is {it.value}, a reference that only the kubelet can resolve"
+    if setting.variable:
+        return f"--{name} is set by the variable {setting.by}, and only the kubelet knows its value ({setting.value or setting.filled})"
+    return f"{setting.by} is {setting.value}, a reference that only the kubelet can resolve"
 
 
 def forces_new_cluster(pod: StaticPod) -> Setting | None:
@@ -66,23 +64,23 @@ def destroys(pod: StaticPod) -> Iterator[str]:
             yield f"the volume of --{name} is mounted with readOnly, so etcd cannot start on any data"
     unread = "runbook cannot tell what this does to the data"
     for container in pod.before:
-        if _has_data(pod, container):
+        if _can_write_data(pod, container):
             runs = f"the init container {container.name} runs {container.program or 'its image'} at every start"
             yield f"{runs}, and has etcd's data mounted: {unread}"
     if "postStart" in pod.main.hooks:
         yield f"the etcd container has a postStart hook, which runs a command at every start: {unread}"
 
 
-def _has_data(pod: StaticPod, container: Container) -> bool:
+def _can_write_data(pod: StaticPod, container: Container) -> bool:
     """Whether another container can write to etcd's data."""
-    return any(pod.writes_to(container, place) for place in (pod.data_dir, pod.wal_dir) if place)
+    return any(pod.writes_to(container, directory) for directory in (pod.data_dir, pod.wal_dir) if directory)
 
 
 def weakens(pod: StaticPod) -> Iterator[str]:
     """Yield settings that make data loss more likely but do not cause it alone."""
     yield from dangers.weakens(pod.settings)
     for container in pod.containers:
-        if container is not pod.main and _has_data(pod, container):
+        if container is not pod.main and _can_write_data(pod, container):
             yield f"the container {container.name}, in the same pod as etcd, can also write to etcd's data"
     if "preStop" in pod.main.hooks:
         yield "the etcd container has a preStop hook, which runs a command at every stop"

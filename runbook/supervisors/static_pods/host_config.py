@@ -15,19 +15,19 @@ from runbook.supervisors.static_pods.manifest_files import File, name_of
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
-def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
+def of_files(files: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
     """Return the configuration in a manifests directory. ``moved`` stands in for an etcd.yaml that is not there."""
-    pods = {name: file.pod for name, file in found.items()}
-    etcd_name = name_of(found, ETCD)
-    api_name = name_of(found, API_SERVER)
+    pods = {name: file.pod for name, file in files.items()}
+    etcd_name = name_of(files, ETCD)
+    api_name = name_of(files, API_SERVER)
     etcd = pods.get(etcd_name, moved)
     api = pods.get(api_name)
     return HostConfig(
         member(etcd, directory, etcd_name) if etcd else None,
         api_server(api, directory, api_name) if api else None,
         tuple(pod.name for pod in pods.values() if pod),
-        fenced=any(file.fenced for name, file in found.items() if name in (etcd_name, api_name)),
-        virtual_ips=tuple(address_holders.addresses_in(found)),
+        fenced=any(file.fenced for name, file in files.items() if name in (etcd_name, api_name)),
+        virtual_ips=tuple(address_holders.addresses_in(files)),
     )
 
 
@@ -35,16 +35,16 @@ def of_pod(pod: StaticPod, directory: str, name: str, file_name: str | None = No
     """Return the settings of any part of the control plane."""
     if name == ETCD:
         return member(pod, directory, file_name)
-    return ServiceConfig(**_shared(pod, directory, name, file_name))
+    return ServiceConfig(**_common_fields(pod, directory, name, file_name))
 
 
 def member(pod: StaticPod, directory: str, file_name: str | None = None) -> MemberConfig:
     """Return the settings of etcd's pod."""
-    shared = _shared(pod, directory, ETCD, file_name)
+    fields = _common_fields(pod, directory, ETCD, file_name)
     if pod.flag("data-dir"):  # otherwise the settings were not understood, or the pod keeps no data
-        shared["settings"] = with_etcd_defaults(pod.settings)
+        fields["settings"] = with_etcd_defaults(pod.settings)
     return MemberConfig(
-        **shared,
+        **fields,
         config_file=pod.config_file or "",
         command_line=pod.main.settings.command_line,
         refusals=pod.main.settings.refusals,
@@ -66,13 +66,13 @@ def api_server(pod: StaticPod, directory: str, file_name: str | None = None) -> 
                 f"{setting.by} is {setting.value}, which only the kubelet can resolve; runbook needs a plain value"
             )
     return ApiServerConfig(
-        **_shared(pod, directory, API_SERVER, file_name),
+        **_common_fields(pod, directory, API_SERVER, file_name),
         listens=pod.api_server,
         unclear=(*unclear, *pod.main.settings.faults),
     )
 
 
-def _shared(pod: StaticPod, directory: str, program: str, file_name: str | None) -> dict[str, Any]:
+def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str | None) -> dict[str, Any]:
     file_name = file_name or f"{program}.yaml"
     return {
         "origin": f"{directory}/{printable(file_name)}",

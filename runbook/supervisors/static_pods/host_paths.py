@@ -8,10 +8,10 @@ from runbook.base.untrusted import ParseError, from_yaml
 from runbook.base.yaml_edit import edited
 
 
-def _entries(pod: Any) -> list[dict[str, str]]:
+def _host_path_entries(pod: Any) -> list[dict[str, str]]:
     try:
-        found = [volume.get("hostPath") or {} for volume in pod["spec"]["volumes"]]
-        return [entry for entry in found if isinstance(entry.get("path"), str)]
+        entries = [volume.get("hostPath") or {} for volume in pod["spec"]["volumes"]]
+        return [entry for entry in entries if isinstance(entry.get("path"), str)]
     except (AttributeError, KeyError, TypeError):
         return []
 
@@ -19,7 +19,7 @@ def _entries(pod: Any) -> list[dict[str, str]]:
 def named_in(text: str) -> list[str]:
     """Return the paths, without a slash at the end; none if the manifest cannot be parsed."""
     try:
-        return [entry["path"].rstrip("/") for entry in _entries(from_yaml(text))]
+        return [entry["path"].rstrip("/") for entry in _host_path_entries(from_yaml(text))]
     except ParseError:
         return []
 
@@ -28,7 +28,7 @@ def moved(text: str, old: str, new: str) -> str:
     """Return the manifest with ``new`` in place of ``old``. Raises ParseError unless one volume has either."""
 
     def change(pod: Any) -> None:
-        entries = [entry for entry in _entries(pod) if entry["path"].rstrip("/") in (old, new)]
+        entries = [entry for entry in _host_path_entries(pod) if entry["path"].rstrip("/") in (old, new)]
         if len(entries) != 1:
             raise ParseError(f"exactly one volume must have the hostPath {old}, but {len(entries)} do")
         path = entries[0]["path"]

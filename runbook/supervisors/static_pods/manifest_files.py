@@ -46,13 +46,13 @@ def read_all(target: Target) -> Command:
 
 def read_elsewhere(result: Result) -> Command | None:
     """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
-    found = readable(result) or {}
-    manifests = (manifest_of(found, name) for name in (ETCD, API_SERVER))
+    files = readable(result) or {}
+    manifests = (manifest_of(files, name) for name in (ETCD, API_SERVER))
     pods = [file.pod for file in manifests if file and file.pod]
     config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
     pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
-    wanted = (config or pairs) and "".join([config, *pairs]).isprintable()
-    return script(ELSEWHERE, config, *pairs, timeout=ASK, changes=False) if wanted else None
+    should_ask = (config or pairs) and "".join([config, *pairs]).isprintable()
+    return script(ELSEWHERE, config, *pairs, timeout=ASK, changes=False) if should_ask else None
 
 
 @dataclass(frozen=True)
@@ -95,7 +95,7 @@ def files(text: str) -> Mapping[str, File]:
     elsewhere = _parse_references(rows)
     fenced = {row.name for row in rows if row.kind == "fenced"}
     programs = {row.text: row.name for row in rows if row.kind == "runs"}
-    parsed = (_file(row.name, row.kind, row.body, elsewhere) for row in rows if row.kind not in _NO_FILES)
+    parsed = (_parse_file(row.name, row.kind, row.body, elsewhere) for row in rows if row.kind not in _NO_FILES)
     return {file.name: replace(file, fenced=file.name in fenced, chosen_for=programs.get(file.name)) for file in parsed}
 
 
@@ -126,7 +126,7 @@ def _parse_references(rows: list[_Row]) -> pod_manifest.Elsewhere:
 _NO_FILES = ("config", "variable", "fenced", "runs")
 
 
-def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:
+def _parse_file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:
     if kind not in ("file", "link"):
         return File(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
     try:
@@ -139,25 +139,25 @@ def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) 
         return File(name, kind, text, None, str(error))
 
 
-def copies(found: Mapping[str, File], own: Collection[str], *, or_similar: bool = False) -> dict[str, str]:
-    """Return the files besides ``own`` that start a component of the control plane too, each with that component.
+def copies(files: Mapping[str, File], originals: Collection[str], *, or_similar: bool = False) -> dict[str, str]:
+    """Return the files besides ``originals`` that start a component of the control plane too, each with that component.
 
     The kubelet reads every file without a leading dot, and of two with the same pod, the last name wins. So
     ``etcd.yaml.bak`` overrules an edit of ``etcd.yaml``, and keeps etcd running when that file is removed.
     ``or_similar``: also whatever may run etcd or an API server in another way, such as a pod with etcd's image.
     """
-    started = {name: _component(file, or_similar) for name, file in found.items() if name not in own}
+    started = {name: _started_component(file, or_similar) for name, file in files.items() if name not in originals}
     return {name: component for name, component in started.items() if component}
 
 
-def _component(file: File, or_similar: bool) -> str:
+def _started_component(file: File, or_similar: bool) -> str:
     """Return the component that a file starts, or "". A second scheduler under another name is none."""
     if file.pod is None:  # the kubelet's parser may accept more than ours
         may_be_pod = or_similar or "containers" in file.text
         return next((name for name in (API_SERVER, ETCD) if may_be_pod and name in file.text), "")
     if file.pod.name in COMPONENTS:
         return file.pod.name
-    named = {word for one in file.pod.containers for word in (one.name, one.program)}
+    named = {word for container in file.pod.containers for word in (container.name, container.program)}
     for name in (ETCD, API_SERVER):
         if name in named or (or_similar and file.pod.runs(name)):
             return name

@@ -23,18 +23,18 @@ def restart(target: Target, changed: str, spared: Collection[str]) -> list[Actio
     """See ``Editor.restart_mounting``. The host compares the paths, because only it can follow their links."""
     file = path_in_run_dir(target, "mounting-pods")
     timeouts = target.plan.timeouts
-    look = script(LOOK, target.node.paths.manifests, timeout=timeouts.command, changes=False)
+    question = script(LOOK, target.node.paths.manifests, timeout=timeouts.command, changes=False)
     words = (file, changed, str(int(timeouts.api_server)))
-    limit = timeouts.stop + timeouts.api_server
+    timeout = timeouts.stop + timeouts.api_server
     return [
         Upload(
             file,
             "",
             "the static pods' mounts",
-            source_command=with_crictl(target, look),
+            source_command=with_crictl(target, question),
             transform=partial(listing, spared),
         ),
-        with_crictl(target, script(repair_scripts.RESTART_MOUNTING, *words, timeout=limit)),
+        with_crictl(target, script(repair_scripts.RESTART_MOUNTING, *words, timeout=timeout)),
     ]
 
 
@@ -48,17 +48,17 @@ def listing(spared: Collection[str], answer: str) -> str:
         if pod.name in spared or pod.main.program in spared:
             continue
         for container in containers:
-            if _belongs(container, pod):
+            if _belongs_to(container, pod):
                 state = "running" if container.running else "exited"
                 description = f"{container.id} {state} {container.namespace} {container.pod} {container.name}"
                 lines += (f"{description} {path}" for path in _host_paths(pod))
     return "\n".join(filter(str.isprintable, lines)) + "\n"
 
 
-def _belongs(one: crictl.Container, pod: StaticPod) -> bool:
+def _belongs_to(container: crictl.Container, pod: StaticPod) -> bool:
     """Whether the container is the pod's. The kubelet appends the node's name to the name in the manifest."""
-    named = one.name in (container.name for container in pod.containers)
-    return named and one.namespace == pod.namespace and one.pod.startswith(f"{pod.name}-")
+    is_declared = container.name in (declared.name for declared in pod.containers)
+    return is_declared and container.namespace == pod.namespace and container.pod.startswith(f"{pod.name}-")
 
 
 def _host_paths(pod: StaticPod) -> Iterator[str]:

@@ -80,7 +80,7 @@ class Container:
     @property
     def command(self) -> tuple[str, ...]:
         """Its command and arguments."""
-        return tuple(w.text for w in self.words)
+        return tuple(word.text for word in self.words)
 
     @property
     def program(self) -> str:
@@ -113,8 +113,8 @@ class Container:
         image = posixpath.basename(self.image).partition("@")[0].partition(":")[0]
         if program in (self.name, self.program, image):
             return True
-        word = rf"(^|[\s/;&|(]){re.escape(program)}([\s;&|)]|$)"
-        return bool(self.shell) and any(re.search(word, w.text) for w in self.words[1:])
+        pattern = rf"(^|[\s/;&|(]){re.escape(program)}([\s;&|)]|$)"
+        return bool(self.shell) and any(re.search(pattern, word.text) for word in self.words[1:])
 
 
 @dataclass(frozen=True)
@@ -139,8 +139,8 @@ class StaticPod:
     @cached_property
     def main(self) -> Container:
         """The container that runs the component, wherever it is in the list; the first if none does."""
-        named = [c for c in self.containers if c.program in COMPONENTS]
-        likely = [c for c in self.containers if any(c.runs(program) for program in COMPONENTS)]
+        named = [container for container in self.containers if container.program in COMPONENTS]
+        likely = [container for container in self.containers if any(container.runs(program) for program in COMPONENTS)]
         return (named or likely or list(self.containers))[0]
 
     @property
@@ -165,8 +165,8 @@ class StaticPod:
 
     def flag(self, name: str, default: str = "") -> str:
         """Return one setting of the main container."""
-        found = self.settings.get(name)
-        return found.value if found else default
+        setting = self.settings.get(name)
+        return setting.value if setting else default
 
     def urls(self, name: str) -> tuple[str, ...]:
         """Return a setting that is a list of URLs."""
@@ -174,7 +174,7 @@ class StaticPod:
 
     def runs(self, program: str) -> bool:
         """Whether one of its containers runs this program."""
-        return any(c.runs(program) for c in self.containers)
+        return any(container.runs(program) for container in self.containers)
 
     def on_host(self, path: str) -> str | None:
         """Return the host path of a path in the main container; None if no host path is mounted there.
@@ -198,24 +198,27 @@ class StaticPod:
         return bool(mount and mount.read_only)
 
     def _mount(self, path: str) -> Mount | None:
-        for mount in sorted(self.main.mounts, key=lambda m: -len(posixpath.normpath(m.path))):
-            top = posixpath.normpath(mount.path)
-            if path == top or path.startswith(top.rstrip("/") + "/"):
+        for mount in sorted(self.main.mounts, key=lambda mount: -len(posixpath.normpath(mount.path))):
+            mount_path = posixpath.normpath(mount.path)
+            if path == mount_path or path.startswith(mount_path.rstrip("/") + "/"):
                 return mount
         return None
 
     def mounted(self) -> list[tuple[str, str]]:
         """Return each mount of a host path in the main container: its path there, and on the host."""
-        known = [m for m in self.main.mounts if m.volume in self.volumes and not m.filled]
-        return [(m.path, posixpath.normpath(posixpath.join(self.volumes[m.volume][0], m.sub))) for m in known]
+        known = [mount for mount in self.main.mounts if mount.volume in self.volumes and not mount.filled]
+        return [
+            (mount.path, posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub)))
+            for mount in known
+        ]
 
     def writes_to(self, container: Container, directory: str) -> bool:
         """Whether another container can write to a host directory, to a part of it, or to one that contains it."""
         for mount in container.mounts:
             if mount.volume in self.volumes and not mount.read_only:
-                sub = "" if mount.filled else mount.sub
-                place = posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], sub))
-                if is_within(directory, place) or is_within(place, directory):
+                sub_path = "" if mount.filled else mount.sub
+                host_path = posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], sub_path))
+                if is_within(directory, host_path) or is_within(host_path, directory):
                     return True
         return False
 
@@ -230,8 +233,8 @@ class StaticPod:
 
     def below(self, path: str) -> tuple[str, ...]:
         """Return the mounts inside a directory of the main container; they hide its content."""
-        top = posixpath.normpath(posixpath.join(self.main.working_dir, path)).rstrip("/") + "/"
-        return tuple(m.path for m in self.main.mounts if posixpath.normpath(m.path).startswith(top))
+        prefix = posixpath.normpath(posixpath.join(self.main.working_dir, path)).rstrip("/") + "/"
+        return tuple(mount.path for mount in self.main.mounts if posixpath.normpath(mount.path).startswith(prefix))
 
     @property
     def config_file(self) -> str | None:
@@ -244,7 +247,9 @@ class StaticPod:
     @property
     def wanted_variables(self) -> tuple[str, ...]:
         """The main container's variables that only the host knows, if a setting or a mount depends on one."""
-        depends = any(it.filled for it in self.settings.values()) or any(m.filled for m in self.main.mounts)
+        depends = any(setting.filled for setting in self.settings.values()) or any(
+            mount.filled for mount in self.main.mounts
+        )
         return self.main.of_the_pod if depends else ()
 
     @property
@@ -283,29 +288,29 @@ class StaticPod:
 
 
 @lru_cache(maxsize=64)
-def manifest(text: str, elsewhere: Elsewhere = NOT_READ) -> StaticPod:
+def manifest(text: str, referenced: Elsewhere = NOT_READ) -> StaticPod:
     """Parse a static pod manifest, YAML or JSON. Raises ParseError if the kubelet would not find a pod in it.
 
     Cached, because several checks parse the same few texts and YAML is slow.
     """
-    top = Untrusted(from_yaml(text), "manifest")
-    if top.text("kind", "") != "Pod":
-        raise ParseError(f"kind is {brief(repr(top.text('kind', '')))}, not Pod")
-    meta = top.child("metadata")
-    spec = top.child("spec")
-    inside = tuple(_container(c, elsewhere) for c in spec.children("containers"))
-    if not inside:
+    document = Untrusted(from_yaml(text), "manifest")
+    if document.text("kind", "") != "Pod":
+        raise ParseError(f"kind is {brief(repr(document.text('kind', '')))}, not Pod")
+    metadata = document.child("metadata")
+    spec = document.child("spec")
+    containers = tuple(_parse_container(container, referenced) for container in spec.children("containers"))
+    if not containers:
         raise ParseError("the pod has no containers (spec.containers)")
     return StaticPod(
-        name=meta.text("name"),
-        namespace=meta.text("namespace", "default") or "default",
-        containers=inside,
+        name=metadata.text("name"),
+        namespace=metadata.text("namespace", "default") or "default",
+        containers=containers,
         volumes=_volumes(spec),
-        run_as_user=_security(spec, "runAsUser"),
-        run_as_group=_security(spec, "runAsGroup"),
-        labels=_labels(meta),
+        run_as_user=_security_id(spec, "runAsUser"),
+        run_as_group=_security_id(spec, "runAsGroup"),
+        labels=_labels(metadata),
         others=_other_volumes(spec),
-        before=tuple(_container(c, NOT_READ) for c in spec.children("initContainers")),
+        before=tuple(_parse_container(container, NOT_READ) for container in spec.children("initContainers")),
         further_groups=_further_groups(spec.maybe("securityContext")),
     )
 
@@ -315,68 +320,76 @@ def _further_groups(security: Untrusted) -> tuple[str, ...]:
     return tuple(group for group in groups if group.isdecimal())
 
 
-def _may_override(security: Untrusted) -> bool:
-    def has(key: str) -> bool:
+def _has_dac_override(security: Untrusted) -> bool:
+    def has_override_in(key: str) -> bool:
         names = {name.upper().removeprefix("CAP_") for name in security.maybe("capabilities").texts(key)}
         return bool(names & {"ALL", "DAC_OVERRIDE"})
 
-    return security.text("privileged", "").lower() in YES or has("add") or not has("drop")
+    return security.text("privileged", "").lower() in YES or has_override_in("add") or not has_override_in("drop")
 
 
-def _labels(meta: Untrusted) -> dict[str, str]:
-    labels = meta.maybe("labels")
+def _labels(metadata: Untrusted) -> dict[str, str]:
+    labels = metadata.maybe("labels")
     return {key: labels.text(key, "") for key in labels}
 
 
-def _container(c: Untrusted, elsewhere: Elsewhere) -> Container:
-    kubelet_values = {name: value for owner, name, value in elsewhere.variables if owner == c.text("name")}
-    variables = _variables(c, kubelet_values)
-    command = c.texts("command")
-    args = c.texts("args")
+def _parse_container(container: Untrusted, referenced: Elsewhere) -> Container:
+    kubelet_values = {name: value for owner, name, value in referenced.variables if owner == container.text("name")}
+    variables = _parse_variables(container, kubelet_values)
+    command = container.texts("command")
+    args = container.texts("args")
     return Container(
-        name=c.text("name"),
-        image=c.text("image", ""),
+        name=container.text("name"),
+        image=container.text("image", ""),
         words=tuple(expand(text, variables) for text in (*command, *args)),
         own_command=bool(command),
         variables=variables,
-        imports=bool(c.children("envFrom")),
-        mounts=tuple(_mount(m, variables) for m in c.children("volumeMounts")),
-        run_as_user=_security(c, "runAsUser"),
-        run_as_group=_security(c, "runAsGroup"),
-        working_dir=c.text("workingDir", ""),
-        hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in c.maybe("lifecycle").maybe(hook)),
-        elsewhere=elsewhere,
-        of_the_pod=tuple(v.text("name") for v in c.children("env") if "fieldRef" in v.maybe("valueFrom")),
-        may_override=_may_override(c.maybe("securityContext")),
+        imports=bool(container.children("envFrom")),
+        mounts=tuple(_mount(mount, variables) for mount in container.children("volumeMounts")),
+        run_as_user=_security_id(container, "runAsUser"),
+        run_as_group=_security_id(container, "runAsGroup"),
+        working_dir=container.text("workingDir", ""),
+        hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in container.maybe("lifecycle").maybe(hook)),
+        elsewhere=referenced,
+        of_the_pod=tuple(
+            variable.text("name") for variable in container.children("env") if "fieldRef" in variable.maybe("valueFrom")
+        ),
+        may_override=_has_dac_override(container.maybe("securityContext")),
     )
 
 
-def _variables(c: Untrusted, filled: Mapping[str, str]) -> dict[str, Word]:
-    """Return the container's own variables; each may refer to earlier ones. ``filled``: the kubelet's values."""
-    found: dict[str, Word] = {}
-    for variable in c.children("env"):
+def _parse_variables(container: Untrusted, kubelet_values: Mapping[str, str]) -> dict[str, Word]:
+    """Return the container's own variables; each may refer to earlier ones. ``kubelet_values``: the kubelet's values."""
+    variables: dict[str, Word] = {}
+    for variable in container.children("env"):
         name = variable.text("name")
         if "valueFrom" in variable:
-            found[name] = Word(filled[name]) if name in filled else Word("", f"valueFrom of {name}")
+            variables[name] = Word(kubelet_values[name]) if name in kubelet_values else Word("", f"valueFrom of {name}")
         else:
-            found[name] = expand(variable.text("value", ""), found)
-    return found
+            variables[name] = expand(variable.text("value", ""), variables)
+    return variables
 
 
-def _mount(m: Untrusted, variables: Mapping[str, Word]) -> Mount:
-    sub = Word(m.text("subPath", ""))
-    if "subPathExpr" in m:
-        sub = expand(m.text("subPathExpr"), variables)
-    return Mount(m.text("mountPath"), m.text("name"), sub.text, sub.filled, m.text("readOnly", "").lower() in YES)
+def _mount(mount: Untrusted, variables: Mapping[str, Word]) -> Mount:
+    sub_path = Word(mount.text("subPath", ""))
+    if "subPathExpr" in mount:
+        sub_path = expand(mount.text("subPathExpr"), variables)
+    return Mount(
+        mount.text("mountPath"),
+        mount.text("name"),
+        sub_path.text,
+        sub_path.filled,
+        mount.text("readOnly", "").lower() in YES,
+    )
 
 
 def _volumes(spec: Untrusted) -> dict[str, tuple[str, str]]:
-    found = {}
-    for v in spec.children("volumes"):
-        if "hostPath" in v:
-            host = v.child("hostPath")
-            found[v.text("name")] = (host.text("path"), host.text("type", ""))
-    return found
+    volumes = {}
+    for volume in spec.children("volumes"):
+        if "hostPath" in volume:
+            host_path = volume.child("hostPath")
+            volumes[volume.text("name")] = (host_path.text("path"), host_path.text("type", ""))
+    return volumes
 
 
 def _other_volumes(spec: Untrusted) -> dict[str, str]:
@@ -389,8 +402,8 @@ def _other_volumes(spec: Untrusted) -> dict[str, str]:
     return kind_by_name
 
 
-def _security(of: Untrusted, key: str) -> int | None:
-    security = of.maybe("securityContext")
+def _security_id(owner: Untrusted, key: str) -> int | None:
+    security = owner.maybe("securityContext")
     return security.number(key) if key in security else None
 
 
@@ -400,32 +413,32 @@ def expand(text: str, variables: Mapping[str, Word]) -> Word:
 
     Raises ParseError for a result that is unreasonably long.
     """
-    out: list[str] = []  # joined at the end: a hostile word may be very long
-    filled = ""
-    at = 0
+    pieces: list[str] = []  # joined at the end: a hostile word may be very long
+    unresolved = ""
+    position = 0
     end = 0
     length = 0
-    while (dollar := text.find("$", at)) >= 0 and dollar + 1 < len(text):
-        out.append(text[at:dollar])
-        at = dollar
-        if 0 <= end < at + 2:
-            end = text.find(")", at + 2)
-        if text[at + 1] == "$":
-            out.append("$")
-            at += 2
-        elif text[at + 1] != "(" or end < 0:
-            out.append(text[at : at + 2])
-            at += 2
+    while (dollar := text.find("$", position)) >= 0 and dollar + 1 < len(text):
+        pieces.append(text[position:dollar])
+        position = dollar
+        if 0 <= end < position + 2:
+            end = text.find(")", position + 2)
+        if text[position + 1] == "$":
+            pieces.append("$")
+            position += 2
+        elif text[position + 1] != "(" or end < 0:
+            pieces.append(text[position : position + 2])
+            position += 2
         else:
-            word = variables.get(text[at + 2 : end])
-            written = text[at : end + 1]
-            at = end + 1
+            word = variables.get(text[position + 2 : end])
+            written = text[position : end + 1]
+            position = end + 1
             if word is None or word.filled:
-                out.append(written)
-                filled = filled or written
+                pieces.append(written)
+                unresolved = unresolved or written
             else:
-                out.append(word.text)
-            length += len(out[-1])
+                pieces.append(word.text)
+            length += len(pieces[-1])
             if length > LONGEST:  # references may refer to references, each twice
                 raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
-    return Word("".join((*out, text[at:])), filled)
+    return Word("".join((*pieces, text[position:])), unresolved)

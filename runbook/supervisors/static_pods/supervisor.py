@@ -76,27 +76,27 @@ class StaticPods(Mover):
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """A saved copy has kubeadm's name. The host knows what the manifest is called; see ``find_manifest.sh``."""
-        return tuple(f"{name}.yaml" for name in self._own(services or COMPONENTS))
+        return tuple(f"{name}.yaml" for name in self._on_this_host(services or COMPONENTS))
 
     @property
-    def _places(self) -> tuple[str, str]:
+    def _directories(self) -> tuple[str, str]:
         """The kubelet's manifest directory, and the directory of this run's copies."""
         return self.target.node.paths.manifests, path_in_run_dir(self.target, "manifests")
 
     @property
-    def _wait(self) -> float:
+    def _timeout(self) -> float:
         return self.target.plan.timeouts.command
 
-    def _own(self, services: Sequence[str]) -> tuple[str, ...]:
+    def _on_this_host(self, services: Sequence[str]) -> tuple[str, ...]:
         return tuple(filter(self.target.runs_service, services))
 
     def save_config(self) -> Command:
         """Save durable copies of the manifests in the run's directory."""
-        return script(scripts.SAVE, *self._places, *self.config_files(), timeout=self._wait)
+        return script(scripts.SAVE, *self._directories, *self.config_files(), timeout=self._timeout)
 
     def unsave_config(self) -> Command:
         """Remove the copies of all manifests that are in place."""
-        return script(scripts.UNSAVE, *self._places, *self.config_files(), timeout=self._wait)
+        return script(scripts.UNSAVE, *self._directories, *self.config_files(), timeout=self._timeout)
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Compare manifests with their copies, remove them, and wait until the pods are gone.
@@ -104,11 +104,11 @@ class StaticPods(Mover):
         If the kubelet does not stop the pods, it is restarted so that it forgets them, and the container runtime stops
         them: data never moves while etcd may start again.
         """
-        return self.stop_into(self._places, services)
+        return self.stop_into(self._directories, services)
 
-    def stop_into(self, places: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
-        """As :meth:`stop`. ``places`` are the kubelet's directory, and the one in the run's that has the copies."""
-        services = self._own(services)
+    def stop_into(self, directories: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
+        """As :meth:`stop`. ``directories`` are the kubelet's directory, and the one in the run's that has the copies."""
+        services = self._on_this_host(services)
         if not services:
             return []
         limit = max(self.target.plan.timeouts.stop, GRACE)
@@ -116,46 +116,55 @@ class StaticPods(Mover):
         sockets = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
         words = [f"{name}/{sockets[name]}" if name in sockets else name for name in services]
         parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.END_PODS, scripts.REMOVE_EXITED)
-        asked = (*parts, *places, str(int(limit)), *words)
+        arguments = (*parts, *directories, str(int(limit)), *words)
         stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
-        command = script(scripts.STOP, *asked, timeout=2 * limit + 60 * len(services))
+        command = script(scripts.STOP, *arguments, timeout=2 * limit + 60 * len(services))
         return [with_crictl(self.target, replace(command, waits_for=f"{stopped} to stop (can take 30 s)"))]
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """Put manifests back, each atomically; ``unless``: a manifest that must not be in place yet."""
-        words = (*self._places, self.target.inputs.run, unless, "lift" if lift else "", *services)
-        return script(scripts.START, *words, timeout=self._wait)
+        words = (*self._directories, self.target.inputs.run, unless, "lift" if lift else "", *services)
+        return script(scripts.START, *words, timeout=self._timeout)
 
     def enabled(self, *services: str) -> Probe:
         """The manifests are in the kubelet's directory, and identical to the saved copies."""
         files = self.config_files(*services)
-        says = f"{', '.join(files)} in the kubelet's directory, unchanged"
-        return script_probe(says, scripts.IN_PLACE, *self._places, *files, timeout=self._wait)
+        description = f"{', '.join(files)} in the kubelet's directory, unchanged"
+        return script_probe(description, scripts.IN_PLACE, *self._directories, *files, timeout=self._timeout)
 
     def config_unchanged(self) -> Probe:
         """No manifest in place differs from its saved copy; missing ones are ignored."""
-        says = "the manifests are unchanged since they were saved"
+        description = "the manifests are unchanged since they were saved"
         return script_probe(
-            says, scripts.UNCHANGED, *self._places, *self.config_files(), timeout=self._wait, judge=silent
+            description,
+            scripts.UNCHANGED,
+            *self._directories,
+            *self.config_files(),
+            timeout=self._timeout,
+            judge=silent,
         )
 
     def read_config_and_copies(self) -> Command:
         """Print each manifest, in place and as saved."""
-        return script(scripts.READ_WITH_COPIES, *self._places, *self.config_files(), timeout=self._wait, changes=False)
+        return script(
+            scripts.READ_WITH_COPIES, *self._directories, *self.config_files(), timeout=self._timeout, changes=False
+        )
 
     def accept_config(self, name: str, sha256: str) -> Command:
         """Save the manifest in place, which must have this SHA-256. The former copy is kept next to it."""
-        return script(scripts.ACCEPT, *self._places, sha256, name, timeout=self._wait)
+        return script(scripts.ACCEPT, *self._directories, sha256, name, timeout=self._timeout)
 
     def retry_with_config(self, name: str) -> list[Command]:
         """Restart the kubelet if this manifest's component does not run."""
-        retry = script(scripts.RETRY_POD, name.removesuffix(".yaml"), timeout=self._wait, optional=True)
+        retry = script(scripts.RETRY_POD, name.removesuffix(".yaml"), timeout=self._timeout, optional=True)
         return [with_crictl(self.target, retry)]
 
     def config_present(self) -> Probe:
         """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
-        says = "all manifests are in the kubelet's directory"
-        return script_probe(says, scripts.MANIFESTS_PRESENT, *self._places, *self.config_files(), timeout=self._wait)
+        description = "all manifests are in the kubelet's directory"
+        return script_probe(
+            description, scripts.MANIFESTS_PRESENT, *self._directories, *self.config_files(), timeout=self._timeout
+        )
 
     def stopped(self, *services: str) -> Probe:
         """The manifests are parked, no container or process runs, and the kubelet no longer wants the pods."""
@@ -165,21 +174,23 @@ class StaticPods(Mover):
                 return silent(result)
             if not result.ok:
                 return f"crictl failed: {result.tail()}"
-            listed, _, boxes = result.out.partition(CUT)
+            container_listing, _, sandbox_listing = result.out.partition(CUT)
             try:
-                return _left(self.target, services, crictl.containers(listed), crictl.sandboxes(boxes))
+                return _describe_leftovers(
+                    self.target, services, crictl.containers(container_listing), crictl.sandboxes(sandbox_listing)
+                )
             except untrusted.ParseError as error:
                 return str(error)
 
-        services = self._own(services)
+        services = self._on_this_host(services)
         if not services:
             return EMPTY_PROBE
-        says = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
-        ask = script(scripts.STOPPED, *self._places, *services, timeout=self._wait)
-        _, saved = self._places
+        description = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
+        command = script(scripts.STOPPED, *self._directories, *services, timeout=self._timeout)
+        _, saved = self._directories
         processes = observer.uncontained(self.target, saved, *services)
-        no_container = probe(says, with_crictl(self.target, ask), judge)
-        no_process = probe("no process", with_crictl(self.target, processes), _contradiction)
+        no_container = probe(description, with_crictl(self.target, command), judge)
+        no_process = probe("no process", with_crictl(self.target, processes), _judge_uncontained)
         return no_container & no_process
 
     def running(self, *services: str) -> Probe:
@@ -190,30 +201,32 @@ class StaticPods(Mover):
                 return f"crictl failed: {result.tail()}"
             listing, _, _ = result.out.partition(CUT)
             try:
-                seen = [c for c in crictl.containers(listing) if c.namespace == KUBE_SYSTEM]
+                containers = [
+                    container for container in crictl.containers(listing) if container.namespace == KUBE_SYSTEM
+                ]
             except untrusted.ParseError as error:
                 return str(error)
-            running = {c.name for c in seen if c.running}
+            running = {container.name for container in containers if container.running}
             missing = [name for name in services if name not in running]
             if not missing:
                 return ""
-            said = f"{', '.join(missing)} {'is' if len(missing) == 1 else 'are'} not running"
-            if _booting(result):
-                return f"{said} yet: the host has just booted, and {LATE_START}"
-            created = {c.name for c in seen}
+            message = f"{', '.join(missing)} {'is' if len(missing) == 1 else 'are'} not running"
+            if _boot_seconds_left(result):
+                return f"{message} yet: the host has just booted, and {LATE_START}"
+            created = {container.name for container in containers}
             never_created = [name for name in missing if name not in created]
             if not never_created:
-                return said
+                return message
             names = ", ".join(never_created)
-            return f"{said}, and the kubelet has created no container for {names}: see the kubelet's log"
+            return f"{message}, and the kubelet has created no container for {names}: see the kubelet's log"
 
-        says = f"{', '.join(services)} run{'s' if len(services) == 1 else ''}"
-        ask = script(scripts.RUNNING, timeout=self._wait)
-        return probe(says, with_crictl(self.target, ask), judge, extra_wait=_booting)
+        description = f"{', '.join(services)} run{'s' if len(services) == 1 else ''}"
+        command = script(scripts.RUNNING, timeout=self._timeout)
+        return probe(description, with_crictl(self.target, command), judge, extra_wait=_boot_seconds_left)
 
     def running_log(self, name: str, lines: int) -> Command:
         """Ask the container runtime."""
-        return script(scripts.RUNNING_LOG, name, str(lines), timeout=self._wait, changes=False)
+        return script(scripts.RUNNING_LOG, name, str(lines), timeout=self._timeout, changes=False)
 
     def log_tail(self, name: str) -> Probe:
         """Report how the component's newest exited container ended, with the end of its log; nothing if none exited.
@@ -222,16 +235,16 @@ class StaticPods(Mover):
         their logs. The saved end of such logs is reported if it shows the cause. If crictl fails, this reports nothing:
         another probe asks whether the component runs, and reports the failure.
         """
-        ask = script(
+        command = script(
             scripts.LAST_WORDS,
             name,
             path_in_run_dir(self.target, "logs"),
-            timeout=min(LISTENING, self._wait),
+            timeout=min(LISTENING, self._timeout),
             changes=False,
         )
         return probe(
             f"the end of {name}'s log",
-            with_crictl(self.target, ask),
+            with_crictl(self.target, command),
             lambda result: container_logs.of(name, result.out),
         )
 
@@ -242,8 +255,8 @@ class StaticPods(Mover):
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, the running container's, or that of the image."""
         words = (destination, self.target.plan.tools.etcd, series, self.target.node.paths.manifests)
-        wait = self.target.plan.timeouts.restore
-        return with_crictl(self.target, script(scripts.KEEP_SERVER, *words, timeout=wait, optional=not series))
+        timeout = self.target.plan.timeouts.restore
+        return with_crictl(self.target, script(scripts.KEEP_SERVER, *words, timeout=timeout, optional=not series))
 
     def follow_data(self, directory: str = "") -> list[Action]:
         """Edit the hostPath in the saved etcd.yaml."""
@@ -252,15 +265,15 @@ class StaticPods(Mover):
         new = data_directories.restored_data_dir(target)
         saved = path_in_run_dir(target, "manifests/etcd.yaml")
 
-        def back(text: str) -> str:
+        def to_planned(text: str) -> str:
             return host_paths.moved(text, new, planned) if new in host_paths.named_in(text) else text
 
-        forth = partial(host_paths.moved, old=planned, new=new)
-        to = {
-            new: edit_file(target, saved, f"with the hostPath {new}", forth, only_if=("-d", new)),
-            planned: edit_file(target, saved, f"with the hostPath {planned}", back, only_if=("!", "-d", new)),
+        to_new = partial(host_paths.moved, old=planned, new=new)
+        edits_by_directory = {
+            new: edit_file(target, saved, f"with the hostPath {new}", to_new, only_if=("-d", new)),
+            planned: edit_file(target, saved, f"with the hostPath {planned}", to_planned, only_if=("!", "-d", new)),
         }
-        return to[directory] if directory else [*to[new], *to[planned]]
+        return edits_by_directory[directory] if directory else [*edits_by_directory[new], *edits_by_directory[planned]]
 
     def follow_data_by_hand(self) -> str:
         """Take the run's name out of the hostPath, or ask for it to be put in."""
@@ -270,11 +283,11 @@ class StaticPods(Mover):
         """The saved etcd.yaml has this hostPath."""
         saved = path_in_run_dir(self.target, "manifests/etcd.yaml")
 
-        def judge(shown: Result) -> str:
-            named = directory in host_paths.named_in(shown.out)
-            return "" if named else f"{saved} does not have the hostPath {directory}"
+        def judge(result: Result) -> str:
+            is_named = directory in host_paths.named_in(result.out)
+            return "" if is_named else f"{saved} does not have the hostPath {directory}"
 
-        return probe("etcd.yaml names the data directory", Command(("cat", "--", saved), self._wait), judge)
+        return probe("etcd.yaml names the data directory", Command(("cat", "--", saved), self._timeout), judge)
 
     def stop_by_hand(self) -> Sequence[str]:
         """Move the two manifests away, and look for their containers."""
@@ -292,16 +305,20 @@ class StaticPods(Mover):
 
     def start_runtime(self) -> list[Command]:
         """Start the container runtime if it is stopped."""
-        return [with_crictl(self.target, script(repair_scripts.RUNTIME, timeout=self._wait))]
+        return [with_crictl(self.target, script(repair_scripts.RUNTIME, timeout=self._timeout))]
 
     def save_and_stop(self, *services: str) -> list[Command]:
         """Save the manifests as they are now, so that a correction during a halt is kept, and stop their pods."""
         words = (
-            *self._places,
+            *self._directories,
             repair_files.moved_manifest(self.target.plan, self.target.name),
             *self.config_files(*services),
         )
-        return [*self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
+        return [
+            *self.start_runtime(),
+            script(repair_scripts.KEEP, *words, timeout=self._timeout),
+            *self.stop(*services),
+        ]
 
     def return_moved(self) -> list[Command]:
         """Copy back the manifests that lie beside a moved etcd.yaml."""
@@ -310,77 +327,86 @@ class StaticPods(Mover):
             return []
         files = [f"{name}.yaml" for name in self.target.plan.pod_services(self.target.node) if name != "etcd"]
         return [
-            script(repair_scripts.RETURN_MOVED, self.target.node.paths.manifests, moved, *files, timeout=self._wait)
+            script(repair_scripts.RETURN_MOVED, self.target.node.paths.manifests, moved, *files, timeout=self._timeout)
         ]
 
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
-        _, saved = self._places
+        _, saved = self._directories
         config = repair_files.config_file(self.target.plan, self.target.name)
-        first = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
+        original = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
         change = partial(edits.mended, members=members, is_config=bool(config))
         actions = edit_and_check(
-            self.target, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=first
+            self.target, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=original
         )
-        return [guarded(one, repair_scripts.IF_SAVED, saved) for one in actions] if config else actions
+        return [guarded(action, repair_scripts.IF_SAVED, saved) for action in actions] if config else actions
 
     def etcd_mended(self, members: str = "") -> Probe:
         """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
         manifest = f"{self.target.node.paths.manifests}/etcd.yaml"
         config = repair_files.config_file(self.target.plan, self.target.name)
         words = (manifest, config, repair_files.wal(self.target.node), members)
-        says = "etcd.yaml is in place, without force-new-cluster"
+        description = "etcd.yaml is in place, without force-new-cluster"
         return script_probe(
-            says, repair_scripts.MENDED, *words, timeout=self._wait, judge=partial(_unmended, manifest, config)
+            description,
+            repair_scripts.MENDED,
+            *words,
+            timeout=self._timeout,
+            judge=partial(_judge_mended, manifest, config),
         )
 
     def put_back(self, *services: str) -> list[Action]:
         """force-new-cluster never comes back: at etcd's start, it would drop all other members."""
-        words = (scripts.START, *self._places, self.target.inputs.run, *services)
+        words = (scripts.START, *self._directories, self.target.inputs.run, *services)
         return [
             *(self.edit_etcd() if "etcd" in services else []),
-            script(repair_scripts.PUT_BACK, *words, timeout=self._wait),
+            script(repair_scripts.PUT_BACK, *words, timeout=self._timeout),
         ]
 
     def are_back(self, *services: str) -> Probe:
         """The manifests that this run has parked are in place again."""
-        says = "the parked manifests are back"
-        return script_probe(says, repair_scripts.ARE_BACK, *self._places, *services, timeout=self._wait)
+        description = "the parked manifests are back"
+        return script_probe(description, repair_scripts.ARE_BACK, *self._directories, *services, timeout=self._timeout)
 
     def retire(self) -> Command:
         """Leave the parked manifests where a later repair finds them."""
-        return script(repair_scripts.RETIRE, *self._places, timeout=self._wait)
+        return script(repair_scripts.RETIRE, *self._directories, timeout=self._timeout)
 
     def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has left."""
         words = (self.target.node.paths.manifests, *manifest_files.FOUR)
-        return [script(repair_scripts.FORGET_RETIRED, *words, timeout=self._wait)]
+        return [script(repair_scripts.FORGET_RETIRED, *words, timeout=self._timeout)]
 
     def fence(self) -> list[Action]:
         """Hide the manifests as ``.FILE.fenced``, and stop their pods. etcd is last, and may take half a minute."""
-        places = (self.target.node.paths.manifests, repair_files.fenced_by_run(self.target))
+        directories = (self.target.node.paths.manifests, repair_files.fenced_by_run(self.target))
         files = path_in_run_dir(self.target, "vip-manifests")
         names = path_in_run_dir(self.target, "vip-containers")
-        hide = script(repair_scripts.HIDE, *places, files, *self.config_files(), timeout=self._wait)
+        hide = script(repair_scripts.HIDE, *directories, files, *self.config_files(), timeout=self._timeout)
         if not self.target.node.is_api_host:
-            return [*self.start_runtime(), hide, *self.stop_into(places, [ETCD])]
+            return [*self.start_runtime(), hide, *self.stop_into(directories, [ETCD])]
         return [
             *self.start_runtime(),
             address_holders.write_list(self.target, files, address_holders.manifests),
             hide,
-            *self.stop_into(places, API_AND_CONTROLLERS),
+            *self.stop_into(directories, API_AND_CONTROLLERS),
             address_holders.write_list(self.target, names, address_holders.containers),
             address_holders.write_list(self.target, repair_files.virtual_ips(self.target), address_holders.addresses),
-            with_crictl(self.target, script(repair_scripts.STOP_HOLDERS, names, timeout=self._wait, optional=True)),
-            *self.stop_into(places, [ETCD]),
+            with_crictl(self.target, script(repair_scripts.STOP_HOLDERS, names, timeout=self._timeout, optional=True)),
+            *self.stop_into(directories, [ETCD]),
         ]
 
     def wake(self, *services: str) -> Command:
         """Start the kubelet, or restart it if one of these components does not run."""
         markers = (repair_files.kubelet_renewed(self.target), repair_files.kubelet_started(self.target))
-        words = (*markers, repair_scripts.DROP_REPLACED, self.target.node.paths.manifests, *self._own(services))
+        words = (
+            *markers,
+            repair_scripts.DROP_REPLACED,
+            self.target.node.paths.manifests,
+            *self._on_this_host(services),
+        )
         return with_crictl(
-            self.target, script(repair_scripts.SERVICES, *words, timeout=self._wait + GRACE * len(services))
+            self.target, script(repair_scripts.SERVICES, *words, timeout=self._timeout + GRACE * len(services))
         )
 
     def restart_mounting(self, changed: str, *spared: str) -> list[Action]:
@@ -389,10 +415,10 @@ class StaticPods(Mover):
 
     def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""
-        return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.target), timeout=self._wait)]
+        return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.target), timeout=self._timeout)]
 
 
-def _contradiction(result: Result) -> str:
+def _judge_uncontained(result: Result) -> str:
     """Judge the output of uncontained.sh."""
     if not result.ok:
         return f"cannot list the processes: {result.tail()}"
@@ -402,7 +428,7 @@ def _contradiction(result: Result) -> str:
     )
 
 
-def _unmended(manifest: str, config: str, result: Result) -> str:
+def _judge_mended(manifest: str, config: str, result: Result) -> str:
     """Judge the output of mended.sh."""
     if not (result.ok and result.out):
         return yes(result)
@@ -421,25 +447,31 @@ def _unmended(manifest: str, config: str, result: Result) -> str:
     return ""
 
 
-def _left(
+def _describe_leftovers(
     target: Target, names: Sequence[str], containers: Sequence[crictl.Container], sandboxes: Sequence[crictl.Sandbox]
 ) -> str:
     """Describe the containers and pods of these components that are left on the host; "" if there are none."""
-    found = []
+    leftovers = []
     for name in names:
-        alive = [c.id[:13] for c in containers if c.running and (c.name, c.namespace) == (name, KUBE_SYSTEM)]
+        alive = [
+            container.id[:13]
+            for container in containers
+            if container.running and (container.name, container.namespace) == (name, KUBE_SYSTEM)
+        ]
         if alive:
-            found.append(f"{name} still runs: {', '.join(alive)}")
+            leftovers.append(f"{name} still runs: {', '.join(alive)}")
         # Match by label or by kubeadm's pod name: the manifest may lack the label, or the node may have another name.
-        ready = [s for s in sandboxes if s.ready and s.namespace == KUBE_SYSTEM]
-        pods = [s for s in ready if s.component == name or s.pod == f"{name}-{target.node.name}"]
+        ready = [sandbox for sandbox in sandboxes if sandbox.ready and sandbox.namespace == KUBE_SYSTEM]
+        pods = [
+            sandbox for sandbox in ready if sandbox.component == name or sandbox.pod == f"{name}-{target.node.name}"
+        ]
         if pods and not alive:
-            shown = ", ".join(f"{s.pod} ({s.id[:13]})" for s in pods)
-            found.append(f"the kubelet still keeps the pod of {name} ready: {shown}")
-    return "; ".join(found)
+            shown = ", ".join(f"{sandbox.pod} ({sandbox.id[:13]})" for sandbox in pods)
+            leftovers.append(f"the kubelet still keeps the pod of {name} ready: {shown}")
+    return "; ".join(leftovers)
 
 
-def _booting(result: Result) -> float:
+def _boot_seconds_left(result: Result) -> float:
     """Seconds until static pods must have started on a host that has just booted; 0 on others."""
-    up = whole(result.out.rpartition(CUT)[2].strip())
-    return 0.0 if up is None else max(0.0, BOOTED - up)
+    uptime = whole(result.out.rpartition(CUT)[2].strip())
+    return 0.0 if uptime is None else max(0.0, BOOTED - uptime)

@@ -24,7 +24,7 @@ def account_of(unit: Unit) -> Account:
         group=group,
         further_groups=_words(unit, "SupplementaryGroups"),
         is_limited=user not in ("0", "root") and not overrides,
-        managed=_managed(unit),
+        managed=_managed_directories(unit),
         prepared=_paths_before_start(unit, r"\b(chown|setfacl)\b"),
         created=_paths_before_start(unit, r"\b(mkdir|install)\b"),
     )
@@ -34,7 +34,7 @@ def _words(unit: Unit, key: str) -> tuple[str, ...]:
     return tuple(unit.resolved(" ".join(unit.setting(key))).text.split())
 
 
-def _managed(unit: Unit) -> tuple[str, ...]:
+def _managed_directories(unit: Unit) -> tuple[str, ...]:
     directories = []
     for key, parent in _MANAGED.items():
         for name in _words(unit, key):

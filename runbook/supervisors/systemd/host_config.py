@@ -47,23 +47,27 @@ def not_running(unit: Unit, program: str) -> str:
     if unit.has_shell and not unit.start.behind_shell:
         why = "; ".join(unit.start.faults)
         return f"{unit.name} starts {unit.program}, and the settings of {program} cannot be read: {why}"
-    what = "the script " if unit.wrapper else ""
-    return f"{unit.name} starts {what}{unit.program}, so the settings of {program} cannot be read"
+    kind = "the script " if unit.wrapper else ""
+    return f"{unit.name} starts {kind}{unit.program}, so the settings of {program} cannot be read"
 
 
 def member(unit: Unit) -> MemberConfig:
     """Return the settings of etcd's unit."""
-    read = _etcd(unit, unit.start)
-    settings = _completed(read.found)
+    parsed = _parse_etcd_start(unit, unit.start)
+    settings = _with_defaults(parsed.found)
     config = settings.get("config-file")
-    unclear = [*_unclear(unit, read, dangers.NEEDED), *dangers.discovers(settings), *_outdated(unit, settings)]
+    unclear = [
+        *_describe_unclear(unit, parsed, dangers.NEEDED),
+        *dangers.discovers(settings),
+        *_describe_outdated(unit, settings),
+    ]
     if config and config.value not in unit.of_kind("config"):
         unclear.append(f"{config.by} is {config.value}, which has all of etcd's settings, but it cannot be read")
     return MemberConfig(
-        **_shared(unit, ETCD, settings),
+        **_common_fields(unit, ETCD, settings),
         config_file=config.value if config else "",
-        command_line=read.command_line,
-        refusals=read.refusals,
+        command_line=parsed.command_line,
+        refusals=parsed.refusals,
         has_started_so=unit.has_started_so,
         user=unit.owner("user"),
         group=unit.owner("group"),
@@ -74,47 +78,47 @@ def member(unit: Unit) -> MemberConfig:
     )
 
 
-def _etcd(unit: Unit, start: Start) -> Settings:
-    first = etcd_settings(start.arguments, start.variables, version=unit.version)
-    config = first.found.get("config-file")
+def _parse_etcd_start(unit: Unit, start: Start) -> Settings:
+    without_file = etcd_settings(start.arguments, start.variables, version=unit.version)
+    config = without_file.found.get("config-file")
     text = unit.of_kind("config").get(config.value) if config else None
-    return first if text is None else etcd_settings(start.arguments, start.variables, text, unit.version)
+    return without_file if text is None else etcd_settings(start.arguments, start.variables, text, unit.version)
 
 
-def _completed(found: Mapping[str, Setting]) -> dict[str, Setting]:
-    given = {name: it for name, it in found.items() if it.value or it.filled}
+def _with_defaults(parsed: Mapping[str, Setting]) -> dict[str, Setting]:
+    given = {name: setting for name, setting in parsed.items() if setting.value or setting.filled}
     settings = with_etcd_defaults(given)
     return {"data-dir": Setting(f"{settings['name'].value}.etcd", "the default of --data-dir")} | settings
 
 
-def _outdated(unit: Unit, settings: Mapping[str, Setting]) -> Iterator[str]:
+def _describe_outdated(unit: Unit, settings: Mapping[str, Setting]) -> Iterator[str]:
     """Yield the differences to the running etcd: the files were edited since its start, or runbook misreads them."""
     if process := unit.process:
-        running = _completed(_etcd(unit, process).found)
+        running = _with_defaults(_parse_etcd_start(unit, process).found)
         for name in SAME:
-            was = running[name].value if name in running else "not set"
-            will = settings[name].value if name in settings else "not set"
-            if was != will:
-                yield f"--{name} is {was} in the running etcd, but {will} at its next start"
+            running_value = running[name].value if name in running else "not set"
+            next_value = settings[name].value if name in settings else "not set"
+            if running_value != next_value:
+                yield f"--{name} is {running_value} in the running etcd, but {next_value} at its next start"
 
 
 def api_server(unit: Unit) -> ApiServerConfig:
     """Return the settings of the API server's unit."""
     try:
-        read = kubernetes_settings(unit.start.arguments, API_SERVER)
+        parsed = kubernetes_settings(unit.start.arguments, API_SERVER)
     except ParseError as error:
-        read = Settings({}, (str(error),))
+        parsed = Settings({}, (str(error),))
     return ApiServerConfig(
-        **_shared(unit, API_SERVER, read.found),
-        listens=api_address(read.found),
-        unclear=tuple(_unclear(unit, read, dangers.NEEDED_OF_API)),
+        **_common_fields(unit, API_SERVER, parsed.found),
+        listens=api_address(parsed.found),
+        unclear=tuple(_describe_unclear(unit, parsed, dangers.NEEDED_OF_API)),
     )
 
 
-def _unclear(unit: Unit, read: Settings, needed: tuple[str, ...]) -> Iterator[str]:
-    yield from (*unit.start.faults, *read.faults)
+def _describe_unclear(unit: Unit, parsed: Settings, needed: tuple[str, ...]) -> Iterator[str]:
+    yield from (*unit.start.faults, *parsed.faults)
     for name in needed:
-        setting = read.found.get(name)
+        setting = parsed.found.get(name)
         if setting and setting.filled:
             resolver = "a shell" if unit.has_shell else "systemd"
             yield f"{setting.by} has {setting.filled}, which only {resolver} can resolve"
@@ -124,15 +128,15 @@ def _unclear(unit: Unit, read: Settings, needed: tuple[str, ...]) -> Iterator[st
             yield f"with {key}=, the service may see other files than the host"
 
 
-def _shared(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[str, Any]:
+def _common_fields(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[str, Any]:
     working_dir = "".join(unit.setting("WorkingDirectory")[-1:])
     home = unit.resolved(working_dir.removeprefix("-") or "/")
     needs_home = working_dir and not working_dir.startswith("-") and not home.filled
 
     def on_host(path: str) -> str | None:
-        whole = posixpath.normpath(posixpath.join(home.text, path))
-        is_known = path.startswith("/") or (whole.startswith("/") and not home.filled)
-        return whole if is_known else None
+        joined = posixpath.normpath(posixpath.join(home.text, path))
+        is_known = path.startswith("/") or (joined.startswith("/") and not home.filled)
+        return joined if is_known else None
 
     return {
         "origin": unit.facts.get("FragmentPath") or unit.name,

@@ -43,25 +43,25 @@ def read(arguments: Sequence[Word], environment: Mapping[str, Word]) -> Line:
         raise ParseError("its arguments are not -c and one text")
     if arguments[-1].filled:
         raise ParseError(f"its text has {arguments[-1].filled}")
-    *before, last = list(_commands(arguments[-1].text)) or [[]]
+    *before, last = list(_split_commands(arguments[-1].text)) or [[]]
     known = dict(environment)
     for name, *rest in before:
         if name == "export" and all(map(_ASSIGNMENT.fullmatch, rest)):
-            known |= _assigned(rest, known)
+            known |= _parse_assignments(rest, known)
         elif name not in _HARMLESS and not re.fullmatch("set -[eux]+", " ".join([name, *rest])):
             raise ParseError("it runs another command first")
     variables = dict(known)
     replaces = False
     while last and (_ASSIGNMENT.fullmatch(last[0]) or posixpath.basename(last[0]) in ("exec", "env")):
         replaces |= last[0] == "exec"
-        variables |= _assigned([last.pop(0)], variables)
-    words = [word for text in last for word in _expanded(text, known)]
+        variables |= _parse_assignments([last.pop(0)], variables)
+    words = [word for text in last for word in _expand_word(text, known)]
     if not words or words[0].filled:
         raise ParseError("it names no program")
     return Line(words[0].text, tuple(words[1:]), variables, replaces)
 
 
-def _commands(text: str) -> Iterator[list[str]]:
+def _split_commands(text: str) -> Iterator[list[str]]:
     """Yield the words of each command as they are written, without redirections of its output."""
     words: list[str] = []
     for token in _TOKEN.finditer(f"{text}\n"):
@@ -74,15 +74,15 @@ def _commands(text: str) -> Iterator[list[str]]:
             words = []
 
 
-def _assigned(words: Sequence[str], known: Mapping[str, Word]) -> dict[str, Word]:
+def _parse_assignments(words: Sequence[str], known: Mapping[str, Word]) -> dict[str, Word]:
     pairs = filter(None, map(_ASSIGNMENT.fullmatch, words))
-    return {pair[1]: _joined([piece for piece, _ in _pieces(pair[2], known)]) for pair in pairs}
+    return {pair[1]: _join_pieces([piece for piece, _ in _split_pieces(pair[2], known)]) for pair in pairs}
 
 
-def _expanded(text: str, known: Mapping[str, Word]) -> list[Word]:
+def _expand_word(text: str, known: Mapping[str, Word]) -> list[Word]:
     """Outside quotes, a variable's value is split into words."""
     words: list[list[Word]] = [[]]
-    for piece, splits in _pieces(text, known):
+    for piece, splits in _split_pieces(text, known):
         if piece.filled and not words[-1]:
             raise ParseError(f"{piece.filled[:40]} may stand for any flag")
         if piece.filled or not splits:
@@ -93,10 +93,10 @@ def _expanded(text: str, known: Mapping[str, Word]) -> list[Word]:
                 words.append([])
             else:
                 words[-1].append(Word(part))
-    return [_joined(pieces) for pieces in words if pieces]
+    return [_join_pieces(pieces) for pieces in words if pieces]
 
 
-def _pieces(text: str, known: Mapping[str, Word]) -> Iterator[tuple[Word, bool]]:
+def _split_pieces(text: str, known: Mapping[str, Word]) -> Iterator[tuple[Word, bool]]:
     """Yield the values that make up a word, each with whether the shell splits it."""
     for part in _PART.findall(text):
         if part.startswith("'") or part == '""':
@@ -117,7 +117,7 @@ def _value(part: str, known: Mapping[str, Word]) -> Word:
     return Word(part, part) if part.startswith(("$", "`")) else Word(part[-1])
 
 
-def _joined(pieces: Sequence[Word]) -> Word:
+def _join_pieces(pieces: Sequence[Word]) -> Word:
     if sum(len(piece.text) for piece in pieces) > LONGEST:
         raise ParseError(f"a word is longer than {LONGEST} characters")
     unresolved = next((piece.filled for piece in pieces if piece.filled), "")

@@ -53,38 +53,40 @@ def recent_log(name: str) -> tuple[str, ...]:
 
 def answered(name: str, result: Result) -> State:
     """Parse the answer to :func:`question`. Raises ParseError."""
-    head, cut, log = result.out.partition(log_lines.CUT)
-    if not cut:
+    head, separator, log = result.out.partition(log_lines.CUT)
+    if not separator:
         raise ParseError(f"`systemctl show {name}` fails: {result.tail(1) or 'no answer in time'}")
-    facts = {key: printable(value) for key, _, value in (line.partition("=") for line in head.splitlines())}
-    age, _, state = facts.get("Process", "").partition(" ")
-    lines = [] if "Obstacle" in facts else observing.lines_of(log)
-    wanting = (one for key in ("WantedBy", "RequiredBy", "TriggeredBy") for one in facts.get(key, "").split())
-    at_boot = facts.get("UnitFileState", "")
-    if at_boot == "disabled" and any(one.endswith((".service", ".socket")) for one in wanting):
+    properties = {key: printable(value) for key, _, value in (line.partition("=") for line in head.splitlines())}
+    age, _, state = properties.get("Process", "").partition(" ")
+    lines = [] if "Obstacle" in properties else observing.lines_of(log)
+    dependents = (
+        dependent for key in ("WantedBy", "RequiredBy", "TriggeredBy") for dependent in properties.get(key, "").split()
+    )
+    at_boot = properties.get("UnitFileState", "")
+    if at_boot == "disabled" and any(dependent.endswith((".service", ".socket")) for dependent in dependents):
         at_boot = "indirect"
     return State(
-        load=facts.get("LoadState", ""),
-        active=facts.get("ActiveState", ""),
+        load=properties.get("LoadState", ""),
+        active=properties.get("ActiveState", ""),
         at_boot=at_boot,
-        is_held=unit.hold_of(name) in facts.get("DropInPaths", "").split(),
-        restarts=whole(facts.get("NRestarts", "")) or 0,
+        is_held=unit.hold_of(name) in properties.get("DropInPaths", "").split(),
+        restarts=whole(properties.get("NRestarts", "")) or 0,
         age=whole(age),
         frozen=state == "T",
-        exit=None if age else observing.with_log(_exit(facts, lines), lines),
+        exit=None if age else observing.with_log(_parse_exit(properties, lines), lines),
         log=observing.sentences(lines) if age else (),
-        is_obstructed="Obstacle" in facts,
+        is_obstructed="Obstacle" in properties,
     )
 
 
-def _exit(facts: dict[str, str], lines: list[str]) -> Exit:
-    if "Obstacle" in facts:
-        return Exit(1, fatal=(f"systemd does not start it: {redact(facts['Obstacle'])}",))
-    if whole(facts.get("MainPID", "")) and facts.get("NRestarts") != "0":
+def _parse_exit(properties: dict[str, str], lines: list[str]) -> Exit:
+    if "Obstacle" in properties:
+        return Exit(1, fatal=(f"systemd does not start it: {redact(properties['Obstacle'])}",))
+    if whole(properties.get("MainPID", "")) and properties.get("NRestarts") != "0":
         return Exit()  # systemd has started the next process already, and has forgotten the exit code
-    code = whole(facts.get("ExecMainStatus", "")) or 0
-    result = facts.get("Result")
-    if facts.get("ExecMainCode") in _BY_SIGNAL:
+    code = whole(properties.get("ExecMainStatus", "")) or 0
+    result = properties.get("Result")
+    if properties.get("ExecMainCode") in _BY_SIGNAL:
         code += 128
     if code in _NOT_STARTED or result == "resources" or (result == "exit-code" and not code):
         step = f"status={code}/{_NOT_STARTED[code]}" if code in _NOT_STARTED else f"result {result}"

@@ -29,11 +29,11 @@ wait a minute for its watches."""
 class Units(Editor):
     """A run holds a unit down with a drop-in, and removes that to start it; see ``scripts/units.sh``."""
 
-    def _units(self, services: Sequence[str] = COMPONENTS) -> list[str]:
+    def _unit_names(self, services: Sequence[str] = COMPONENTS) -> list[str]:
         return [self.target.plan.runs_as.unit_of(name) for name in services if self.target.runs_service(name)]
 
     @property
-    def _saved(self) -> str:
+    def _saved_dir(self) -> str:
         return path_in_run_dir(self.target, "manifests")
 
     def _script(self, text: str, *words: str, timeout: float = 0.0, changes: bool = True) -> Command:
@@ -41,18 +41,18 @@ class Units(Editor):
             text, unit.DIRECTORY, *words, timeout=timeout or self.target.plan.timeouts.command, changes=changes
         )
 
-    def _look(self, says: str, text: str, *words: str) -> Probe:
-        return probe(says, self._script(text, *words), yes)
+    def _script_probe(self, description: str, text: str, *words: str) -> Probe:
+        return probe(description, self._script(text, *words), yes)
 
     def read_config(self) -> Command:
         """Read the units of all services on the host."""
-        return unit.read(*self._units())
+        return unit.read(*self._unit_names())
 
     def parse_config(self, result: Result) -> HostConfig:
         """Parse the units of etcd and the API server."""
-        found = unit.units(result.out)
-        etcd = found.get("".join(self._units([ETCD])))
-        api = found.get("".join(self._units([API_SERVER])))
+        units = unit.units(result.out)
+        etcd = units.get("".join(self._unit_names([ETCD])))
+        api = units.get("".join(self._unit_names([API_SERVER])))
         return host_config.of_units(etcd, api)
 
     def settings_in(self, result: Result) -> list[str]:
@@ -66,36 +66,36 @@ class Units(Editor):
         }
         settings = {ETCD: config.member, API_SERVER: config.api}
         files = {name: observing.needed_files(settings.get(name)) for name in units}
-        asked = {name: state.question(own, with_log=name in failing) for name, own in units.items()}
+        questions = {name: state.question(unit_name, with_log=name in failing) for name, unit_name in units.items()}
         for name in units:
             if question := access.question(settings.get(name)):
-                asked[f"{name} access"] = question
+                questions[f"{name} access"] = question
         member = config.member if ETCD in units else None
         if member and member.readable and member.command_line and not member.has_started_so:
-            asked[f"{ETCD} flags"] = flag_trial.question(member.program, member)
-        answers = yield asked | {f"{name} files": observing.files_question(files[name]) for name in units}
+            questions[f"{ETCD} flags"] = flag_trial.question(member.program, member)
+        answers = yield questions | {f"{name} files": observing.files_question(files[name]) for name in units}
         services = []
-        for name, own in units.items():
-            seen = state.answered(own, answers[name])
+        for name, unit_name in units.items():
+            unit_state = state.answered(unit_name, answers[name])
             service = Service(
                 name,
-                own,
+                unit_name,
                 is_unit=True,
                 show_log=self.show_log(name),
-                recent_log=state.recent_log(own) if name == ETCD else (),
-                halt=(f"systemctl stop {shlex.quote(own)}",) if name == ETCD else (),
-                configured=seen.load != "not-found" and not seen.is_held,
-                invalid="" if seen.load in ("loaded", "not-found") else f"systemd has it as {seen.load}",
+                recent_log=state.recent_log(unit_name) if name == ETCD else (),
+                halt=(f"systemctl stop {shlex.quote(unit_name)}",) if name == ETCD else (),
+                configured=unit_state.load != "not-found" and not unit_state.is_held,
+                invalid="" if unit_state.load in ("loaded", "not-found") else f"systemd has it as {unit_state.load}",
                 missing=tuple(observing.missing(files[name], observing.kinds(files[name], answers[f"{name} files"]))),
                 access=access.answered(settings.get(name), answers.get(f"{name} access")),
-                at_boot=seen.at_boot,
-                running=not seen.exit,
-                frozen=seen.frozen,
-                age=seen.age,
-                restarts=seen.restarts,
-                switched_off=seen.active == "inactive",
-                exit=seen.exit,
-                log=seen.log,
+                at_boot=unit_state.at_boot,
+                running=not unit_state.exit,
+                frozen=unit_state.frozen,
+                age=unit_state.age,
+                restarts=unit_state.restarts,
+                switched_off=unit_state.active == "inactive",
+                exit=unit_state.exit,
+                log=unit_state.log,
             )
             if member and (trial := answers.get(f"{name} flags")):
                 service = flag_trial.with_answer(service, member, trial)
@@ -112,90 +112,96 @@ class Units(Editor):
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """One copy, named after the unit, has the text of all its files."""
-        return tuple(self._units(services or COMPONENTS))
+        return tuple(self._unit_names(services or COMPONENTS))
 
     def save_config(self) -> Command:
         """Save each unit's file, drop-ins, environment files and configuration file."""
-        return self._script(scripts.SAVE, self._saved, *self._units())
+        return self._script(scripts.SAVE, self._saved_dir, *self._unit_names())
 
     def unsave_config(self) -> Command:
         """Remove the copies of the units that are not held."""
-        return self._script(scripts.UNSAVE, self._saved, *self._units())
+        return self._script(scripts.UNSAVE, self._saved_dir, *self._unit_names())
 
     def config_unchanged(self) -> Probe:
         """No unit's files differ from their copy."""
-        says = "the units' files are unchanged since they were saved"
-        return self._look(says, scripts.COMPARE, self._saved, "unchanged", *self._units())
+        description = "the units' files are unchanged since they were saved"
+        return self._script_probe(description, scripts.COMPARE, self._saved_dir, "unchanged", *self._unit_names())
 
     def config_present(self) -> Probe:
         """No unit is held, and none differs from a copy that the run still has."""
-        return self._look("no unit is held", scripts.COMPARE, self._saved, "present", *self._units())
+        return self._script_probe("no unit is held", scripts.COMPARE, self._saved_dir, "present", *self._unit_names())
 
     def read_config_and_copies(self) -> Command:
         """Print the text of each unit's files, in place and as saved."""
-        return self._script(scripts.READ_WITH_COPIES, self._saved, *self._units(), changes=False)
+        return self._script(scripts.READ_WITH_COPIES, self._saved_dir, *self._unit_names(), changes=False)
 
     def accept_config(self, name: str, sha256: str) -> Command:
         """Save the unit's files again. The former copy is kept next to the new one."""
-        return self._script(scripts.ACCEPT, self._saved, sha256, name)
+        return self._script(scripts.ACCEPT, self._saved_dir, sha256, name)
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Hold the units, stop them, and wait."""
         limit = self.target.plan.timeouts.stop
         commands = []
         for group, grace in GRACE:
-            if units := self._units([name for name in services if name in group]):
+            if units := self._unit_names([name for name in services if name in group]):
                 times = (str(int(min(grace, limit / 2))), str(int(limit)))
-                words = (self._saved, self.target.generation_dir, self.target.inputs.run, *times, *units)
+                words = (self._saved_dir, self.target.generation_dir, self.target.inputs.run, *times, *units)
                 command = self._script(scripts.STOP, *words, timeout=limit + self.target.plan.timeouts.command)
                 commands.append(replace(command, waits_for=f"{', '.join(units)} to stop"))
         return commands
 
     def stopped(self, *services: str) -> Probe:
         """The units are held, and down."""
-        units = self._units(services)
+        units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
-        return self._look(f"{', '.join(units)} stopped, and held by a drop-in", scripts.STOPPED, self._saved, *units)
+        return self._script_probe(
+            f"{', '.join(units)} stopped, and held by a drop-in", scripts.STOPPED, self._saved_dir, *units
+        )
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """Remove the drop-ins, and start the units without waiting."""
-        words = ("", "".join(self._units([unless])), "lift" if lift else "")
-        return self._script(scripts.START, self._saved, *words, *self._units(services))
+        words = ("", "".join(self._unit_names([unless])), "lift" if lift else "")
+        return self._script(scripts.START, self._saved_dir, *words, *self._unit_names(services))
 
     def undo_stop(self, *services: str) -> Command:
         """Remove the drop-ins. A unit that was down before stays down."""
         lift = "lift" if self.target.inputs.generation.is_rollback else ""
-        return self._script(scripts.START, self._saved, self.target.generation_dir, "", lift, *self._units(services))
+        return self._script(
+            scripts.START, self._saved_dir, self.target.generation_dir, "", lift, *self._unit_names(services)
+        )
 
     def enabled(self, *services: str) -> Probe:
         """The units are not held, and their files are as saved."""
-        units = self._units(services)
+        units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
-        return self._look(
-            f"{', '.join(units)} not held, and unchanged", scripts.COMPARE, self._saved, "enabled", *units
+        return self._script_probe(
+            f"{', '.join(units)} not held, and unchanged", scripts.COMPARE, self._saved_dir, "enabled", *units
         )
 
     def running(self, *services: str) -> Probe:
         """Each unit has its process."""
-        units = self._units(services)
+        units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
-        return self._look(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
+        return self._script_probe(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
 
     def etcd_serves_peers(self) -> Probe:
         """The peer port answers. With Kubespray's settings too, a member first compares its data with its peers'."""
         address = "".join(self.target.node.peer_urls[:1]).partition("//")[2]
-        return self._look("etcd answers its peers", scripts.SERVES_PEERS, str(peer_port(self.target.node)), address)
+        return self._script_probe(
+            "etcd answers its peers", scripts.SERVES_PEERS, str(peer_port(self.target.node)), address
+        )
 
     def running_log(self, name: str, lines: int) -> Command:
         """Read the journal."""
-        return self._script(scripts.RUNNING_LOG, *self._units([name]), str(lines), changes=False)
+        return self._script(scripts.RUNNING_LOG, *self._unit_names([name]), str(lines), changes=False)
 
     def log_tail(self, name: str) -> Probe:
         """Report why the unit's last process has ended, if it has none now."""
-        (unit_name,) = self._units([name])
+        (unit_name,) = self._unit_names([name])
 
         def judge(result: Result) -> str:
             try:
@@ -212,25 +218,25 @@ class Units(Editor):
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, or the unit's."""
-        words = (*self._units([ETCD]), destination, self.target.plan.tools.etcd, series)
+        words = (*self._unit_names([ETCD]), destination, self.target.plan.tools.etcd, series)
         command = self._script(scripts.KEEP_SERVER, *words, timeout=self.target.plan.timeouts.restore)
         return replace(command, optional=not series)
 
     def stop_by_hand(self) -> Sequence[str]:
         """Hold and stop the units of the API server and etcd."""
-        units = self._units((API_SERVER, ETCD))
+        units = self._unit_names((API_SERVER, ETCD))
         holds = [
             f"mkdir -p -m 755 {hold.rpartition('/')[0]} && printf '[Unit]\\nConditionPathExists=!%s\\n' {hold} > {hold}"
             for hold in map(unit.hold_of, units)
         ]
-        marks = [f"cp {unit.hold_of(name)} {shlex.quote(f'{self._saved}/.{name}.held')}" for name in units]
+        marks = [f"cp {unit.hold_of(name)} {shlex.quote(f'{self._saved_dir}/.{name}.held')}" for name in units]
         stop = f"systemctl daemon-reload && systemctl stop {' '.join(units)}"
         return [*holds, *marks, comment("this must succeed"), stop]
 
     def start_by_hand(self) -> Sequence[str]:
         """Remove the drop-ins, and start the units."""
-        units = self._units()
-        marks = " ".join(shlex.quote(f"{self._saved}/.{name}.held") for name in units)
+        units = self._unit_names()
+        marks = " ".join(shlex.quote(f"{self._saved_dir}/.{name}.held") for name in units)
         return [
             f"rm -f {' '.join(map(unit.hold_of, units))} && systemctl daemon-reload &&",
             f"  systemctl start --no-block {' '.join(units)} && rm -f {marks}",
@@ -238,9 +244,9 @@ class Units(Editor):
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Write each saved file back. Its owner and mode stay."""
-        copies = (shlex.quote(f"{self._saved}/.{name}.files") for name in files)
-        back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
-        writes = [f"(cd {at} && {back})" for at in copies]
+        copies = (shlex.quote(f"{self._saved_dir}/.{name}.files") for name in files)
+        write_back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
+        writes = [f"(cd {directory} && {write_back})" for directory in copies]
         return [*writes, comment("first remove any new drop-in"), "systemctl daemon-reload"]
 
     # For repairs. Except for a fence, they stop only etcd.
@@ -251,41 +257,49 @@ class Units(Editor):
 
     def save_and_stop(self, *services: str) -> list[Command]:
         """Save the files as they are now, so that a correction during a halt is kept, and hold the unit."""
-        return [*(self._script(scripts.KEEP, self._saved, one) for one in self._units(services)), *self.stop(*services)]
+        return [
+            *(self._script(scripts.KEEP, self._saved_dir, unit_name) for unit_name in self._unit_names(services)),
+            *self.stop(*services),
+        ]
 
     def put_back(self, *services: str) -> list[Action]:
         """force-new-cluster never comes back. A unit that was down before stays down."""
-        words = (self._saved, self.target.generation_dir, "", "")
-        return [*self.edit_etcd(), *(self._script(scripts.PUT_BACK, *words, one) for one in self._units(services))]
+        words = (self._saved_dir, self.target.generation_dir, "", "")
+        return [
+            *self.edit_etcd(),
+            *(self._script(scripts.PUT_BACK, *words, unit_name) for unit_name in self._unit_names(services)),
+        ]
 
     def are_back(self, *services: str) -> Probe:
         """This run does not hold the unit any more."""
-        (own,) = self._units(services)
-        return self._look(f"{own} may start again", scripts.ARE_BACK, self._saved, own)
+        (unit_name,) = self._unit_names(services)
+        return self._script_probe(f"{unit_name} may start again", scripts.ARE_BACK, self._saved_dir, unit_name)
 
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Change the values in whichever of the unit's files has them."""
-        words = (self._saved, *self._units([ETCD]))
+        words = (self._saved_dir, *self._unit_names([ETCD]))
         link = path_in_run_dir(self.target, "etcd-config")
         change = partial(etcd_config.mended, members=members)
         return [
             self._script(scripts.LINK_CONFIG, *words, link),
             *edit_and_check(
-                self.target, link, etcd_config.mending(members), change, keep=f"{self._saved}/config.before"
+                self.target, link, etcd_config.mending(members), change, keep=f"{self._saved_dir}/config.before"
             ),
             self._script(scripts.EDIT, *words, members),
         ]
 
     def etcd_mended(self, members: str = "") -> Probe:
         """No plan prepares a unit for a restore, so there are no ``members``."""
-        says = "the unit may start, without force-new-cluster"
+        description = "the unit may start, without force-new-cluster"
         return probe(
-            says, self._script(scripts.MENDED, *self._units([ETCD]), repair_files.wal(self.target.node)), _unmended
+            description,
+            self._script(scripts.MENDED, *self._unit_names([ETCD]), repair_files.wal(self.target.node)),
+            _judge_mended,
         )
 
     def wake(self, *services: str) -> Command:
         """Start these units if they have no process."""
-        return self._script(scripts.WAKE, *self._units(services))
+        return self._script(scripts.WAKE, *self._unit_names(services))
 
     def undo_wake(self) -> list[Command]:
         """Systemd was not started."""
@@ -293,7 +307,7 @@ class Units(Editor):
 
     def retire(self) -> Command:
         """The drop-in stays."""
-        return self._script(scripts.RETIRE, self._saved, self.target.plan.runs_as.etcd_unit)
+        return self._script(scripts.RETIRE, self._saved_dir, self.target.plan.runs_as.etcd_unit)
 
     def forget_retired(self) -> list[Command]:
         """The start has removed the drop-in."""
@@ -301,7 +315,7 @@ class Units(Editor):
 
     def fence(self) -> list[Action]:
         """Give each unit a drop-in that belongs to no run, and stop it."""
-        return [self.fence_units(grace, *units) for group, grace in GRACE if (units := self._units(group))]
+        return [self.fence_units(grace, *units) for group, grace in GRACE if (units := self._unit_names(group))]
 
     def fence_units(self, grace: float, *units: str) -> Command:
         """Do that for those of these units that the host has. ``grace`` is the seconds until SIGKILL."""
@@ -310,7 +324,7 @@ class Units(Editor):
         return self._script(scripts.FENCE, *words, timeout=limit + self.target.plan.timeouts.command)
 
 
-def _unmended(result: Result) -> str:
+def _judge_mended(result: Result) -> str:
     """Judge the output of mended.sh."""
     try:
         forces = result.ok and etcd_config.mended(result.out) != result.out

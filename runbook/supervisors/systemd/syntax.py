@@ -22,7 +22,7 @@ _PIECE = re.compile(r"""\s+|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|((?:\\.|[^\s
 def service_settings(text: str) -> Iterator[tuple[str, str]]:
     """Yield each key and value of the section ``[Service]``."""
     section = ""
-    for line in _joined(text):
+    for line in _logical_lines(text):
         if line.startswith("["):
             section = line
         elif section == "[Service]" and "=" in line:
@@ -30,7 +30,7 @@ def service_settings(text: str) -> Iterator[tuple[str, str]]:
             yield key.strip(BLANK), value.strip(BLANK)
 
 
-def _joined(text: str) -> Iterator[str]:
+def _logical_lines(text: str) -> Iterator[str]:
     """Yield the lines without comments. A backslash at the end joins two lines, also across a comment."""
     parts: list[str] = []
     for line in re.split(r"\r\n|[\r\n]", text.removeprefix("\ufeff")):
@@ -54,20 +54,20 @@ def words(text: str, *, escapes: bool = True) -> list[str]:
 
     Without ``escapes``, a backslash only protects the next character, as in the value of a variable.
     """
-    found: list[list[str]] = []
-    apart = True
+    word_parts: list[list[str]] = []
+    starts_word = True
     for piece in _PIECE.finditer(text):
         if piece[4]:
             raise ParseError(f"a quote or a backslash has no end in {text[:80]!r}")
         if piece.lastindex:
-            if apart:
-                found.append([])
-            found[-1].append(_ESCAPE.sub(_unescaped if escapes else r"\1", piece[piece.lastindex]))
-        apart = not piece.lastindex
-    return ["".join(parts) for parts in found]
+            if starts_word:
+                word_parts.append([])
+            word_parts[-1].append(_ESCAPE.sub(_unescape if escapes else r"\1", piece[piece.lastindex]))
+        starts_word = not piece.lastindex
+    return ["".join(parts) for parts in word_parts]
 
 
-def _unescaped(escape: re.Match[str]) -> str:
+def _unescape(escape: re.Match[str]) -> str:
     code = escape[1]
     if len(code) == 3:
         return chr(int(code[1:], 16) if code[0] == "x" else int(code, 8))
@@ -76,8 +76,8 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 def specified(text: str, specifiers: Mapping[str, str]) -> Word:
     """Resolve every ``%X``. An unknown one stays, and marks the word."""
-    unknown = (found[0] for found in re.finditer("%(.)", text) if found[1] not in specifiers)
-    return Word(re.sub("%(.)", lambda found: specifiers.get(found[1], found[0]), text), next(unknown, ""))
+    unknown = (match[0] for match in re.finditer("%(.)", text) if match[1] not in specifiers)
+    return Word(re.sub("%(.)", lambda match: specifiers.get(match[1], match[0]), text), next(unknown, ""))
 
 
 def expanded(word: Word, variables: Mapping[str, Word]) -> list[Word]:
@@ -87,21 +87,21 @@ def expanded(word: Word, variables: Mapping[str, Word]) -> list[Word]:
     """
     if word.text.startswith("$") and not word.text.startswith(("${", "$$")):
         value = variables.get(word.text[1:], Word(""))
-        return [Word(one, value.filled) for one in words(value.text, escapes=False)]
-    filled = word.filled
+        return [Word(part, value.filled) for part in words(value.text, escapes=False)]
+    unresolved = word.filled
     length = 0
 
-    def value_of(found: re.Match[str]) -> str:
-        nonlocal filled, length
-        value = Word("$") if found[1] is None else variables.get(found[1], Word(""))
-        filled = filled or value.filled
+    def value_of(match: re.Match[str]) -> str:
+        nonlocal unresolved, length
+        value = Word("$") if match[1] is None else variables.get(match[1], Word(""))
+        unresolved = unresolved or value.filled
         length += len(value.text)
         if length > LONGEST:
             raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
         return value.text
 
     text = re.sub(r"\$\$|\$\{([^}$]*)\}", value_of, word.text)
-    return [Word(text, filled)]
+    return [Word(text, unresolved)]
 
 
 _COMMENT = re.compile(r"[#;][^\r\n]*")
@@ -116,36 +116,36 @@ def environment_file(text: str) -> dict[str, str]:
 
     Quotes count only at the start of a value, or after other quotes. There are no comments behind a value.
     """
-    found = {}
-    at = 0
-    while (at := _end(_SPACE, text, at)) < len(text):
-        if comment := _COMMENT.match(text, at):
-            at = comment.end()
-            following = text[at + 1 : _end(_KEY, text, at + 1) + 1].strip(BLANK)
+    variables = {}
+    position = 0
+    while (position := _match_end(_SPACE, text, position)) < len(text):
+        if comment := _COMMENT.match(text, position):
+            position = comment.end()
+            following = text[position + 1 : _match_end(_KEY, text, position + 1) + 1].strip(BLANK)
             if comment[0].endswith("\\") and following.endswith("=") and not _COMMENT.match(following):
                 raise ParseError(f"the comment above {following[:80]} ends with a backslash, which may hide that line")
             continue
-        key_end = _end(_KEY, text, at)
-        key = text[at:key_end].rstrip(BLANK)
-        at = key_end
-        if text.startswith("=", at):
-            value, at = _value(text, at + 1)
+        key_end = _match_end(_KEY, text, position)
+        key = text[position:key_end].rstrip(BLANK)
+        position = key_end
+        if text.startswith("=", position):
+            value, position = _value(text, position + 1)
             if NAME.fullmatch(key):
-                found[key] = value
-    return found
+                variables[key] = value
+    return variables
 
 
-def _end(pattern: re.Pattern[str], text: str, at: int) -> int:
-    match = pattern.match(text, at)
-    return match.end() if match else at
+def _match_end(pattern: re.Pattern[str], text: str, position: int) -> int:
+    match = pattern.match(text, position)
+    return match.end() if match else position
 
 
-def _value(text: str, at: int) -> tuple[str, int]:
+def _value(text: str, position: int) -> tuple[str, int]:
     parts = []
-    while quoted := _QUOTED.match(text, at):
+    while quoted := _QUOTED.match(text, position):
         parts.append(quoted[1] if quoted[2] is None else re.sub(r'\\(["\\`$])|\\\n', r"\1", quoted[2]))
-        at = quoted.end()
-    bare = _BARE.match(text, at)
+        position = quoted.end()
+    bare = _BARE.match(text, position)
     assert bare  # noqa: S101 - it also matches nothing
     kept = bare[1].rstrip(" \t")
     if _ends_with_escape(kept):  # an escaped blank at the end stays

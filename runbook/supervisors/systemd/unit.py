@@ -29,11 +29,11 @@ ASK = 20.0
 def files_in(saved: bytes) -> dict[str, bytes]:
     """Split the text of a unit's files, as ``settings`` in ``scripts/units.sh`` prints it, by their paths."""
     _, *parts = re.split(rb"(?:\A|\n)# (/\S+)\n", saved.removesuffix(b"\n"))
-    found: dict[str, bytes] = {}
+    files: dict[str, bytes] = {}
     paths = (path.decode(errors="replace") for path in parts[::2])
     for path, text in zip(paths, parts[1::2], strict=True):
-        found[path] = found.get(path, b"") + text
-    return found
+        files[path] = files.get(path, b"") + text
+    return files
 
 
 def hold_of(unit: str) -> str:
@@ -76,16 +76,16 @@ class Unit:
 
     def of_kind(self, kind: str) -> dict[str, str]:
         """Return the parts of one kind, by name."""
-        return {name: text for its, name, text in self.parts if its == kind}
+        return {name: text for part_kind, name, text in self.parts if part_kind == kind}
 
-    def _lines(self, kind: str, between: str) -> dict[str, str]:
-        lines = (line.partition(between) for text in self.of_kind(kind).values() for line in text.split("\n"))
+    def _key_values(self, kind: str, separator: str) -> dict[str, str]:
+        lines = (line.partition(separator) for text in self.of_kind(kind).values() for line in text.split("\n"))
         return {key: value for key, _, value in lines if key}
 
     @cached_property
     def facts(self) -> dict[str, str]:
         """The properties of ``systemctl show``."""
-        return self._lines("begin", "=")
+        return self._key_values("begin", "=")
 
     def list_settings(self) -> list[str]:
         """Return its properties and files, without what a start or a crash changes."""
@@ -94,8 +94,8 @@ class Unit:
             for key, value in self.facts.items()
             if key not in ("ActiveState", "MainPID")
         ]
-        of_process = ("begin", "environment", "arguments", "same-program")
-        files = [" ".join(part) for part in self.parts if part[0] not in of_process]
+        process_kinds = ("begin", "environment", "arguments", "same-program")
+        files = [" ".join(part) for part in self.parts if part[0] not in process_kinds]
         return [*properties, *files]
 
     @property
@@ -121,7 +121,7 @@ class Unit:
     @property
     def followers(self) -> list[str]:
         """The units that systemd stops together with this one."""
-        return [one for key in ("RequiredBy", "BoundBy", "ConsistsOf") for one in self.facts.get(key, "").split()]
+        return [name for key in ("RequiredBy", "BoundBy", "ConsistsOf") for name in self.facts.get(key, "").split()]
 
     @property
     def program(self) -> str:
@@ -135,8 +135,8 @@ class Unit:
 
     @property
     def _executable(self) -> str:
-        found = re.match(r"\{ path=(\S+) ", self.facts.get("ExecStart", ""))
-        return found[1] if found else ""
+        match = re.match(r"\{ path=(\S+) ", self.facts.get("ExecStart", ""))
+        return match[1] if match else ""
 
     @property
     def wrapper(self) -> str:
@@ -146,8 +146,8 @@ class Unit:
     @property
     def version(self) -> str:
         """The version that the program reports, without a ``v``."""
-        found = re.search(r"\d+\.\d+\.\d+", "".join(self.of_kind("program").values())[:200])
-        return found[0] if found else ""
+        match = re.search(r"\d+\.\d+\.\d+", "".join(self.of_kind("program").values())[:200])
+        return match[0] if match else ""
 
     def runs(self, program: str) -> bool:
         """Return True if the unit starts this program, and not a script."""
@@ -155,37 +155,37 @@ class Unit:
 
     def owner(self, kind: str) -> int | None:
         """Return the numeric ``user`` or ``group``; None if the unit names none."""
-        return whole(self._lines("machine", " ").get(kind, ""))
+        return whole(self._key_values("machine", " ").get(kind, ""))
 
     @property
     def login_group(self) -> str:
         """The primary group of its user; "" if the unit names none."""
-        return self._lines("machine", " ").get("login-group", "")
+        return self._key_values("machine", " ").get("login-group", "")
 
     @cached_property
-    def _service(self) -> dict[str, list[str]]:
-        found: dict[str, list[str]] = {}
+    def _service_settings(self) -> dict[str, list[str]]:
+        settings: dict[str, list[str]] = {}
         for text in self.of_kind("file").values():
             for key, value in syntax.service_settings(text):
                 if value:
-                    found.setdefault(key, []).append(value)
+                    settings.setdefault(key, []).append(value)
                 else:  # an empty value resets the list
-                    found[key] = []
-        return found
+                    settings[key] = []
+        return settings
 
     def setting(self, key: str) -> list[str]:
         """Return the values of a key in ``[Service]``, from the unit's file and its drop-ins."""
-        return self._service.get(key, [])
+        return self._service_settings.get(key, [])
 
     def resolved(self, text: str) -> Word:
         """Resolve the specifiers in a value."""
-        machine = self._lines("machine", " ")
+        machine = self._key_values("machine", " ")
         host = machine.get("host", "")
         stem = self.name.removesuffix(".service")
         prefix, _, instance = stem.partition("@")
-        own = {"n": self.name, "N": stem, "p": prefix, "i": instance, "m": machine.get("machine", "")}
-        places = {"S": "/var/lib", "E": "/etc", "t": "/run", "L": "/var/log", "C": "/var/cache"}
-        return syntax.specified(text, {"%": "%", "H": host, "l": host.partition(".")[0], **own, **places})
+        names = {"n": self.name, "N": stem, "p": prefix, "i": instance, "m": machine.get("machine", "")}
+        directories = {"S": "/var/lib", "E": "/etc", "t": "/run", "L": "/var/log", "C": "/var/cache"}
+        return syntax.specified(text, {"%": "%", "H": host, "l": host.partition(".")[0], **names, **directories})
 
     @cached_property
     def start(self) -> Start:
@@ -205,12 +205,14 @@ class Unit:
     def _variables(self) -> dict[str, Word]:
         """An environment file overrides ``Environment=``, whatever their order is."""
         pairs = (word.partition("=") for value in self.setting("Environment") for word in syntax.words(value))
-        found = {name: self.resolved(value) for name, equals, value in pairs if equals and syntax.NAME.fullmatch(name)}
+        variables = {
+            name: self.resolved(value) for name, equals, value in pairs if equals and syntax.NAME.fullmatch(name)
+        }
         for kind, _, text in self.parts:
             if kind == "variables":
-                found |= {name: Word(value) for name, value in syntax.environment_file(text).items()}
+                variables |= {name: Word(value) for name, value in syntax.environment_file(text).items()}
         unset = {word for value in self.setting("UnsetEnvironment") for word in syntax.words(value)}
-        return {name: word for name, word in found.items() if not unset & {name, f"{name}={word.text}"}}
+        return {name: word for name, word in variables.items() if not unset & {name, f"{name}={word.text}"}}
 
     def _arguments(self, variables: Mapping[str, Word]) -> tuple[Word, ...]:
         lines = [syntax.words(value) for value in self.setting("ExecStart")]
@@ -221,7 +223,7 @@ class Unit:
         words = map(self.resolved, rest[1:] if "@" in prefixes else rest)
         if ":" in prefixes:
             return tuple(words)
-        return tuple(one for word in words for one in syntax.expanded(word, variables))
+        return tuple(argument for word in words for argument in syntax.expanded(word, variables))
 
     @property
     def process(self) -> Start | None:
@@ -229,7 +231,7 @@ class Unit:
         program, *arguments = "".join(self.of_kind("arguments").values()).removesuffix("\n").split("\n")
         if posixpath.basename(program) != posixpath.basename(self.program):  # systemd has yet to start it
             return None
-        variables = {name: Word(value) for name, value in self._lines("environment", "=").items()}
+        variables = {name: Word(value) for name, value in self._key_values("environment", "=").items()}
         return Start(tuple(map(Word, arguments)), variables)
 
     @property
@@ -242,23 +244,23 @@ class Unit:
 @lru_cache(maxsize=16)
 def units(text: str) -> Mapping[str, Unit]:
     """Parse the answer to :func:`read`, by name. Other lines, and a unit that is cut off, are left out."""
-    found: dict[str, Unit] = {}
+    by_name: dict[str, Unit] = {}
     parts: list[tuple[str, str, str]] = []
     for line in text.splitlines():
         if not line.startswith(PREFIX):
             continue
         kind, *words = line.removeprefix(PREFIX).split(" ")
-        name, content = _decoded(words)
+        name, content = _decode_name_and_content(words)
         if kind == "begin":
             parts = []
         parts.append((kind, name, content))
         if kind == "end" and parts[0][:2] == ("begin", name):
-            found[name] = Unit(name, tuple(parts))
+            by_name[name] = Unit(name, tuple(parts))
             parts = []
-    return found
+    return by_name
 
 
-def _decoded(words: Sequence[str]) -> list[str]:
+def _decode_name_and_content(words: Sequence[str]) -> list[str]:
     try:
         return [base64.b64decode(word, validate=True).decode(errors="replace") for word in [*words, "", ""][:2]]
     except ValueError:

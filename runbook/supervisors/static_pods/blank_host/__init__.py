@@ -47,5 +47,5 @@ def places(node: Node) -> tuple[str, ...]:
 
 def donor(plan: Plan, absent: Collection[str]) -> str:
     """Return the witness of the first change of the member list, because the files are issued before that."""
-    first = next(at for at, repair in enumerate(plan.repair) if repair.changes_members)
+    first = next(index for index, repair in enumerate(plan.repair) if repair.changes_members)
     return repair_order.witness_of(plan, first, absent)

@@ -30,20 +30,20 @@ ERRORS = Script("observe.ERRORS", observing.TELLING + load(__file__, "errors"))
 FLAGS_OF_IMAGE = Script("observe.FLAGS_OF_IMAGE", tools.FIND + flag_trial.TRY_FLAGS + load(__file__, "flags_of_image"))
 _NOT_INSTALLED = 127
 _NO_DIRECTORY = 3
-_RECENT = 600
+_RECENT_SECONDS = 600
 """Seconds for which a container must run before the kubelet, too, forgets the exit before it."""
-_SETTLES = 3
+_SETTLE_SECONDS = 3
 """Seconds in which the kubelet starts a container, or a container finds a wrong flag."""
-_PAUSE = read_only_command("sleep", str(_SETTLES))
+_PAUSE = read_only_command("sleep", str(_SETTLE_SECONDS))
 
 
 def observe(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
     """Look twice if the kubelet may be about to start something."""
-    seen = yield from _look(target, config, failing)
-    if any(map(_is_unsettled, seen.services)):
+    observation = yield from _observe_once(target, config, failing)
+    if any(map(_is_unsettled, observation.services)):
         yield {"pause": _PAUSE}
-        seen = yield from _look(target, config, failing)
-    return seen
+        observation = yield from _observe_once(target, config, failing)
+    return observation
 
 
 def further_questions(target: Target) -> list[Command]:
@@ -57,7 +57,7 @@ def further_questions(target: Target) -> list[Command]:
         read_only_script(FLAGS_OF_IMAGE, "$IMAGE", "$ETCD", "$FLAGS"),
         flag_trial.ANY_QUESTION,
         uncontained(target, target.node.paths.manifests, "$COMPONENT"),
-        *_is_blank(target).values(),
+        *_blank_host_questions(target).values(),
         _PAUSE,
     ]
 
@@ -77,7 +77,7 @@ def lacks_image(answer: Result) -> bool:
     return "no such image" in answer.err
 
 
-def _is_blank(target: Target) -> dict[str, Command]:
+def _blank_host_questions(target: Target) -> dict[str, Command]:
     return {
         "blank": read_only_script(blank_host.IS_BLANK, *blank_host.places(target.node)),
         "kubeadm": read_only_command("kubeadm", "version"),
@@ -91,11 +91,11 @@ def _is_unsettled(service: Service) -> bool:
     if service.running or service.invalid or (ended and not ended.is_from_outside):
         return False
     ended_ago = ended.ago if ended else None
-    return any(ago is not None and ago < _SETTLES for ago in (service.changed_ago, ended_ago))
+    return any(ago is not None and ago < _SETTLE_SECONDS for ago in (service.changed_ago, ended_ago))
 
 
 @dataclass(frozen=True)
-class _Host:
+class _HostAnswers:
     """The first answers. ``containers`` are the newest first, and None if the runtime was not heard."""
 
     now: int
@@ -108,24 +108,26 @@ class _Host:
         return [row.removeprefix(f"{name} ") for row in self.rows.get(kind, ()) if row.startswith(f"{name} ")]
 
 
-def _host(answers: Mapping[str, Result]) -> _Host:
-    read = answers["manifests"]
+def _parse_host_answers(answers: Mapping[str, Result]) -> _HostAnswers:
+    manifests_answer = answers["manifests"]
     listing = answers["containers"]
-    files = {} if read.code == _NO_DIRECTORY else manifest_files.readable(read)
+    files = {} if manifests_answer.code == _NO_DIRECTORY else manifest_files.readable(manifests_answer)
     if files is None:
-        raise ParseError(f"cannot read the manifests: {replace(read, out='').tail(1) or 'the listing is incomplete'}")
+        raise ParseError(
+            f"cannot read the manifests: {replace(manifests_answer, out='').tail(1) or 'the listing is incomplete'}"
+        )
     now, _, text = listing.out.partition("\n")
     containers = None
     error = ""
     try:
-        containers = sorted(crictl.containers(text), key=lambda one: -one.created)
+        containers = sorted(crictl.containers(text), key=lambda container: -container.created)
     except ParseError:
         if listing.code != _NOT_INSTALLED:
             error = log_lines.sentence(replace(listing, out="").tail(1)) or "no answer in time"
-    return _Host(whole(now) or 0, files, containers, error, observing.rows(answers["surroundings"].out))
+    return _HostAnswers(whole(now) or 0, files, containers, error, observing.rows(answers["surroundings"].out))
 
 
-def _look(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
+def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
     names = target.plan.pod_services(target.node)
     directory = target.node.paths.manifests
     answers = yield {
@@ -133,19 +135,19 @@ def _look(target: Target, config: HostConfig, failing: Collection[str]) -> Obser
         "manifests": manifest_files.read_all(target),
         "surroundings": read_only_script(SURROUNDINGS, directory, *names),
     }
-    host = _host(answers)
+    host = _parse_host_answers(answers)
     pods = [_Pod(name, target, host, config) for name in names]
-    asked = {f"{pod.name} {key}": one for pod in pods for key, one in pod.questions(pod.name in failing)}
+    questions = {f"{pod.name} {key}": question for pod in pods for key, question in pod.questions(pod.name in failing)}
     files = list(dict.fromkeys(file for pod in pods for file in pod.files))
-    sent = [probe for pod in pods for probe in pod.probes]
-    asked["files"] = observing.files_question(files)
-    if sent:
-        asked["probes"] = probes.question(sent)
+    health_probes = [probe for pod in pods for probe in pod.probes]
+    questions["files"] = observing.files_question(files)
+    if health_probes:
+        questions["probes"] = probes.question(health_probes)
     if target.plan.is_stacked and not config.member and not manifest_files.manifest_of(host.files, ETCD):
-        asked |= _is_blank(target)
-    answers = yield asked
+        questions |= _blank_host_questions(target)
+    answers = yield questions
     kinds = observing.kinds(files, answers["files"])
-    statuses = probes.statuses(sent, answers["probes"]) if sent else {}
+    statuses = probes.statuses(health_probes, answers["probes"]) if health_probes else {}
     return Observation(
         tuple(pod.service(answers, kinds, statuses) for pod in pods),
         host.runtime_error,
@@ -158,7 +160,7 @@ def _look(target: Target, config: HostConfig, failing: Collection[str]) -> Obser
 class _Pod:
     """One static pod, between the first answers and the second."""
 
-    def __init__(self, name: str, target: Target, host: _Host, config: HostConfig) -> None:
+    def __init__(self, name: str, target: Target, host: _HostAnswers, config: HostConfig) -> None:
         self.name = name
         self._n = target
         self._host = host
@@ -188,8 +190,8 @@ class _Pod:
         containers = self._find_containers()
         self._running = next((container for container in containers if container.running), None)
         self._ended = next((container for container in containers if not container.running), None)
-        self._seen = self._with_process(observing.with_settings(service, settings))
-        self.probes = self._seen.probes if self._running else ()
+        self._service = self._with_process(observing.with_settings(service, settings))
+        self.probes = self._service.probes if self._running else ()
 
     def _find_containers(self) -> list[crictl.Container]:
         """Return the containers with the component's name; only those of its manifest's pod, if there are any."""
@@ -231,16 +233,16 @@ class _Pod:
         return replace(service, age=age, restarts=newest.attempt)
 
     @property
-    def _has_started_so(self) -> bool:
+    def _has_started_from_manifest(self) -> bool:
         """Whether a container has started from the present manifest, and has got past its flags."""
-        seen = self._seen
-        if seen.age is None or seen.changed_ago is None or seen.copies:
+        service = self._service
+        if service.age is None or service.changed_ago is None or service.copies:
             return False
-        return _SETTLES <= seen.age < seen.changed_ago
+        return _SETTLE_SECONDS <= service.age < service.changed_ago
 
     def _flags_question(self) -> Command | None:
         member = self._settings
-        if not isinstance(member, MemberConfig) or not member.readable or self._has_started_so:
+        if not isinstance(member, MemberConfig) or not member.readable or self._has_started_from_manifest:
             return None
         program = printable(self._pod.command[0]) if self._pod else ETCD
         if program.startswith("/") and (mounted_program := member.on_host(program)):
@@ -249,25 +251,25 @@ class _Pod:
             return None
         return read_only_script(FLAGS_OF_IMAGE, printable(member.image), program, *flag_trial.arguments(member))
 
-    def questions(self, fails: bool) -> Iterator[tuple[str, Command]]:
-        seen = self._seen
+    def questions(self, is_failing: bool) -> Iterator[tuple[str, Command]]:
+        service = self._service
         if question := access.question(self._settings):
             yield "access", question
         if question := self._flags_question():
             yield "flags", question
-        has_just_restarted = seen.restarts and (seen.age or 0) < _RECENT
+        has_just_restarted = service.restarts and (service.age or 0) < _RECENT_SECONDS
         if self._ended and (not self._running or has_just_restarted):
             yield "exit", read_only_script(LAST_EXIT, self._ended.id)
-        if self._running and fails:
+        if self._running and is_failing:
             yield "log", read_only_script(ERRORS, self._running.id)
-        if self._host.containers is not None and not seen.running and seen.image[:1].isalnum():
-            yield "image", image_question(seen.image)
-        expected_processes = 1 if seen.running else 0
+        if self._host.containers is not None and not service.running and service.image[:1].isalnum():
+            yield "image", image_question(service.image)
+        expected_processes = 1 if service.running else 0
         if len(self._host.about("process", self.name)) > expected_processes:
             yield "process", uncontained(self._n, self._n.node.paths.manifests, self.name)
 
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
-        service = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
+        service = replace(self._service, missing=tuple(observing.missing(self.files, kinds)))
         service = replace(service, access=access.answered(self._settings, answers.get(f"{self.name} access")))
         flags_answer = answers.get(f"{self.name} flags")
         if isinstance(self._settings, MemberConfig) and flags_answer:
@@ -279,7 +281,7 @@ class _Pod:
             answered_probes = tuple(replace(probe, status=statuses.get(probe.url, 0)) for probe in self.probes)
             service = replace(service, probes=answered_probes)
         if log_answer := answers.get(f"{self.name} log"):
-            service = replace(service, log=observing.sentences(_own_lines(log_answer.out)))
+            service = replace(service, log=observing.sentences(_container_lines(log_answer.out)))
         if image_answer := answers.get(f"{self.name} image"):
             service = replace(service, has_image=not lacks_image(image_answer))
         process_answer = answers.get(f"{self.name} process")
@@ -289,22 +291,22 @@ class _Pod:
         return service
 
 
-def _own_lines(log: str) -> list[str]:
+def _container_lines(log: str) -> list[str]:
     return [line for line in observing.lines_of(log) if not container_logs.is_of_crictl(line)]
 
 
-def exit_of(said: str, now: int = 0, created: int = 0) -> Exit | None:
+def exit_of(output: str, now: int = 0, created: int = 0) -> Exit | None:
     """Parse the output of ``last_exit.sh``; None if the container was removed meanwhile."""
-    about, cut, log = said.partition(log_lines.CUT)
-    if not cut:
+    inspect_output, separator, log = output.partition(log_lines.CUT)
+    if not separator:
         return None
     ended = Exit()
     with contextlib.suppress(ValueError):
-        status = container_logs.status_of(about)
+        status = container_logs.status_of(inspect_output)
         ended = Exit(status.number("exitCode"), printable(status.text("reason", "")))
         if ended.reason in ("StartError", "ContainerCannotRun"):
             ended = replace(ended, fatal=observing.sentences(observing.lines_of(status.text("message", ""))))
         text = status.text("finishedAt", "")
         finished = int(text) // 10**9 if whole(text) else int(datetime.fromisoformat(text).timestamp())
         ended = replace(ended, ago=max(0, now - finished), lasted=max(0, finished - created))
-    return observing.with_log(ended, _own_lines(log))
+    return observing.with_log(ended, _container_lines(log))

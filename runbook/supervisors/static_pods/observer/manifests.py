@@ -36,7 +36,7 @@ def described(name: str, directory: str, files: Mapping[str, File]) -> Service:
     """Return a service as the manifests directory describes it."""
     file = manifest_files.manifest_of(files, name)
     all_copies = manifest_files.copies(files, manifest_files.programs_by_name(files))
-    copies = (printable(f"{directory}/{one}") for one, its in all_copies.items() if its == name)
+    copies = (printable(f"{directory}/{file_name}") for file_name, component in all_copies.items() if component == name)
     service = Service(
         name,
         printable(f"{directory}/{manifest_files.name_of(files, name)}"),
@@ -82,15 +82,15 @@ def _needed_volumes(pod: StaticPod) -> list[MissingFile]:
 
 def differences(pod: StaticPod, image: str, processes: Sequence[Sequence[str]]) -> tuple[str, ...]:
     """Compare the manifest with the container's image, and with the most similar of the processes of its name."""
-    found = [f"runs {image}, not {pod.image}"] if image and image != pod.image else []
+    differences = [f"runs {image}, not {pod.image}"] if image and image != pod.image else []
     wanted = [word for word in pod.command if word.startswith("--")]
 
-    def compared(words: Sequence[str]) -> list[str]:
+    def compare(words: Sequence[str]) -> list[str]:
         surplus = (word for word in words if word.startswith("--") and not word.startswith("--initial-"))
         lacks = [f"lacks {word}" for word in wanted if word not in words]
         return lacks or [f"still has {word}" for word in surplus if word not in wanted]
 
     if processes and not pod.main.shell and not any(word.filled for word in pod.main.words):
-        nearest = min(map(compared, processes), key=len)
-        found += nearest
-    return tuple(brief(printable(redact(one)), 200) for one in found[:3])
+        nearest = min(map(compare, processes), key=len)
+        differences += nearest
+    return tuple(brief(printable(redact(difference)), 200) for difference in differences[:3])

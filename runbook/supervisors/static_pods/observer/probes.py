@@ -21,26 +21,26 @@ SECURE_PORTS = {"kube-apiserver": 6443, "kube-controller-manager": 10257, "kube-
 
 def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]:
     """Yield the probes of the pod's main container, with Kubernetes' defaults. Raises ParseError."""
-    named = {port.text("name", ""): port.text("containerPort", "") for port in container.children("ports")}
+    named_ports = {port.text("name", ""): port.text("containerPort", "") for port in container.children("ports")}
     for kind in ("startupProbe", "livenessProbe"):
         if kind not in container:
             continue
         probe = container.child(kind)
-        waits = probe.number("periodSeconds", 10) * (probe.number("failureThreshold", 3) - 1)
-        found = HealthProbe(kind, "", probe.number("initialDelaySeconds", 0) + waits)
+        failing_seconds = probe.number("periodSeconds", 10) * (probe.number("failureThreshold", 3) - 1)
+        health_probe = HealthProbe(kind, "", probe.number("initialDelaySeconds", 0) + failing_seconds)
         request = probe.maybe("httpGet")
         host = request.text("host", "")
         port = request.text("port", "")
         if host and "httpHeaders" not in request:
-            port = named.get(port, port)
+            port = named_ports.get(port, port)
             scheme = request.text("scheme", "HTTP").lower()
             url = f"{scheme}://{with_port(host, port)}/{request.text('path', '').lstrip('/')}"
             if scheme in ("http", "https") and url.isprintable():
-                found = replace(found, url=url, is_served=_may_listen(name, pod, scheme, port))
+                health_probe = replace(health_probe, url=url, is_served=_may_listen(name, pod, scheme, port))
         flag = "listen-metrics-urls" if name == ETCD else "secure-port"
-        if not found.is_served and pod.flag(flag):
-            found = replace(found, listens_by=f"--{flag}={pod.flag(flag)}")
-        yield found
+        if not health_probe.is_served and pod.flag(flag):
+            health_probe = replace(health_probe, listens_by=f"--{flag}={pod.flag(flag)}")
+        yield health_probe
 
 
 def _may_listen(name: str, pod: StaticPod, scheme: str, port: str) -> bool:
@@ -54,7 +54,7 @@ def _may_listen(name: str, pod: StaticPod, scheme: str, port: str) -> bool:
     return not urls or any(url.startswith(f"{scheme}:") and url.rstrip("/").endswith(f":{port}") for url in urls)
 
 
-def _urls(probes: Sequence[HealthProbe]) -> dict[str, str]:
+def _hosts_by_url(probes: Sequence[HealthProbe]) -> dict[str, str]:
     """Return the URLs that are worth a request, each with its host."""
     urls = (probe.url for probe in probes if probe.url and probe.is_served)
     return {url: address[0] for url in urls if (address := host_and_port(url, 0))}
@@ -62,9 +62,9 @@ def _urls(probes: Sequence[HealthProbe]) -> dict[str, str]:
 
 def question(probes: Sequence[HealthProbe]) -> Command:
     """Return the question that sends these probes."""
-    return read_only_script(PROBE, *(word for url, host in _urls(probes).items() for word in (host, url)))
+    return read_only_script(PROBE, *(word for url, host in _hosts_by_url(probes).items() for word in (host, url)))
 
 
 def statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:
     """Return the HTTP status of each URL."""
-    return {url: whole(status) or 0 for url, status in zip(_urls(probes), result.out.split(), strict=False)}
+    return {url: whole(status) or 0 for url, status in zip(_hosts_by_url(probes), result.out.split(), strict=False)}
