@@ -40,14 +40,17 @@ _NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 def _named(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
     """Yield namespace, name and object. The names are valid in Kubernetes, so a command can have them."""
     for item in items(text, kind):
-        namespace, name = (item.child("metadata").text(key) for key in ("namespace", "name"))
+        metadata = item.child("metadata")
+        namespace = metadata.text("namespace")
+        name = metadata.text("name")
         if _NAME.fullmatch(namespace) and _NAME.fullmatch(name):
             yield namespace, name, item
 
 
 def network(text: str) -> tuple[list[str], list[str]]:
     """Return NAMESPACE/NAME of kube-proxy and of the network plugins in :data:`DAEMON_SETS`. Raises ParseError."""
-    proxies, plugins = [], []
+    proxies = []
+    plugins = []
     for namespace, name, item in _named(text, "DaemonSetList"):
         volumes = item.maybe("spec").maybe("template").maybe("spec").children("volumes")
         paths = [volume.maybe("hostPath").text("path", "") for volume in volumes]

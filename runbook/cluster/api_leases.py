@@ -23,7 +23,8 @@ def question(target: Target) -> Command:
 
 def addresses(keys: Iterable[str]) -> list[str]:
     """Return the IP addresses in these keys."""
-    return [one for key in keys if parse_ip_address(one := key.rpartition(_DIRECTORY)[2])]
+    names = (key.rpartition(_DIRECTORY)[2] for key in keys)
+    return [name for name in names if parse_ip_address(name)]
 
 
 def list_addresses(target: Target) -> Command:

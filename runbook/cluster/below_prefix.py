@@ -46,13 +46,14 @@ def or_else(first: Command, then: Command) -> Command:
 
 def setup_question(target: Target, setup: Setup, prefix: str) -> Command:
     """Return the question for keys that may show a cluster's setup; :func:`shows` judges them."""
-    usual = clients.etcdctl(
-        target, *setup.question(ETCD_PREFIX if prefix == UNKNOWN else prefix), timeout=30, early=True
-    )
+    first_prefix = ETCD_PREFIX if prefix == UNKNOWN else prefix
+    usual = clients.etcdctl(target, *setup.question(first_prefix), timeout=30, early=True)
     if setup == BY_WORKLOADS == setup_of(target.plan):
         return or_else(usual, get(target, prefix, " ".join(IN_USE), "--keys-only --prefix --limit=100"))
-    some = " --prefix --limit=1" if setup == BY_WORKLOADS else ""
-    return or_else(usual, get(target, prefix, setup.key, f"--keys-only{some}")) if prefix == UNKNOWN else usual
+    if prefix != UNKNOWN:
+        return usual
+    options = "--keys-only --prefix --limit=1" if setup == BY_WORKLOADS else "--keys-only"
+    return or_else(usual, get(target, prefix, setup.key, options))
 
 
 def shows(answer: Result) -> bool:

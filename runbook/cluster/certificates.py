@@ -119,11 +119,16 @@ def covers(names: Sequence[str], host: str) -> bool:
         if wanted is not None:
             if parse_ip_address(name) == wanted:
                 return True
-        elif name.lower() == host.lower() or (
-            name.startswith("*.") and host.lower().partition(".")[2] == name[2:].lower()
-        ):
+        elif _matches_dns_name(name, host):
             return True
     return False
+
+
+def _matches_dns_name(name: str, host: str) -> bool:
+    if name.lower() == host.lower():
+        return True
+    _, _, domain = host.lower().partition(".")
+    return name.startswith("*.") and domain == name[2:].lower()
 
 
 def _names(extensions: x509.Extensions) -> tuple[str, ...]:

@@ -131,21 +131,22 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     does not use up the time of the others. ``early``: run without the run's tools, and do not wait for a member whose
     port is closed.
     """
-    calls = 1 + sum(len(node.client_urls) for node in target.plan.members) if everyone or "--cluster" in args else 1
+    calls = _calls_for_all_members(target) if everyone or "--cluster" in args else 1
     by_name = everyone and (bool(target.inputs.absent or target.inputs.joining) or len(target.plan.members) == 1)
     asked = target.present_members if by_name else (target.node,)
     endpoints = ",".join(url for node in asked for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:
         args = (*args, "--cluster")
-    tool = (
-        tools.early(target, "etcdctl", None if by_name else client_port(target.node))
-        if early
-        else (tools.staged(target, "etcdctl"),)
-    )
+    if early:
+        port = None if by_name else client_port(target.node)
+        tool = tools.early(target, "etcdctl", port)
+    else:
+        tool = (tools.staged(target, "etcdctl"),)
 
     def within(seconds: float) -> tuple[str, ...]:
         each = max(1.0, (seconds - 1) / calls)
-        return (*tool, f"--endpoints={endpoints}", *_flags(target, min(2.0 * seconds / timeout, each), each), *args)
+        dial_timeout = min(2.0 * seconds / timeout, each)
+        return (*tool, f"--endpoints={endpoints}", *_flags(target, dial_timeout, each), *args)
 
     return _question(within, timeout)
 
@@ -155,7 +156,12 @@ def hashing(target: Target) -> float:
 
     etcd takes about 5 s for 8 GB in memory (etcd-io/etcd#8910), and as long as the disk needs for what is not.
     """
-    return max(15.0, target.plan.timeouts.quorum / 2) * (1 + sum(len(node.client_urls) for node in target.plan.members))
+    return max(15.0, target.plan.timeouts.quorum / 2) * _calls_for_all_members(target)
+
+
+def _calls_for_all_members(target: Target) -> int:
+    """One for the member list, and one for each client URL."""
+    return 1 + sum(len(node.client_urls) for node in target.plan.members)
 
 
 def etcdctl_words(target: Target, timeout: float, *, early: bool = True) -> tuple[str, ...]:
@@ -173,10 +179,10 @@ def etcdctl_by_hand(target: Target, *args: str) -> str:
 
 def _flags(target: Target, dial: float, command: float) -> tuple[str, ...]:
     paths = target.node.paths
-    return (
-        *(f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}") * target.node.has_tls,
-        *(f"--dial-timeout={_go(dial)}", f"--command-timeout={_go(command)}"),
-    )
+    timeouts = (f"--dial-timeout={_go(dial)}", f"--command-timeout={_go(command)}")
+    if not target.node.has_tls:
+        return timeouts
+    return (f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}", *timeouts)
 
 
 def _go(seconds: float) -> str:

@@ -29,7 +29,8 @@ class Cluster(NamedTuple):
 
 def named_in(annotations: Untrusted) -> Cluster | None:
     """Return the Cluster of a Node, if it has one. Raises ParseError."""
-    namespace, name = (annotations.text(f"cluster.x-k8s.io/cluster-{key}", "") for key in ("namespace", "name"))
+    namespace = annotations.text("cluster.x-k8s.io/cluster-namespace", "")
+    name = annotations.text("cluster.x-k8s.io/cluster-name", "")
     return Cluster(namespace, name) if namespace and name else None
 
 

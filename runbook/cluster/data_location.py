@@ -58,7 +58,9 @@ def answered(result: Result, member: MemberConfig | None = None) -> Location:
     """Parse the answer to :func:`question`. Only with etcd's settings is ``off_volume`` known."""
     if not result.ok:
         return Location(unknown=printable(result.tail(1)) or "no answer in time")
-    other, uses_it, has_database = None, False, False
+    other = None
+    uses_it = False
+    has_database = False
     for line in result.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
             case ["open", _, _, "same"]:

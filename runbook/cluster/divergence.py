@@ -40,11 +40,14 @@ def sides(points: Mapping[str, Point]) -> Sides:
     """Group the members that differ, the largest side first. A member that lags so far that it fits all is in none."""
     found: list[list[str]] = []
     for name, own in points.items():
-        if rivals := {other for other, theirs in points.items() if own.differs_from(theirs)}:
-            if side := next((side for side in found if rivals.isdisjoint(side)), None):
-                side.append(name)
-            else:
-                found.append([name])
+        rivals = {other for other, other_point in points.items() if own.differs_from(other_point)}
+        if not rivals:
+            continue
+        side = next((side for side in found if rivals.isdisjoint(side)), None)
+        if side:
+            side.append(name)
+        else:
+            found.append([name])
     return sorted(map(tuple, found), key=len, reverse=True)
 
 
@@ -77,7 +80,8 @@ def confirmed(
         if ahead & suspects:
             return known
         suspects = ahead | (suspects - pairs)
-        if not suspects and (sample or len({one.applied for one in points.values()}) < 2):
+        needs_second_look = not sample and len({point.applied for point in points.values()}) > 1
+        if not suspects and not needs_second_look:
             break
     return {}
 

@@ -43,8 +43,10 @@ FORCE = "force-new-cluster"
 
 def flags(text: str) -> Iterator[tuple[str, str, str]]:
     """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
-    last = {flag: (flag, key, _text(value)) for flag, key, value in _settings(text)}
-    yield from (setting for setting in last.values() if setting[2])
+    last = {flag: (key, _text(value)) for flag, key, value in _settings(text)}
+    for flag, (key, value) in last.items():
+        if value:
+            yield flag, key, value
 
 
 def to_join(members: str) -> dict[str, str]:
@@ -104,4 +106,5 @@ def _mapping(value: Any, what: str) -> Mapping[str, Any]:
 
 def _text(value: Any) -> str:
     """Return a value as a flag would have it; "" for none."""
-    return ",".join(item for item in (value if isinstance(value, list) else [value]) if isinstance(item, str))
+    items = value if isinstance(value, list) else [value]
+    return ",".join(item for item in items if isinstance(item, str))

@@ -55,7 +55,8 @@ def dots(version: Version) -> str:
 
 def faults(*versions: Version) -> list[str]:
     """Return the known bugs of these versions."""
-    return list(dict.fromkeys(why for first, last, why in BAD for v in versions if first <= v <= last))
+    bugs = (bug for first, last, bug in BAD if any(first <= version <= last for version in versions))
+    return list(dict.fromkeys(bugs))
 
 
 def too_old(version: str) -> str:
@@ -87,6 +88,8 @@ def release(version: Version, machine: str) -> tuple[str, str]:
     """
     if machine not in ARCHITECTURES:
         return "", ""
-    tag = f"v{dots(better(version) if faults(version) or version < OLDEST else version)}"
+    if faults(version) or version < OLDEST:
+        version = better(version)
+    tag = f"v{dots(version)}"
     name = f"etcd-{tag}-linux-{ARCHITECTURES[machine]}"
     return f"curl -L https://github.com/etcd-io/etcd/releases/download/{tag}/{name}.tar.gz | tar xz", f"./{name}"

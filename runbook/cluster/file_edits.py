@@ -27,11 +27,9 @@ def edit_file(
     ``only_if`` are arguments of ``test``, which the host asks first. An undo passes the same ``keep``, so that a
     partial copy is removed.
     """
-    old, new, wait = (
-        path_in_run_dir(target, "edit.old"),
-        path_in_run_dir(target, "edit.new"),
-        target.plan.timeouts.command,
-    )
+    old = path_in_run_dir(target, "edit.old")
+    new = path_in_run_dir(target, "edit.new")
+    wait = target.plan.timeouts.command
 
     def through(text: str) -> str:
         changed = change(text) if text else text

@@ -123,7 +123,10 @@ class ServiceConfig:
 
     def file(self, name: str) -> str:
         """Return the host's path of the file that a setting names; "" if it is not set, or not on the host."""
-        return (self.on_host(path) or "") if (path := self.flag(name)) else ""
+        path = self.flag(name)
+        if not path:
+            return ""
+        return self.on_host(path) or ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -215,7 +218,9 @@ class MemberConfig(ServiceConfig):
     def quota(self) -> int | None:
         """Its quota in bytes; None if it is disabled, or cannot be read."""
         given = self.quota_setting
-        return None if given is None or given < 0 else given or DEFAULT_QUOTA
+        if given is None or given < 0:
+            return None
+        return given or DEFAULT_QUOTA
 
     @property
     def tls_files(self) -> tuple[str, ...]:
@@ -249,8 +254,9 @@ class MemberConfig(ServiceConfig):
 
     def is_client_pair(self, paths: Paths) -> bool:
         """Return True if the plan's certificate and key are a client's: both differ from etcd's own."""
-        own = self.file("cert-file"), self.file("key-file")
-        return all(own) and paths.etcd_cert != own[0] and paths.etcd_key != own[1]
+        certificate = self.file("cert-file")
+        key = self.file("key-file")
+        return bool(certificate and key) and paths.etcd_cert != certificate and paths.etcd_key != key
 
 
 @dataclass(frozen=True, kw_only=True)

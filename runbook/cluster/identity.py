@@ -31,8 +31,11 @@ CLUSTER_INFO = "/configmaps/kube-public/cluster-info"
 SYSTEM_NAMESPACES = frozenset(["default", "kube-system", "kube-public", "kube-node-lease"])
 """An API server creates these by itself."""
 
-EMPTY, OTHER, NOT_KUBERNETES, UNIDENTIFIED = "empty-cluster", "other-cluster", "not-kubernetes", "unidentified"
-"""The results of :func:`mismatch`. Sidecars store them."""
+# The results of :func:`mismatch`. Sidecars store them.
+EMPTY = "empty-cluster"
+OTHER = "other-cluster"
+NOT_KUBERNETES = "not-kubernetes"
+UNIDENTIFIED = "unidentified"
 _DESCRIPTIONS = {
     EMPTY: "a cluster that has started again empty",
     OTHER: "another Kubernetes cluster",
@@ -66,11 +69,14 @@ class Setup:
     @property
     def parts(self) -> set[bytes]:
         """Each key that shows the setup has one of these."""
-        return {part.encode() for part in (KUBEADM_CONFIG, *(IN_USE if self == BY_WORKLOADS else ()))}
+        workload_parts = IN_USE if self == BY_WORKLOADS else ()
+        return {part.encode() for part in (KUBEADM_CONFIG, *workload_parts)}
 
     def is_shown_by(self, key: bytes) -> bool:
         """Return True for the key of such an object. kubeadm's ConfigMap counts in every cluster."""
-        return is_kubeadm_config(key) or (self == BY_WORKLOADS and bool(_IN_USE.search(key)) and not is_automatic(key))
+        if is_kubeadm_config(key):
+            return True
+        return self == BY_WORKLOADS and bool(_IN_USE.search(key)) and not is_automatic(key)
 
 
 BY_KUBEADM = Setup("ConfigMap kubeadm-config", KUBEADM_CONFIG)
@@ -211,7 +217,8 @@ def _is_another(new: Profile, known: Profile) -> bool:
     own = new.identity or Identity()
     if own.uid and known.identity and known.identity.uid:
         return own.uid != known.identity.uid
-    if known.taken is not None and own.created > known.taken + (_SKEW if own.kubeadm_config else 0):
+    allowed_skew = _SKEW if own.kubeadm_config else 0
+    if known.taken is not None and own.created > known.taken + allowed_skew:
         return True
     files = new.fingerprints.keys() & known.fingerprints.keys()
     return bool(files) and all(new.fingerprints[file] != known.fingerprints[file] for file in files)
@@ -225,7 +232,8 @@ def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
     if new.identity and not own.kube_system:
         if known.identity:
             return known.identity.kube_system or known.identity.kubeadm_config
-        if new.kinds is not None and known.kinds and known.kinds.get("namespaces") and not new.kinds.get("namespaces"):
+        had_namespaces = known.kinds and known.kinds.get("namespaces")
+        if had_namespaces and new.kinds is not None and not new.kinds.get("namespaces"):
             return True
     return new.kinds is not None and 2 * lasting(new.kinds) < lasting(known.kinds or {})
 

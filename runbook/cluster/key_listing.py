@@ -43,7 +43,8 @@ def lines(result: Result) -> tuple[list[str], str]:
     elif how.startswith("elsewhere "):
         return [], f"etcd at {how.partition(' ')[2]} should have listed the objects, but did not answer"
     elif how != "plain":
-        return [], how.partition(" ")[2] if how.startswith("none ") else ""
+        reason = how.removeprefix("none ") if how.startswith("none ") else ""
+        return [], reason
     return body.splitlines(), ""
 
 
@@ -70,7 +71,9 @@ def keys(listed: list[str]) -> Iterator[tuple[bytes, int, int]]:
     """Yield each object's key, and the revisions of its creation and its last change."""
     for place, create, mod, rest in _rows(listed):
         key = f"/registry/{place}/{rest}".encode()
-        yield _ESCAPE.sub(_unescaped, key) if b"\\" in key else key, create, mod
+        if b"\\" in key:
+            key = _ESCAPE.sub(_unescaped, key)
+        yield key, create, mod
 
 
 def _rows(listed: list[str]) -> Iterator[tuple[str, int, int, str]]:

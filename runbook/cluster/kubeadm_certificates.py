@@ -47,7 +47,8 @@ def of_api_host(of_etcd: str, pki: str, configs: str) -> list[Issued]:
 
 def as_shell_function() -> str:
     """Return ``of_kubeadm`` for renewable.sh. It prints the list, with the directories in the script's variables."""
-    words = " ".join(f'"{one.path}"' for one in (*of_member("$of_etcd"), *of_api_host("$of_etcd", "$pki", "$configs")))
+    certificates = (*of_member("$of_etcd"), *of_api_host("$of_etcd", "$pki", "$configs"))
+    words = " ".join(f'"{certificate.path}"' for certificate in certificates)
     return f"of_kubeadm() {{ printf '%s\\n' {words}; }}\n"
 
 
@@ -83,15 +84,16 @@ def reissue(node: Node, path: str) -> str:
     own = dict.fromkeys((node.name, *hosts, "localhost", "127.0.0.1", "::1"))
     names = ",".join(f"{'IP' if parse_ip_address(name) else 'DNS'}:{name}" for name in own)
     there, file = posixpath.split(path)
-    stem, ca = (posixpath.relpath(one, there).removesuffix(".crt") for one in (path, node.paths.etcd_ca))
-    there, file, stem, ca, name, names = map(shlex.quote, (there, file, stem, ca, node.name, names))
+    stem = shlex.quote(posixpath.relpath(path, there).removesuffix(".crt"))
+    ca = shlex.quote(posixpath.relpath(node.paths.etcd_ca, there).removesuffix(".crt"))
+    name = shlex.quote(node.name)
     commands = (
-        f"cd {there}",
-        f"echo subjectAltName={names} > new.ext",
+        f"cd {shlex.quote(there)}",
+        f"echo subjectAltName={shlex.quote(names)} > new.ext",
         "echo extendedKeyUsage=serverAuth,clientAuth >> new.ext",
         f"openssl req -new -key {stem}.key -subj /CN={name} | openssl x509 -req -CA {ca}.crt -CAkey {ca}.key "
         "-CAcreateserial -days 365 -extfile new.ext -out new.crt",
-        f"mv -b new.crt {file}",
+        f"mv -b new.crt {shlex.quote(file)}",
     )
     where = f"as root on {node.name}, with etcd's ca.key there"
     return f"issue it anew, because a renewal keeps its names; {where}: {' && '.join(commands)}"

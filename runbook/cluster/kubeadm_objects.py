@@ -69,10 +69,12 @@ PHASES = (
 
 def lacking(has: Callable[[str], bool], *, by_kubeadm: bool) -> Iterator[Phase]:
     """Yield each phase with those of its keys that are missing. ``by_kubeadm``: something else shows who set it up."""
-    if not (by_kubeadm or any(has(key) for phase in PHASES for key in phase.keys if "kubeadm" in key)):
+    kubeadm_keys = (key for phase in PHASES for key in phase.keys if "kubeadm" in key)
+    if not (by_kubeadm or any(map(has, kubeadm_keys))):
         return
     for phase in PHASES:
         missing = tuple(key for key in phase.keys if not has(key))
-        if missing and not (phase.optional and missing == phase.keys):
+        was_skipped = phase.optional and missing == phase.keys
+        if missing and not was_skipped:
             remark = f"skip this if you have replaced that add-on; {FILE}" if phase.optional else phase.remark
             yield phase._replace(keys=missing, remark=remark)

@@ -49,12 +49,16 @@ def nodes(text: str) -> tuple[KubeNode, ...]:
 
 def node(item: Untrusted) -> KubeNode:
     """Parse one Node. Raises ParseError."""
-    meta, status = item.child("metadata"), item.maybe("status")
-    labels, conditions = meta.maybe("labels"), status.children("conditions")
+    meta = item.child("metadata")
+    status = item.maybe("status")
+    labels = meta.maybe("labels")
+    conditions = status.children("conditions")
     addresses = [(a.text("type", ""), a.text("address", "")) for a in status.children("addresses")]
     internals = tuple(address for kind, address in addresses if kind == "InternalIP")
     ready = _ready(status)
-    said, reason, message = (ready.text(key, "") for key in ("status", "reason", "message"))
+    said = ready.text("status", "")
+    reason = ready.text("reason", "")
+    message = ready.text("message", "")
     return KubeNode(
         name=meta.text("name"),
         ready=said == "True",
@@ -107,7 +111,8 @@ def pods(text: str) -> tuple[KubePod, ...]:
 
 
 def _pod(item: Untrusted) -> KubePod:
-    meta, status = item.child("metadata"), item.maybe("status")
+    meta = item.child("metadata")
+    status = item.maybe("status")
     inside = status.children("containerStatuses")
     waiting = [c.maybe("state").maybe("waiting").text("reason", "") for c in inside]
     more = [a.text("ip", "") for a in status.children("hostIPs")]
@@ -132,14 +137,18 @@ def _probes(spec: Untrusted) -> tuple[str, ...]:
     (container,) = containers
     named = {port.text("name", ""): port.number("containerPort") for port in container.children("ports")}
     urls = []
-    for get in (container.child(k).maybe("httpGet") for k in ("startupProbe", "readinessProbe") if k in container):
+    for kind in ("startupProbe", "readinessProbe"):
+        if kind not in container:
+            continue
+        get = container.child(kind).maybe("httpGet")
         if "host" not in get or "httpHeaders" in get:
             return ()
         try:
             port = get.number("port")
         except ParseError:
             port = named.get(get.text("port"), 0)
-        host, scheme = get.text("host"), "https" if get.text("scheme", "") == "HTTPS" else "http"
+        host = get.text("host")
+        scheme = "https" if get.text("scheme", "") == "HTTPS" else "http"
         urls.append(f"{scheme}://{with_port(host, port)}/{get.text('path', '').lstrip('/')}")
     return tuple(urls)
 

@@ -97,7 +97,8 @@ def endpoints(target: Target, result: Result) -> str:
     cluster, nodes = present(target)
     if not result.ok and not answered(result, nodes):
         seen = etcd.endpoint_status(result.out) if result.out.strip() else ()
-        silent = [node.name for id_, node in nodes.items() if id_ not in {s.member_id for s in seen}]
+        ids = {s.member_id for s in seen}
+        silent = [node.name for id_, node in nodes.items() if id_ not in ids]
         who = ", ".join(silent) if seen and silent else "some etcd members"
         return f"no answer from {who}: {result.tail(1)}"
     seen = etcd.endpoint_status(result.out)
@@ -119,7 +120,10 @@ def endpoints(target: Target, result: Result) -> str:
         if not status.leader:
             return f"{status.endpoint} has no leader"
     leaders = {s.leader for s in seen}
-    return f"the members do not agree on a leader: {', '.join(f'{x:x}' for x in leaders)}" if len(leaders) > 1 else ""
+    if len(leaders) > 1:
+        leader_ids = ", ".join(f"{leader:x}" for leader in leaders)
+        return f"the members do not agree on a leader: {leader_ids}"
+    return ""
 
 
 def alarms(target: Target, result: Result) -> str | Reason:
@@ -128,11 +132,9 @@ def alarms(target: Target, result: Result) -> str | Reason:
         return f"cannot read etcd's alarms: {result.tail(1)}"
     _, nodes = planned(target)
     seen = etcd.alarms(result.out)
-    shown = ", ".join(
-        f"{a.kind} on {nodes[a.member_id].name if a.member_id in nodes else f'{a.member_id:x}'}" for a in seen
-    )
     if not seen:
         return ""
+    shown = ", ".join(_describe_alarm(alarm, nodes) for alarm in seen)
     if any(alarm.kind == CORRUPT for alarm in seen):
         # When a node catches up, the snapshot's alarm is gone. Disarming a new one would hide different data.
         code = NOT_DONE if target.inputs.joining else RESTORED_ALARM
@@ -140,6 +142,11 @@ def alarms(target: Target, result: Result) -> str | Reason:
         return Reason(code, f"etcd has an alarm: {shown}; to compare the members, type there: {hashes}", final=True)
     advice = "if the data does not fit, raise etcd's quota-backend-bytes on every member"
     return Reason(RESTORED_ALARM, f"etcd has an alarm: {shown}; {advice}", final=True)
+
+
+def _describe_alarm(alarm: etcd.Alarm, nodes: dict[int, Node]) -> str:
+    member = nodes[alarm.member_id].name if alarm.member_id in nodes else f"{alarm.member_id:x}"
+    return f"{alarm.kind} on {member}"
 
 
 def told_hashes(target: Target, result: Result, text: str) -> tuple[etcd.HashKV, ...] | None:
@@ -150,7 +157,8 @@ def told_hashes(target: Target, result: Result, text: str) -> tuple[etcd.HashKV,
         seen = etcd.hashkv(text)
     except untrusted.ParseError:
         return None
-    return seen if {s.member_id for s in seen} >= set(present(target)[1]) else None
+    _, nodes = present(target)
+    return seen if {s.member_id for s in seen} >= set(nodes) else None
 
 
 def hashes(target: Target, seen: Sequence[etcd.HashKV], where: str) -> str:

@@ -20,8 +20,13 @@ def peer_urls(plan: Plan, target: str) -> tuple[str, ...]:
 
 def matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[etcd.Member]:
     """Return the members with this name or ID, or at the node's address: one that has never started has no name."""
-    first = peer_urls(plan, target)[:1]
-    return [m for m in members if target == m.name or target.lstrip("0") == f"{m.id:x}" or {*first} & {*m.peer_urls}]
+    first_url = set(peer_urls(plan, target)[:1])
+
+    def matches(member: etcd.Member) -> bool:
+        is_named = target == member.name or target.lstrip("0") == f"{member.id:x}"
+        return is_named or not first_url.isdisjoint(member.peer_urls)
+
+    return list(filter(matches, members))
 
 
 def called(member: etcd.Member) -> str:
@@ -41,7 +46,8 @@ def serving_with(own: etcd.EndpointStatus | None, everyone: Iterable[etcd.Endpoi
 
 def difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:
     """Say how the members differ from the nodes, by their peer URLs; "" if they do not."""
-    planned, there = ({frozenset(one.peer_urls) for one in some} for some in (nodes, members))
+    planned = {frozenset(node.peer_urls) for node in nodes}
+    there = {frozenset(member.peer_urls) for member in members}
     extra = [f"{called(m)} ({listed(m.peer_urls)})" for m in members if frozenset(m.peer_urls) not in planned]
     lacking = [f"{node.name} ({listed(node.peer_urls)})" for node in nodes if frozenset(node.peer_urls) not in there]
     said = (("etcd lists members that the plan lacks", extra), ("etcd does not list", lacking))

@@ -67,7 +67,7 @@ def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
         return ()
     with shell:
         try:
-            printed = shell.communicate(timeout=SECONDS)[0]
+            printed, _ = shell.communicate(timeout=SECONDS)
         except subprocess.TimeoutExpired as late:
             printed = late.output or b""
         finally:

@@ -12,7 +12,8 @@ from runbook.model.step import Command, Result, Target
 PAGE = 20
 FIRST_PAGE = f"/api/v1/nodes?limit={PAGE}"
 HEARTBEATS = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases?limit={PAGE}"
-EACH, ALL = 60.0, 600.0
+EACH = 60.0
+ALL = 600.0
 """Seconds for kubectl to read one page of 500 objects, and all pages. 5,000 Nodes are ten pages."""
 _MARK = "\n== all nodes\n"
 _TEMPLATE = (
@@ -95,9 +96,9 @@ def fingerprint(text: str) -> str:
         if page.maybe("metadata").text("continue", ""):
             metas = [item.maybe("metadata") for item in page.children("items")]
             more = page.maybe("metadata").number("remainingItemCount", 0)
-            return repr(
-                (page.text("kind", ""), more, [(meta.text("name", ""), meta.text("uid", "")) for meta in metas])
-            )
+            kind = page.text("kind", "")
+            objects = [(meta.text("name", ""), meta.text("uid", "")) for meta in metas]
+            return repr((kind, more, objects))
     return ""
 
 

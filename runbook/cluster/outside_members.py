@@ -30,7 +30,8 @@ EACH = 4.0
 """Seconds for one peer to answer."""
 LIMIT = 30
 """Maximum number of unplanned members to query per host."""
-USUAL_CLIENT_PORT, USUAL_PEER_PORT = 2379, 2380
+USUAL_CLIENT_PORT = 2379
+USUAL_PEER_PORT = 2380
 
 ASK = load(__file__, "ask_members", "peers.ASK")
 LISTS = load(__file__, "member_lists", "peers.LISTS")
@@ -76,7 +77,7 @@ class Known:
 
     def peers(self) -> list[Address]:
         """Return the addresses at which peers on other hosts reach the member, as written."""
-        return [a for url in self.peer_urls if (a := host_and_port(url, USUAL_PEER_PORT)) and not is_self_address(a[0])]
+        return _remote_addresses(self.peer_urls, USUAL_PEER_PORT)
 
     @property
     def unread(self) -> list[str]:
@@ -87,9 +88,11 @@ class Known:
         """Return its peer URLs in one spelling, with ``port`` in place of their own if it is given."""
         urls = []
         for url in self.peer_urls:
-            if (address := host_and_port(url, USUAL_PEER_PORT)) and not is_self_url(url):
+            address = host_and_port(url, USUAL_PEER_PORT)
+            if address and not is_self_url(url):
+                host, written_port = address
                 scheme = "http" if url.startswith("http://") else "https"
-                urls.append(url_of(scheme, address[0], port or address[1]))
+                urls.append(url_of(scheme, host, port or written_port))
         return _words(urls)
 
     def asked(self, node: Node) -> list[str]:
@@ -103,8 +106,13 @@ def url_of(scheme: str, host: str, port: int) -> str:
     return f"{scheme}://{with_port(host, port)}"
 
 
+def _remote_addresses(urls: Iterable[str], default_port: int) -> list[Address]:
+    addresses = filter(None, (host_and_port(url, default_port) for url in urls))
+    return [(host, port) for host, port in addresses if not is_self_address(host)]
+
+
 def _hosts(urls: Iterable[str]) -> list[str]:
-    return list(dict.fromkeys(a[0] for url in urls if (a := host_and_port(url, 0)) and not is_self_address(a[0])))
+    return list(dict.fromkeys(host for host, _ in _remote_addresses(urls, 0)))
 
 
 def _words(urls: Iterable[str]) -> list[str]:
@@ -282,14 +290,10 @@ def outsiders(
     ``own_ids`` are the member IDs of the plan's etcds. Where one of them answers, the address is another of its host.
     """
     heard = [(search, _replies(results)) for search, results in answers]
-    addresses = {node.name: addresses_of(node) for node in plan.members}
-    for search, replies in heard:
-        addresses.setdefault(search.target.name, set()).update(replies.own)
-        if move := plan.find_move(search.target.name):  # the other members know the host by its old address
-            configured = _hosts(search.member.peer_urls if search.member else ())
-            addresses[move.node].update([normalize_host(move.old_address)] if move.old_address else configured)
+    addresses = _addresses_by_node(plan, heard)
     ours = {address for some in addresses.values() for address in some}
-    in_snapshot = {host for search, _ in heard for k in search.known if k.is_in_snapshot for host in k.hosts}
+    all_known = (known for search, _ in heard for known in search.known)
+    in_snapshot = {host for known in all_known if known.is_in_snapshot for host in known.hosts}
     found: dict[tuple[str, ...], Outsider] = {}
     aliases = set()
     for search, replies in heard:
@@ -298,7 +302,8 @@ def outsiders(
                 continue
             key = known.peer_urls or known.client_urls
             one = found.setdefault(key, Outsider(known, is_copy=not ours & in_snapshot))
-            one.by[known.by if known.is_in_snapshot else f"{known.by} of {search.target.name}"] = None
+            file = known.by if known.is_in_snapshot else f"{known.by} of {search.target.name}"
+            one.by[file] = None
             one.sources.add(known.source)
             one.listens |= bool(replies.open_ports.intersection(known.peers()))
             for url in (*known.asked(search.target.node), *known.at()):
@@ -311,3 +316,14 @@ def outsiders(
                         one.status = status
             one.lists = tuple(name for name, own in addresses.items() if own & one.members)
     return [one for key, one in found.items() if one.status or key not in aliases]
+
+
+def _addresses_by_node(plan: Plan, heard: Sequence[tuple[Search, _Replies]]) -> dict[str, set[str]]:
+    """Return the names and addresses of each host: those in the plan, and those that it has reported."""
+    addresses = {node.name: addresses_of(node) for node in plan.members}
+    for search, replies in heard:
+        addresses.setdefault(search.target.name, set()).update(replies.own)
+        if move := plan.find_move(search.target.name):  # the other members know the host by its old address
+            configured = _hosts(search.member.peer_urls if search.member else ())
+            addresses[move.node].update([normalize_host(move.old_address)] if move.old_address else configured)
+    return addresses

@@ -49,8 +49,11 @@ def closed(target: Target, *ports: int, at: Callable[[str], bool] = bool) -> Pro
         if held is None:
             return f"ss failed: {result.tail()}"
         mine = [port for port in ports if port in held]
-        who = ", ".join(dict.fromkeys(name for port in mine for name in held[port]))
-        return f"something still listens on port {', '.join(map(str, mine))}{f': {who}' if who else ''}" if mine else ""
+        if not mine:
+            return ""
+        problem = f"something still listens on port {', '.join(map(str, mine))}"
+        processes = ", ".join(dict.fromkeys(name for port in mine for name in held[port]))
+        return f"{problem}: {processes}" if processes else problem
 
     says = f"port{'s' if len(ports) > 1 else ''} {', '.join(map(str, ports))} closed"
     return probe(says, Command(("ss", "-Hltnp"), target.plan.timeouts.command), judge)
@@ -78,8 +81,11 @@ def _listening(result: Result, at: Callable[[str], bool]) -> dict[int, list[str]
     found: dict[int, list[str]] = {}
     for line in result.out.splitlines():
         words = line.split()
-        port = whole(words[3].rsplit(":", 1)[-1], 5) if len(words) > 3 else None
-        if port is not None and at(words[3].rpartition(":")[0]):
+        if len(words) < 4:
+            continue
+        address, _, port_text = words[3].rpartition(":")
+        port = whole(port_text, 5)
+        if port is not None and at(address):
             found.setdefault(port, []).extend(
                 f"{printable(name)} (process {pid})" for name, pid in _PROCESS.findall(line)
             )
@@ -88,5 +94,10 @@ def _listening(result: Result, at: Callable[[str], bool]) -> dict[int, list[str]
 
 def tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:
     """Parse the output of ``REACH``, by host and port."""
-    rows = [words for line in reach.out.splitlines() if len(words := line.split(" ", 3)) > 2]
-    return {(words[1], words[2]): words for words in rows}
+    rows = {}
+    for line in reach.out.splitlines():
+        words = line.split(" ", 3)
+        if len(words) > 2:
+            _, host, port, *_ = words
+            rows[host, port] = words
+    return rows

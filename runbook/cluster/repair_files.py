@@ -29,7 +29,10 @@ def joining(plan: Plan, at: int) -> str:
 
 def joins(plan: Plan, name: str) -> str:
     """Return the same for a node, whichever of its repairs makes it join."""
-    return next(filter(None, (joining(plan, at) for at, one in enumerate(plan.repair) if one.target == name)), "")
+    for index, repair in enumerate(plan.repair):
+        if repair.target == name and (members := joining(plan, index)):
+            return members
+    return ""
 
 
 def config_file(plan: Plan, name: str) -> str:
@@ -59,7 +62,8 @@ def list_log(target: Target) -> Command:
 def certificate_places(node: Node) -> tuple[str, str, str]:
     """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
     of_etcd = posixpath.dirname(node.paths.etcd_ca)
-    return of_etcd, posixpath.dirname(of_etcd), posixpath.dirname(posixpath.dirname(of_etcd))
+    pki = posixpath.dirname(of_etcd)
+    return of_etcd, pki, posixpath.dirname(pki)
 
 
 def renewal_places(target: Target) -> tuple[str, str, str]:

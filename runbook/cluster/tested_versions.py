@@ -31,7 +31,8 @@ def older(etcd: Iterable[str]) -> str:
 
 def untested(*, kubernetes: Iterable[str], etcd: Iterable[str]) -> str:
     """Return one line if any of these versions is outside the tested ones, and otherwise ""."""
-    newer, etcd = [], list(etcd)
+    newer = []
+    etcd = list(etcd)
     if old := older(etcd):
         return too_old(old)
     for name, versions in (("Kubernetes", kubernetes), ("etcd", etcd)):

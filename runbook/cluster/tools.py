@@ -82,7 +82,8 @@ def early(target: Target, name: str, port: int | None = None, *, known_path: str
     ``port``: etcdctl asks the host's own member, which listens there. ``known_path`` is from :func:`found`, and spares
     the search while the tool is still there.
     """
-    run, own = ("sh", "-c", RUN, "runbook", name, _manifests(target)), planned(target.plan, name)
+    run = ("sh", "-c", RUN, "runbook", name, _manifests(target))
+    own = planned(target.plan, name)
     if known_path:
         own = f"{own}\n:{known_path}"
     elif name == "etcdctl":  # etcdutl is seldom needed, and must fit the manifest of the moment
@@ -124,12 +125,12 @@ def where(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
 
 def found(result: Result) -> dict[str, Found]:
     """Parse the answer to :func:`where`, by program. Missing programs and invalid lines are left out."""
-    rows = (line.split(" ", 3) for line in result.out.splitlines() if line.isprintable())
-    return {
-        row[0]: Found(row[1], *("" if word == "-" else word for word in row[2:]))
-        for row in rows
-        if len(row) == 4 and row[1] in ("host", "image", "unopened")
-    }
+    programs = {}
+    for line in filter(str.isprintable, result.out.splitlines()):
+        match line.split(" ", 3):
+            case [name, origin, version, path] if origin in ("host", "image", "unopened"):
+                programs[name] = Found(origin, "" if version == "-" else version, "" if path == "-" else path)
+    return programs
 
 
 def _manifests(target: Target) -> str:
