@@ -53,25 +53,29 @@ class Where:
 
 
 @contextlib.contextmanager
-def translate_errors(next_: Sequence[str], means: str = "the stored snapshots are unchanged") -> Iterator[None]:
+def translate_errors(next_steps: Sequence[str], means: str = "the stored snapshots are unchanged") -> Iterator[None]:
     """Convert errors of stores and snapshots to Refused (exit code 3), invalid keys to UsageError (exit code 2)."""
     true = "no incomplete file is left behind, and no host was changed"
     try:
         yield
     except StoreTrouble as error:
         if error.reason == "later-release":
-            raise Refused(str(error), reference="later-release", true=true, means=means, next=next_) from error
-        raise Refused(str(error), reference="store-failed", true=true, means=means, next=next_) from error
+            raise Refused(str(error), reference="later-release", true=true, means=means, next=next_steps) from error
+        raise Refused(str(error), reference="store-failed", true=true, means=means, next=next_steps) from error
     except NotASnapshot as error:
-        raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_) from error
+        raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_steps) from error
     except Locked as error:
-        key = NextStep(f"export {IDENTITY}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it")
-        raise Refused(str(error), reference="snapshot-locked", true=true, means=means, next=(key, *next_)) from error
+        give_key = NextStep(
+            f"export {IDENTITY}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it"
+        )
+        raise Refused(
+            str(error), reference="snapshot-locked", true=true, means=means, next=(give_key, *next_steps)
+        ) from error
     except Unsealable as error:
-        raise Refused(str(error), reference="snapshot-altered", true=true, means=means, next=next_) from error
+        raise Refused(str(error), reference="snapshot-altered", true=true, means=means, next=next_steps) from error
     except NoKey as error:
         raise UsageError(
-            str(error), reference="identity-invalid", true="nothing was changed", means=means, next=next_
+            str(error), reference="identity-invalid", true="nothing was changed", means=means, next=next_steps
         ) from error
 
 
@@ -83,28 +87,28 @@ def backup_of(path: Path, tell: Tell) -> Backup:
     return backup
 
 
-def where(word: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
+def where(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
     """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors."""
-    if word and "://" not in word and os.path.isdir(word):
-        word = Path(word).resolve().as_uri()
-    if "://" not in word:
-        backup = backup_of(Path(word), tell)
-        with translate_errors([f"runbook validate {shlex.quote(word)}"]):
-            return Where(word, backup.store, open_store(backup.store, backup.hosts, tell), backup)
-    fault = check_store_url(word)
-    if word.startswith("host://"):
+    if argument and "://" not in argument and os.path.isdir(argument):
+        argument = Path(argument).resolve().as_uri()
+    if "://" not in argument:
+        backup = backup_of(Path(argument), tell)
+        with translate_errors([f"runbook validate {shlex.quote(argument)}"]):
+            return Where(argument, backup.store, open_store(backup.store, backup.hosts, tell), backup)
+    fault = check_store_url(argument)
+    if argument.startswith("host://"):
         fault = fault or "needs the SSH settings in a backup plan: give the plan instead of the URL"
     if fault:
         raise UsageError(
-            f"{masked(word)} {fault}",
+            f"{masked(argument)} {fault}",
             reference="store-url-invalid",
             true="nothing was changed",
             means="give a backup plan, or the URL of a store: file:///DIRECTORY, s3://, gs:// or az://BUCKET/PREFIX",
             next=("runbook snapshot list --help",),
         )
-    place = StoreLocation(word, endpoint, region)
-    with translate_errors([NextStep(store_command("list", place), "once the problem is fixed")]):
-        return Where(word, place, open_store(place, None, tell))
+    location = StoreLocation(argument, endpoint, region)
+    with translate_errors([NextStep(store_command("list", location), "once the problem is fixed")]):
+        return Where(argument, location, open_store(location, None, tell))
 
 
 @dataclass(frozen=True)
@@ -127,8 +131,8 @@ class Source:
         if os.path.isdir(directory):
             url = Path(directory).resolve().as_uri()
         if "://" in self.word:
-            word = route_through_store(self.word, Path.cwd())
-            url = word.partition("?")[0] if "?" in word else word.rpartition("/")[0]
+            routed = route_through_store(self.word, Path.cwd())
+            url = routed.partition("?")[0] if "?" in routed else routed.rpartition("/")[0]
         return store_command("list", replace(self.place, url=url))
 
     def store(self, url: str) -> Store:
@@ -136,15 +140,17 @@ class Source:
         return open_store(replace(self.place, url=url), self.hosts, self.tell)
 
 
-def source(word: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str, tell: Tell) -> Source:
+def source(
+    argument: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str, tell: Tell
+) -> Source:
     """Resolve options; the command line overrides the plan."""
     backup = backup_of(plan, tell) if plan else None
-    known = backup.store if backup else StoreLocation("")
-    place = replace(known, endpoint=endpoint or known.endpoint, region=region or known.region)
+    planned = backup.store if backup else StoreLocation("")
+    location = replace(planned, endpoint=endpoint or planned.endpoint, region=region or planned.region)
     keys = identities(identity_file)
     hosts = backup.hosts if backup else None
     cluster = backup.name if backup else ""
-    return Source(word, place, hosts, keys, tell, cluster)
+    return Source(argument, location, hosts, keys, tell, cluster)
 
 
 def identities(file: Path | None) -> list[Any]:
@@ -167,16 +173,16 @@ def identities(file: Path | None) -> list[Any]:
         ) from error
 
 
-def plan_of(word: str, command: str, tell: Tell) -> Backup:
+def plan_of(argument: str, command: str, tell: Tell) -> Backup:
     """Load the named plan. Raises UsageError for a URL, because ``command`` needs more than a store; PlanErrors."""
-    if "://" in word:
-        raise _no_plan(word, command)
-    return backup_of(Path(word), tell)
+    if "://" in argument:
+        raise _no_plan(argument, command)
+    return backup_of(Path(argument), tell)
 
 
-def _no_plan(word: str, command: str) -> UsageError:
+def _no_plan(argument: str, command: str) -> UsageError:
     return UsageError(
-        f"{masked(word)} is the URL of a store, but {command} needs a backup plan",
+        f"{masked(argument)} is the URL of a store, but {command} needs a backup plan",
         reference="backup-plan-needed",
         true="nothing was changed",
         means="only a plan names the cluster and says which snapshots to keep",
@@ -184,6 +190,6 @@ def _no_plan(word: str, command: str) -> UsageError:
     )
 
 
-def typed(command: str, word: str) -> str:
+def typed(command: str, argument: str) -> str:
     """Return a ``runbook snapshot`` command for this plan or store."""
-    return f"runbook snapshot {command} {shlex.quote(word)}"
+    return f"runbook snapshot {command} {shlex.quote(argument)}"

@@ -32,64 +32,65 @@ def read(target: Target, prefix: str = ETCD_PREFIX) -> Read:
     """Read the files of all the plan's hosts. The bundle has those of ``target``, and what only the others have."""
     targets = [replace(target, host=node) for node in target.plan.members]
     with contextlib.closing(connect(targets, READ_ONLY_CLAIM)) as hosts:
-        answers = ask_with_sequels(hosts.ask, {one.name: [capture.question(one)] for one in targets})
+        answers = ask_with_sequels(hosts.ask, {host.name: [capture.question(host)] for host in targets})
         files = {name: result for name, (result,) in answers.items()}
-        made = judge(target, files)
-        if made.bundle is None or made.bundle.cluster_configuration:
-            return made
+        reading = judge(target, files)
+        if reading.bundle is None or reading.bundle.cluster_configuration:
+            return reading
         return judge(target, files, hosts.ask({target.name: kubeadm_settings.questions(target, prefix)})[target.name])
 
 
-def judge(target: Target, answers: Mapping[str, Result], of_etcd: Sequence[Result] = ()) -> Read:
+def judge(target: Target, answers: Mapping[str, Result], etcd_answers: Sequence[Result] = ()) -> Read:
     """Make the bundle of the hosts' answers. Whatever it lacks, it is stored: the CAs are irreplaceable."""
     try:
-        own = capture.parse(target.node, answers[target.name])
+        captured = capture.parse(target.node, answers[target.name])
     except ParseError as error:
-        return _of_others(target, answers, f"cannot read the bundle on {target.name}: {error}")
-    found = [own.bundle]
-    warnings = [f"the bundle from {target.name}: {text}" for text in own.warnings]
+        return _assemble_from_others(target, answers, f"cannot read the bundle on {target.name}: {error}")
+    bundles = [captured.bundle]
+    warnings = [f"the bundle from {target.name}: {text}" for text in captured.warnings]
     for name in sorted(answers.keys() - {target.name}):
         try:
             other = capture.parse(target.plan.node(name), answers[name]).bundle
         except ParseError as error:
             warnings.append(f"the bundle was not compared with the files of {name}: {error}")
             continue
-        if comparison.same_cluster(own.bundle, other):
-            found.append(other)
+        if comparison.same_cluster(captured.bundle, other):
+            bundles.append(other)
         else:
             warnings.append(f"the bundle has nothing from {name}, which does not have the same CA as {target.name}")
     # The four manifests have their host's address, so they all come from the first host that has them all.
-    found.sort(key=lambda one: not needs.has_components(one))
-    if differences := "; ".join(comparison.differences(found)):
+    bundles.sort(key=lambda candidate: not needs.has_components(candidate))
+    if differences := "; ".join(comparison.differences(bundles)):
         warnings.append(
-            f"the hosts differ, so the bundle has the files of {found[0].host} and what only others have: {differences}"
+            f"the hosts differ, so the bundle has the files of {bundles[0].host} and what only others have: "
+            f"{differences}"
         )
-    bundle = capture.within_limit(reduce(comparison.united, found))
-    if of_etcd:
-        bundle = kubeadm_settings.added(bundle, of_etcd)
-    if lacks := needs.lacks(bundle):
-        causes = f"; on {target.name}, {listed(own.causes)}" if own.causes else ""
-        return Read(replace(bundle, complete=False), f"the bundle lacks {listed(lacks)}{causes}", tuple(warnings))
-    return Read(replace(bundle, complete=True), "", (*warnings, *_unusable(bundle)))
+    bundle = capture.within_limit(reduce(comparison.united, bundles))
+    if etcd_answers:
+        bundle = kubeadm_settings.added(bundle, etcd_answers)
+    if missing := needs.lacks(bundle):
+        causes = f"; on {target.name}, {listed(captured.causes)}" if captured.causes else ""
+        return Read(replace(bundle, complete=False), f"the bundle lacks {listed(missing)}{causes}", tuple(warnings))
+    return Read(replace(bundle, complete=True), "", (*warnings, *_warn_if_unusable(bundle)))
 
 
-def _of_others(target: Target, answers: Mapping[str, Result], why: str) -> Read:
+def _assemble_from_others(target: Target, answers: Mapping[str, Result], why: str) -> Read:
     """Make the bundle without the files of ``target``. Only the others' agreement then shows the cluster's CA."""
     others = {name: answers[name] for name in sorted(answers) if name != target.name}
-    found = {}
+    bundles = {}
     for name, answer in others.items():
         with contextlib.suppress(ParseError):
-            found[name] = capture.parse(target.plan.node(name), answer).bundle
-    if not found:
+            bundles[name] = capture.parse(target.plan.node(name), answer).bundle
+    if not bundles:
         return Read(why=why)
-    first = min(found)
-    if not all(comparison.same_cluster(found[first], one) for one in found.values()):
-        return Read(why=f"{why}; no common CA was found on {listed(found)}")
-    made = judge(replace(target, host=target.plan.node(first)), others)
-    return replace(made, warnings=(f"{why}; it has the files of {listed(found)} instead", *made.warnings))
+    first = min(bundles)
+    if not all(comparison.same_cluster(bundles[first], bundle) for bundle in bundles.values()):
+        return Read(why=f"{why}; no common CA was found on {listed(bundles)}")
+    reading = judge(replace(target, host=target.plan.node(first)), others)
+    return replace(reading, warnings=(f"{why}; it has the files of {listed(bundles)} instead", *reading.warnings))
 
 
-def _unusable(bundle: Bundle) -> Iterator[str]:
+def _warn_if_unusable(bundle: Bundle) -> Iterator[str]:
     """A person can still use a complete bundle that runbook cannot."""
     try:
         obstacles = "; ".join(control_plane.of(bundle).obstacles())

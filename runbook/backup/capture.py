@@ -70,11 +70,11 @@ class Order:
 class Taking:
     """Takes one snapshot in one session. A context manager; at its end nothing is left on the host."""
 
-    def __init__(self, link: Link, order: Order) -> None:
+    def __init__(self, link: Link, request: Order) -> None:
         self._link = link
-        self._order = order
+        self._request = request
         self._session: Session | None = None
-        self._packed = False
+        self._is_compressed = False
         self.size = 0
         """Bytes of the snapshot, once it is saved."""
         self.status = ""
@@ -94,38 +94,38 @@ class Taking:
 
     def save(self) -> None:
         """Have etcd save the snapshot on the host. Raises Refused or HostLocked, and then leaves nothing there."""
-        word = new_nonce()
-        target = self._order.target
-        text = remote_script.streaming_script(word, self._words(), TAKE)
-        if self._order.octets >= LARGE and not self._link.address.is_local:
-            self._packed = (throughput.measure(self._link) or 0) < FAST
+        nonce = new_nonce()
+        target = self._request.target
+        text = remote_script.streaming_script(nonce, self._script_arguments(), TAKE)
+        if self._request.octets >= LARGE and not self._link.address.is_local:
+            self._is_compressed = (throughput.measure(self._link) or 0) < FAST
         try:
             self._session = Session(
                 self._link,
                 remote_script.streaming_shell_command(self._link.address.uses_sudo, len(text)),
-                word,
+                nonce,
                 1 << 16,
             )
             self._session.send_script(text)
             self._session.next_frame(WAITS.shell_start)
             frame = self._answer(target.plan.timeouts.restore)
         except ExitedEarly as error:
-            raise self._refused(f"{self._link.address.label}: {no_shell_result(self._link, error).err}") from error
+            raise self._failure(f"{self._link.address.label}: {no_shell_result(self._link, error).err}") from error
         except Unreachable as error:
-            raise self._refused(str(error)) from error
+            raise self._failure(str(error)) from error
         except HostLost as error:
-            raise self._refused(f"{self._link.address.label}: {error}", lost=True) from error
-        said = frame.err.decode(errors="replace").strip()
-        shown = frame.out.decode(errors="replace").strip()
-        octets = whole(frame.code)
-        if frame.name == "saved" and octets is not None:
-            self.size = octets
-            self.status = shown
+            raise self._failure(f"{self._link.address.label}: {error}", lost=True) from error
+        stderr = frame.err.decode(errors="replace").strip()
+        stdout = frame.out.decode(errors="replace").strip()
+        size = whole(frame.code)
+        if frame.name == "saved" and size is not None:
+            self.size = size
+            self.status = stdout
         elif frame.name == "busy":
-            raise self._busy(said, shown)
+            raise self._busy_error(stderr, stdout)
         else:
-            detail = f": {shown}" if shown else ""
-            raise self._refused(f"{self._link.address.label}: {said}{detail}")
+            detail = f": {stdout}" if stdout else ""
+            raise self._failure(f"{self._link.address.label}: {stderr}{detail}")
 
     def _answer(self, seconds: float) -> Frame:
         """Skip heartbeats, upload the tools that the host requests, and return the next frame."""
@@ -134,34 +134,34 @@ class Taking:
         until = time.monotonic() + seconds + 5 + WAITS.command_margin
         while (frame := self._session.next_frame(MAX_SILENCE)).name in ("beat", "bring"):
             if frame.name == "bring":
-                self._bring(self._session, frame.code)
+                self._upload_tool(self._session, frame.code)
                 until = time.monotonic() + seconds + 5 + WAITS.command_margin
             if time.monotonic() > until:
                 raise HostLost("the snapshot took longer than spec.timeouts.save allows")
         return frame
 
-    def _bring(self, session: Session, name: str) -> None:
+    def _upload_tool(self, session: Session, name: str) -> None:
         """Upload one tool. If the host stops reading, the next frame has the reason."""
-        tool = next(t for t in self._order.tools if t.name == name)
+        tool = next(tool for tool in self._request.tools if tool.name == name)
         try:
             for chunk in tool.chunks(session.packet_size):
                 self._link.deadline = time.monotonic() + 3 * WAITS.stalled_upload
                 if not session.send_data(chunk, WAITS.stalled_upload):
                     return
         except OSError as error:
-            raise self._refused(f"spec.tools.upload: cannot read {tool.path}: {error.strerror}") from error
+            raise self._failure(f"spec.tools.upload: cannot read {tool.path}: {error.strerror}") from error
 
     def tool(self, name: str) -> str:
         """Return the path or the command of ``etcdctl`` or ``etcdutl`` on the host."""
-        target = self._order.target
-        order = self._order
-        if any(tool.name == name for tool in order.tools):
-            return f"{directory(target)}/{order.name}.taking/{name}"
-        return order.found.get(name) or planned(target.plan, name)
+        target = self._request.target
+        request = self._request
+        if any(tool.name == name for tool in request.tools):
+            return f"{directory(target)}/{request.name}.taking/{name}"
+        return request.found.get(name) or planned(target.plan, name)
 
-    def _words(self) -> list[str]:
-        target = self._order.target
-        order = self._order
+    def _script_arguments(self) -> list[str]:
+        target = self._request.target
+        request = self._request
         paths = target.node.paths
         # No --command-timeout: it would also end the save.
         etcdctl = (
@@ -173,43 +173,43 @@ class Taking:
             "--dial-timeout=5s",
         )
         limit = str(remote_script.whole_seconds(target.plan.timeouts.restore))
-        need = str(order.octets + sum(t.size for t in order.tools) + RESERVE)
+        needed_bytes = str(request.octets + sum(tool.size for tool in request.tools) + RESERVE)
         return [
             directory(target),
-            f"{order.name}.taking",
-            need,
+            f"{request.name}.taking",
+            needed_bytes,
             limit,
             str(WAITS.heartbeat),
             str(STALL),
-            self.tool("etcdutl") if order.has_etcdutl else "true",
-            " ".join(t.word for t in order.tools),
+            self.tool("etcdutl") if request.has_etcdutl else "true",
+            " ".join(tool.word for tool in request.tools),
             *etcdctl,
         ]
 
     def pieces(self) -> Iterator[bytes]:
         """Stream the snapshot unchanged. Raises Refused if it is incomplete."""
         if self._session is None:
-            raise self._refused("nothing was saved")
-        came = 0
+            raise self._failure("nothing was saved")
+        received = 0
         label = self._link.address.label
         try:
-            with progress.shown(self._link.address.name, self.size) as shown:
+            with progress.shown(self._link.address.name, self.size) as transfer:
                 for block in self._blocks(self._session):
-                    came += len(block)
-                    shown.reached(came)
-                    for at in range(0, len(block), CHUNK):
-                        yield block[at : at + CHUNK]
-                    if came == self.size and self._order.tools:
+                    received += len(block)
+                    transfer.reached(received)
+                    for offset in range(0, len(block), CHUNK):
+                        yield block[offset : offset + CHUNK]
+                    if received == self.size and self._request.tools:
                         return  # with uploaded tools, the script ends only with this session
         except (HostLost, SourceError) as error:
-            raise self._refused(f"{label}: {came} of {self.size} bytes arrived: {error}", lost=True) from error
-        if came != self.size:
-            raise self._refused(f"{label}: the connection was lost after {came} of {self.size} bytes", lost=True)
+            raise self._failure(f"{label}: {received} of {self.size} bytes arrived: {error}", lost=True) from error
+        if received != self.size:
+            raise self._failure(f"{label}: the connection was lost after {received} of {self.size} bytes", lost=True)
 
     def _blocks(self, session: Session) -> Iterator[bytes]:
-        session.send_script(b"packed\n" if self._packed else b"go\n")
+        session.send_script(b"packed\n" if self._is_compressed else b"go\n")
         blocks = session.read_unframed(WAITS.stalled_upload)
-        if self._packed:
+        if self._is_compressed:
             waiting = bytearray()
             left = self.size
             for piece in wire.unpacked(blocks, lambda _: b""):
@@ -222,35 +222,37 @@ class Taking:
                     waiting = bytearray()
         yield from blocks  # their end shows that the host has removed its copy
 
-    def _busy(self, said: str, shown: str) -> RunbookError:
+    def _busy_error(self, stderr: str, stdout: str) -> RunbookError:
         label = self._link.address.label
-        who = f" ({shown})" if shown else ""
+        holder = f" ({stdout})" if stdout else ""
         return HostLocked(
-            f"{label}: {said}{who}",
+            f"{label}: {stderr}{holder}",
             reference="host-locked",
             true="no snapshot was taken, and nothing was changed",
             means="existing snapshots are unchanged",
-            next=(NextStep(f"runbook snapshot save {self._file}", "again, once the other snapshot is complete"),),
+            next=(
+                NextStep(f"runbook snapshot save {self._plan_argument}", "again, once the other snapshot is complete"),
+            ),
         )
 
     @property
-    def _file(self) -> str:
-        return shlex.quote(str(self._order.target.plan.file))
+    def _plan_argument(self) -> str:
+        return shlex.quote(str(self._request.target.plan.file))
 
-    def _refused(self, message: str, *, lost: bool = False) -> RunbookError:
+    def _failure(self, message: str, *, lost: bool = False) -> RunbookError:
         """``lost``: the connection was lost, so the state of the host is unknown."""
-        left = "and nothing is left on the host"
+        leftovers = "and nothing is left on the host"
         if lost:
-            left = f"and the host removes incomplete files in {directory(self._order.target)} within"
-            left += f" {duration(2 * STALL)}; if it lost power, the next snapshot removes them"
+            leftovers = f"and the host removes incomplete files in {directory(self._request.target)} within"
+            leftovers += f" {duration(2 * STALL)}; if it lost power, the next snapshot removes them"
         return Refused(
             message,
             reference="snapshot-save-failed",
-            true=f"no snapshot was stored, {left}",
+            true=f"no snapshot was stored, {leftovers}",
             means="the cluster is unchanged; the previous snapshot is still the newest",
             next=(
-                f"runbook snapshot list {self._file}",
-                NextStep(f"runbook snapshot save {self._file}", "once the problem is fixed"),
+                f"runbook snapshot list {self._plan_argument}",
+                NextStep(f"runbook snapshot save {self._plan_argument}", "once the problem is fixed"),
             ),
         )
 

@@ -33,38 +33,38 @@ class Difference:
 
     def place_of(self, name: str) -> int:
         """Return a sort key, which is the lowest for a member of the best side."""
-        return next((place for place, side in enumerate(self.sides) if name in side), len(self.sides))
+        return next((position for position, side in enumerate(self.sides) if name in side), len(self.sides))
 
 
-def find(hosts: Hosts, nodes: Mapping[str, Target], said: Mapping[str, EndpointStatus]) -> Difference:
+def find(hosts: Hosts, nodes: Mapping[str, Target], member_statuses: Mapping[str, EndpointStatus]) -> Difference:
     """Compare the members' statuses. Only if they differ, one member of each side is asked for its keys."""
-    silent = set(said)
+    silent = set(member_statuses)
 
     def ask_again() -> dict[str, EndpointStatus]:
-        answers = hosts.ask({name: [own_status(nodes[name])] for name in said})
+        answers = hosts.ask({name: [own_status(nodes[name])] for name in member_statuses})
         again = {name: status for name, (answer,) in answers.items() for status in statuses(answer)}
         silent.difference_update(again)
         return again
 
-    confirmed = divergence.confirmed(said, ask_again)
+    confirmed = divergence.confirmed(member_statuses, ask_again)
     points = confirmed
-    first = divergence.of_statuses(said)
+    first = divergence.of_statuses(member_statuses)
     if not confirmed and any(silent.issuperset(side) for side in divergence.sides(first)):
         points = first  # nothing has refuted it, so pruning must wait
     sides = {side[0]: side for side in divergence.sides(points)}
     if not sides:
         return Difference()
-    listings = hosts.ask({name: [_listing(nodes[name])] for name in sides})
-    held = {name: _holdings(nodes[name], points[name], listings[name][0]) for name in sides}
-    ranking = rank([_as_copy(own, held) for own in held.values()])
+    listings = hosts.ask({name: [_listing_command(nodes[name])] for name in sides})
+    holdings_by_name = {name: _parse_holdings(nodes[name], points[name], listings[name][0]) for name in sides}
+    ranking = rank([_as_copy(holdings, holdings_by_name) for holdings in holdings_by_name.values()])
     best, *others = (copy.source for copy in ranking.copies)
-    lacking = (dissent.described(held[name], held[best]) for name in others)
+    lacking = (dissent.described(holdings_by_name[name], holdings_by_name[best]) for name in others)
     evidence = "; ".join([divergence.described(points), *lacking])
     return Difference([sides[name] for name in (best, *others)], evidence, bool(confirmed))
 
 
-def _listing(target: Target) -> Command:
-    words = (
+def _listing_command(target: Target) -> Command:
+    arguments = (
         target.node.client_urls[0],
         "",
         str(LISTING),
@@ -72,10 +72,10 @@ def _listing(target: Target) -> Command:
         key_listing.RESTLESS,
         *clients.etcdctl_words(target, 30),
     )
-    return replace(read_only_script(key_listing.LIST, *words, timeout=LISTING + 30), large_output=True)
+    return replace(read_only_script(key_listing.LIST, *arguments, timeout=LISTING + 30), large_output=True)
 
 
-def _holdings(target: Target, point: Point, listing: Result) -> Holdings:
+def _parse_holdings(target: Target, point: Point, listing: Result) -> Holdings:
     rows, _ = key_listing.lines(listing)
     if not key_listing.is_whole(rows):
         return Holdings(target.name, point)
@@ -83,16 +83,18 @@ def _holdings(target: Target, point: Point, listing: Result) -> Holdings:
     return Holdings(target.name, point, objects, any(map(setup_of(target.plan).is_shown_by, objects)))
 
 
-def _as_copy(own: Holdings, held: Mapping[str, Holdings]) -> Copy:
-    is_poorer = any(_better(own, other) is other for other in held.values() if other is not own)
+def _as_copy(holdings: Holdings, holdings_by_name: Mapping[str, Holdings]) -> Copy:
+    is_poorer = any(
+        _pick_better(holdings, other) is other for other in holdings_by_name.values() if other is not holdings
+    )
     withheld = "another member has more of the cluster's writes" if is_poorer else ""
-    return Copy(own.name, Kind.MEMBER, revision=own.point.revision, history="one log", withheld=withheld)
+    return Copy(holdings.name, Kind.MEMBER, revision=holdings.point.revision, history="one log", withheld=withheld)
 
 
-def _better(one: Holdings, other: Holdings) -> Holdings:
-    if one.lacks_setup != other.lacks_setup:
-        return other if one.lacks_setup else one
-    ahead, behind = (one, other) if one.point.is_ahead_of(other.point) else (other, one)
+def _pick_better(first: Holdings, second: Holdings) -> Holdings:
+    if first.lacks_setup != second.lacks_setup:
+        return second if first.lacks_setup else first
+    ahead, behind = (first, second) if first.point.is_ahead_of(second.point) else (second, first)
     gained = ahead.beyond(behind)
     lost = behind.beyond(ahead)
     if spans_a_bump(ahead.point.revision, behind.point.revision):  # it comes from a backup, so it must show more

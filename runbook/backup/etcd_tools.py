@@ -47,7 +47,7 @@ def brought(plan: Plan) -> tuple[Tool, ...]:
     """Return the tools in ``spec.tools.upload``, () if it is empty. Raises Refused if one cannot be read."""
     if not plan.tools.upload:
         return ()
-    return tuple(_tool(plan, plan.tools.upload / name) for name in offered(plan) if name in ETCD_TOOLS)
+    return tuple(_read_tool(plan, plan.tools.upload / name) for name in offered(plan) if name in ETCD_TOOLS)
 
 
 def offered(plan: Plan) -> tuple[str, ...]:
@@ -57,7 +57,7 @@ def offered(plan: Plan) -> tuple[str, ...]:
     return in_directory(plan.tools.upload) or ETCD_TOOLS
 
 
-def _tool(plan: Plan, path: Path) -> Tool:
+def _read_tool(plan: Plan, path: Path) -> Tool:
     try:
         with path.open("rb") as file:
             size = os.fstat(file.fileno()).st_size

@@ -30,17 +30,19 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
     reference = reference_of(source)
     with naming(source.word, source.listing()):
         store = source.store(reference.store_url)
-        found = select(store, reference, source.cluster, tell)
-        file = into or _plain_name(found.name)
+        snapshot = select(store, reference, source.cluster, tell)
+        file = into or _plain_name(snapshot.name)
         require_free(file)
-        tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")
-        with marked_if_damaged(store, found, tell), contextlib.ExitStack() as held, _writing(file):
-            out, path = held.enter_context(_unnamed(file.parent))
+        tell(f"fetching {snapshot.name} from {store.url} ({size(snapshot.size)}) to {file}")
+        with marked_if_damaged(store, snapshot, tell), contextlib.ExitStack() as stack, _translating_write_errors(file):
+            out, path = stack.enter_context(_unnamed_file(file.parent))
             download = Download(source.identities, into=HeldCopy(out, path), where=str(file.parent))
-            proof = Proof.of(open_snapshot(backup_of(store, found), Use.TRUST, name=found.name, download=download))
+            proof = Proof.of(
+                open_snapshot(backup_of(store, snapshot), Use.TRUST, name=snapshot.name, download=download)
+            )
             flush_to_disk(out.fileno())
             try:
-                _name(path, file)
+                _link_to_name(path, file)
             except FileExistsError:
                 require_free(file)
     return file, proof
@@ -55,15 +57,15 @@ def _plain_name(name: str) -> Path:
 
 def write_private(file: Path, content: Iterable[bytes]) -> None:
     """Write a new file with mode 0600, which gets its name only when it is complete. Raises UsageError."""
-    with _writing(file), _unnamed(file.parent) as (out, path):
+    with _translating_write_errors(file), _unnamed_file(file.parent) as (out, path):
         out.writelines(content)
         out.flush()
         flush_to_disk(out.fileno())
-        _name(path, file)
+        _link_to_name(path, file)
 
 
 @contextlib.contextmanager
-def _writing(file: Path) -> Iterator[None]:
+def _translating_write_errors(file: Path) -> Iterator[None]:
     """Report an error of this machine's disk as one of the output file."""
     try:
         yield
@@ -71,7 +73,7 @@ def _writing(file: Path) -> Iterator[None]:
         raise UsageError(f"cannot write {file}: {error.strerror or error}", reference="file-unwritable") from error
 
 
-def _name(path: Path, file: Path) -> None:
+def _link_to_name(path: Path, file: Path) -> None:
     """Give the open file a name. Unlike a rename, this never replaces an existing file.
 
     The path must be relative to its directory; only then is a link in ``/proc`` followed (open(2), ``O_TMPFILE``).
@@ -85,7 +87,7 @@ def _name(path: Path, file: Path) -> None:
 
 
 @contextlib.contextmanager
-def _unnamed(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
+def _unnamed_file(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
     """Create a file with mode 0600, and a path to read it and to link it to a name while the block lasts.
 
     If unnamed files are not supported, the file has a hidden name until the block ends.
@@ -93,16 +95,16 @@ def _unnamed(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
     try:
         fd = os.open(directory, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600)
         path = Path(f"/proc/{os.getpid()}/fd/{fd}")
-        named = False
+        has_name = False
     except (OSError, AttributeError):
         path = directory / f".{secrets.token_hex(8)}.coming"
-        named = True
+        has_name = True
         fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
         with os.fdopen(fd, "r+b") as out:
             yield out, path
     finally:
-        if named:
+        if has_name:
             path.unlink(missing_ok=True)
 
 

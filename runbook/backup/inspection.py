@@ -37,11 +37,11 @@ class Inspection:
             return
         try:
             for piece in self._pieces:
-                with self._judging():
+                with self._recording_flaws():
                     if not self.unchecked:
                         scratch.write([piece], copy, "the memory" if in_memory else scratch.place())
                 yield piece
-            with self._judging():
+            with self._recording_flaws():
                 if not self.unchecked:
                     snapshot = open_snapshot(copy, Use.READ, name="the snapshot")
                     self.flaws = snapshot.flaws
@@ -57,11 +57,11 @@ class Inspection:
 
     def warnings(self, name: str) -> list[str]:
         """Return what to say of the stored snapshot. An empty cluster is left to ``suspicion``."""
-        own = (flaw for flaw in self.flaws if flaw.id not in (EMPTY_CLUSTER, NO_OBJECTS))
-        return [self.unchecked] if self.unchecked else [flaw.text(name) for flaw in own]
+        flaws = (flaw for flaw in self.flaws if flaw.id not in (EMPTY_CLUSTER, NO_OBJECTS))
+        return [self.unchecked] if self.unchecked else [flaw.text(name) for flaw in flaws]
 
     @contextlib.contextmanager
-    def _judging(self) -> Iterator[None]:
+    def _recording_flaws(self) -> Iterator[None]:
         try:
             yield
         except Flawed as error:

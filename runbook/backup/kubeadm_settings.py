@@ -22,15 +22,15 @@ def questions(target: Target, prefix: str) -> list[Command]:
 
 def added(bundle: Bundle, answers: Sequence[Result]) -> Bundle:
     """Return the bundle with the settings that it lacks, as far as etcd has shown them."""
-    of_kubeadm, of_kubelet = answers
+    kubeadm_answer, kubelet_answer = answers
     return replace(
         bundle,
-        cluster_configuration=bundle.cluster_configuration or _text(of_kubeadm, "ClusterConfiguration"),
-        kubelet_configuration=bundle.kubelet_configuration or _text(of_kubelet, "kubelet"),
+        cluster_configuration=bundle.cluster_configuration or _parse_setting(kubeadm_answer, "ClusterConfiguration"),
+        kubelet_configuration=bundle.kubelet_configuration or _parse_setting(kubelet_answer, "kubelet"),
     )
 
 
-def _text(answer: Result, key: str) -> str:
+def _parse_setting(answer: Result, key: str) -> str:
     """Return "" if the ConfigMap is missing or encrypted."""
     try:
         value = base64.b64decode(untrusted.load(answer.out)["kvs"][0]["value"])

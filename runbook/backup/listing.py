@@ -19,62 +19,67 @@ from runbook.stores import catalogue
 from runbook.stores.sidecar import Sidecar
 
 
-def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
+def listed(store_argument: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     """List the store: a JSON document, a table, and warnings."""
-    with translate_errors([NextStep(at.typed("list"), "once the problem is fixed")]):
-        found = catalogue.read(at.store, now)
-        shelf = Shelf.of(at.store)
-        shown = {*shelf.at_home, *(one for one in shelf.backups if names.is_likely(one.entry))}
-        deltas = [one for one in shelf.backups if names.delta_end(one.entry.name)]
+    with translate_errors([NextStep(store_argument.typed("list"), "once the problem is fixed")]):
+        contents = catalogue.read(store_argument.store, now)
+        shelf = Shelf.of(store_argument.store)
+        shown = {*shelf.at_home, *(backup for backup in shelf.backups if names.is_likely(backup.entry))}
+        deltas = [backup for backup in shelf.backups if names.delta_end(backup.entry.name)]
         shown.update(deltas[:1])  # the newest stands for all
-        others = other_backups.readings([one for one in shelf.backups if one in shown])
-        disks = at.store.missing_disks()
-    newest = found.newest(at.cluster)
+        others = other_backups.readings([backup for backup in shelf.backups if backup in shown])
+        disk_warnings = store_argument.store.missing_disks()
+    newest = contents.newest(store_argument.cluster)
     document = {
-        "store": at.store.url,
+        "store": store_argument.store.url,
         "newest": newest.name if newest else None,
-        "snapshots": [_document(item, now) | {"segments": len(found.segments(item.name))} for item in found.items],
-        "orphans": [s.name for s in found.orphans],
-        "foreign": list(found.foreign),
+        "snapshots": [
+            _item_document(item, now) | {"segments": len(contents.segments(item.name))} for item in contents.items
+        ],
+        "orphans": [orphan.name for orphan in contents.orphans],
+        "foreign": list(contents.foreign),
         "backups": [other_backups.document(backup, reading, now) for backup, reading in others.items()],
     }
     tables = []
-    warnings = disks
-    if found.items or found.orphans or not others:
-        tables = [_table(found, at, now)]
-        warnings = [*disks, *_warnings(found, at, now)]
+    warnings = disk_warnings
+    if contents.items or contents.orphans or not others:
+        tables = [_format_table(contents, store_argument, now)]
+        warnings = [*disk_warnings, *_warnings(contents, store_argument, now)]
     if others:
-        tables.append(other_backups.table(others, now, _verify_command(at)))
+        tables.append(other_backups.table(others, now, _verify_command(store_argument)))
     return document, "\n\n".join(tables), warnings
 
 
-def _verify_command(at: Where) -> str:
-    return at.store.typed("verify", "NAME", at.word if at.backup else "")
+def _verify_command(store_argument: Where) -> str:
+    return store_argument.store.typed("verify", "NAME", store_argument.word if store_argument.backup else "")
 
 
-def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
-    known: dict[str, Any] = {"name": item.name, "good": item.good, "why": item.why, "stored_size": item.entry.size}
-    known["later_release"] = item.later
+def _item_document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
+    document: dict[str, Any] = {"name": item.name, "good": item.good, "why": item.why, "stored_size": item.entry.size}
+    document["later_release"] = item.later
     if item.sidecar:
         fields = item.sidecar.document()
         stored = fields.pop("stored")
-        known |= fields | {"age_seconds": round((now - item.sidecar.taken).total_seconds())}
-        known |= {"compressed": stored["compressed"], "recipients": list(stored["recipients"])}
-        known["encrypted"] = "age" if stored["recipients"] else ""
-    return known
+        document |= fields | {"age_seconds": round((now - item.sidecar.taken).total_seconds())}
+        document |= {"compressed": stored["compressed"], "recipients": list(stored["recipients"])}
+        document["encrypted"] = "age" if stored["recipients"] else ""
+    return document
 
 
-def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
-    if not found.items:
-        text = f"{at.store.url} has no snapshot. Check the prefix: snapshots of runbook in its folders do not count."
-        if not at.store.machine:
+def _format_table(contents: catalogue.Catalogue, store_argument: Where, now: datetime) -> str:
+    if not contents.items:
+        text = (
+            f"{store_argument.store.url} has no snapshot. "
+            "Check the prefix: snapshots of runbook in its folders do not count."
+        )
+        if not store_argument.store.machine:
             text += "\nA bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
         return text
     header = ("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")
-    lines = list(columns([header, *(_format_row(item, now) for item in found.items)]))
-    notes = [f"{item.name}: {item.why or 'never verified'}" for item in found.items if not item.good]
-    notes += [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
-    notes += _bundles(found)
+    lines = list(columns([header, *(_format_row(item, now) for item in contents.items)]))
+    notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.good]
+    notes += [f"{base}: followed until {utc(log[-1].at)}" for base, log in contents.logs.items()]
+    notes += _notes_about_bundles(contents)
     if notes:
         lines += ["", *notes]
     return "\n".join(lines)
@@ -92,48 +97,52 @@ def _format_row(item: catalogue.Item, now: datetime) -> tuple[str, ...]:
     return mark, age, str(sidecar.revision), size(sidecar.size), stored_size, verified, encrypted, item.name
 
 
-def _bundles(found: catalogue.Catalogue) -> Iterator[str]:
-    named = {item.name: item.sidecar.bundle for item in found.items if item.sidecar and item.sidecar.bundle}
+def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
+    bundles = {item.name: item.sidecar.bundle for item in contents.items if item.sidecar and item.sidecar.bundle}
     usable = []
-    for name, bundle in named.items():
-        if name not in found.bundled:
+    for name, bundle in bundles.items():
+        if name not in contents.bundled:
             yield f"{name}: its bundle is missing from the store"
         elif bundle.is_incomplete:
             yield f"{name}: its bundle is incomplete; `snapshot verify` says why"
         else:
             usable.append(bundle)
-    if named:
-        yield f"snapshots with a bundle for new machines: {len(usable)} of {len(found.items)}"
+    if bundles:
+        yield f"snapshots with a bundle for new machines: {len(usable)} of {len(contents.items)}"
     if unknown := [bundle for bundle in usable if bundle.complete is None]:
         yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 
 
-def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]:
+def _warnings(contents: catalogue.Catalogue, store_argument: Where, now: datetime) -> list[str]:
     warnings = []
-    newest = found.newest(at.cluster)
-    if found.items and newest is None:
-        of_cluster = f" of {at.cluster}" if at.cluster else ""
-        warnings.append(f"the store has no verified snapshot{of_cluster}; to verify one: {_verify_command(at)}")
+    newest = contents.newest(store_argument.cluster)
+    if contents.items and newest is None:
+        of_cluster = f" of {store_argument.cluster}" if store_argument.cluster else ""
+        warnings.append(
+            f"the store has no verified snapshot{of_cluster}; to verify one: {_verify_command(store_argument)}"
+        )
     if newest and newest.sidecar:
-        warnings += _warnings_about_newest(newest.sidecar, found, at, now)
+        warnings += _warnings_about_newest(newest.sidecar, contents, store_argument, now)
     warnings += [
         f"{orphan.name} is gone, but its metadata file is still there; `runbook snapshot prune` removes it"
-        for orphan in found.orphans
+        for orphan in contents.orphans
     ]
-    if found.foreign:
-        warnings.append(f"files in the store that runbook did not write, and never changes: {len(found.foreign)}")
+    if contents.foreign:
+        warnings.append(f"files in the store that runbook did not write, and never changes: {len(contents.foreign)}")
     return warnings
 
 
-def _warnings_about_newest(newest: Sidecar, found: catalogue.Catalogue, at: Where, now: datetime) -> Iterator[str]:
-    if suspects := found.suspects(newest.cluster, newest.taken):
+def _warnings_about_newest(
+    newest: Sidecar, contents: catalogue.Catalogue, store_argument: Where, now: datetime
+) -> Iterator[str]:
+    if suspects := contents.suspects(newest.cluster, newest.taken):
         yield str(passed_over(suspects))
-    if unreadable := found.unreadable(newest.cluster, newest.taken):
+    if unreadable := contents.unreadable(newest.cluster, newest.taken):
         yield f"?latest fails, because the metadata file of the newer {unreadable[0].name} cannot be read"
-    if not at.backup:
+    if not store_argument.backup:
         return
-    if at.backup.bundle and (not newest.bundle or newest.bundle.is_incomplete):
+    if store_argument.backup.bundle and (not newest.bundle or newest.bundle.is_incomplete):
         yield "the plan has `bundle: true`, but the newest good snapshot has no complete bundle"
-    max_age = 2 * longest_gap(at.backup.schedule.effective_cron)
+    max_age = 2 * longest_gap(store_argument.backup.schedule.effective_cron)
     if (now - newest.taken).total_seconds() > max_age:
         yield f"the newest good snapshot is older than twice the schedule's interval ({duration(max_age)})"

@@ -23,12 +23,12 @@ class Window:
     doubt: str = ""
 
 
-def of(backup: Backup, listed: Catalogue, now: datetime, *, is_clock_confirmed: bool) -> Window:
+def of(backup: Backup, contents: Catalogue, now: datetime, *, is_clock_confirmed: bool) -> Window:
     """A plan without ``spec.follow`` may be a partial copy, as in a CronJob that 0.5.0 has rendered."""
-    seconds = backup.follow.keep if backup.follow.wanted else recorded(listed, backup.name)
+    seconds = backup.follow.keep if backup.follow.wanted else recorded(contents, backup.name)
     if not seconds:
         return Window(_FOR_EVER, "this plan has no spec.follow.keep; set it, and apply a CronJob again")
-    written = [item.entry.at for item in listed.items] + [log[-1].at for log in listed.logs.values()]
+    written = [item.entry.at for item in contents.items] + [log[-1].at for log in contents.logs.values()]
     last_write = max((at for at in written if at <= now), default=now)
     if is_clock_confirmed or now - last_write <= LEAD:
         return Window(seconds)
@@ -39,15 +39,15 @@ def of(backup: Backup, listed: Catalogue, now: datetime, *, is_clock_confirmed: 
     )
 
 
-def recorded(listed: Catalogue, cluster: str) -> int:
+def recorded(contents: Catalogue, cluster: str) -> int:
     """Return the follower's ``follow.keep`` when it took its newest base; 0 if unknown."""
-    base = listed.followed(cluster)
+    base = contents.followed(cluster)
     return min(base.sidecar.log_keep, _FOR_EVER) if base and base.sidecar else 0
 
 
-def shortened(backup: Backup, listed: Catalogue) -> str:
+def shortened(backup: Backup, contents: Catalogue) -> str:
     """Return a warning if this plan keeps less than the follower's did, or "". Either may be the current one."""
-    seconds = recorded(listed, backup.name)
+    seconds = recorded(contents, backup.name)
     if not backup.follow.wanted or seconds < backup.follow.keep + 1:
         return ""
     return (
@@ -56,9 +56,9 @@ def shortened(backup: Backup, listed: Catalogue) -> str:
     )
 
 
-def end(base: Item, listed: Catalogue) -> datetime | None:
+def end(base: Item, contents: Catalogue) -> datetime | None:
     """Return when a log last grew. If the store's clock is behind, its date for the base shows by how much."""
-    log = listed.logs.get(base.name)
+    log = contents.logs.get(base.name)
     if not log or not base.sidecar:
         return None
     last_write = max(segment.at for segment in log)

@@ -79,7 +79,7 @@ class Chosen:
 
 
 @dataclass
-class _Heard:
+class _HostReport:
     """One host's answers. ``why``: the reason it is unusable, ``do``: how to fix that; both "" if it is usable."""
 
     target: Target
@@ -126,17 +126,17 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     candidates = current or [host for host in reports if host.is_usable]
     if not candidates:
         locks = (locked_error(host.target, host.holder) for host in reports if host.holder)
-        raise next(locks, None) or _none(backup, reports)
+        raise next(locks, None) or _no_member_error(backup, reports)
     clusters = {host.status.cluster_id for host in candidates if host.status}
     if len(clusters) > 1:
-        raise _two_clusters(backup, candidates)
+        raise _several_clusters_error(backup, candidates)
 
     statuses = {host.target.name: host.status for host in reports if host.status}
     difference = differing_members.find(hosts, {target.name: target for target in all_targets}, statuses)
-    candidates.sort(key=lambda host: (difference.place_of(host.target.name), _last(host)))
+    candidates.sort(key=lambda host: (difference.place_of(host.target.name), _preference(host)))
     best = candidates[0]
     members_differ = bool(difference.sides) or any(host.accused for host in reports)
-    unplanned = _unplanned(best.members, reports)
+    unplanned = _find_unplanned(best.members, reports)
     warnings = tuple(_warnings_about_choice(reports, best, difference, unplanned, now))
     prefix = next((host.prefix for host in (best, *reports) if host.prefix), ETCD_PREFIX)
     best_side = difference.place_of(best.target.name)
@@ -167,8 +167,8 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
 
 
 def _warnings_about_choice(
-    reports: Sequence[_Heard],
-    best: _Heard,
+    reports: Sequence[_HostReport],
+    best: _HostReport,
     difference: differing_members.Difference,
     unplanned: Sequence[str],
     now: datetime,
@@ -197,41 +197,41 @@ def _warnings_about_choice(
         )
 
 
-def _ask_all(hosts: Hosts, asked: Sequence[Target]) -> list[_Heard]:
+def _ask_all(hosts: Hosts, all_targets: Sequence[Target]) -> list[_HostReport]:
     """Raises HostLocked during the outage of a run.
 
     A run locks a majority. If a majority serves without a lock, a locked host has only missed the end of its run.
     """
-    questions = {target.name: _questions(target) for target in asked}
+    questions = {target.name: _questions(target) for target in all_targets}
     results = hosts.ask(
-        {target.name: [*questions[target.name].values(), *etcd_tools.inventory(target)] for target in asked}
+        {target.name: [*questions[target.name].values(), *etcd_tools.inventory(target)] for target in all_targets}
     )
-    heard = []
-    for target in asked:
+    reports = []
+    for target in all_targets:
         answers = dict(zip(questions[target.name], results[target.name], strict=False))
         inventory = results[target.name][len(answers) :]
-        heard.append(_judged(target, answers, inventory))
-    serving_unlocked = [host for host in heard if host.is_current and not host.holder]
-    for host in heard:
+        reports.append(_evaluate_answers(target, answers, inventory))
+    serving_unlocked = [host for host in reports if host.is_current and not host.holder]
+    for host in reports:
         try:
             require_no_outage(host.target, host.holder, partial(_ask_one, hosts, host.target))
         except HostLocked as error:
-            if len(serving_unlocked) <= len(heard) // 2:
+            if len(serving_unlocked) <= len(reports) // 2:
                 raise
             host.status = None  # it may have the data from before that run
             host.why = f"it is passed over, because {error.message}"
             host.do = "see `runbook status` on the machine where that run began"
-    return heard
+    return reports
 
 
 def _ask_one(hosts: Hosts, target: Target, commands: Sequence[Command]) -> Sequence[Result]:
     return hosts.ask({target.name: commands})[target.name]
 
 
-def _unplanned(members: Sequence[etcd.Member], heard: Sequence[_Heard]) -> list[str]:
+def _find_unplanned(members: Sequence[etcd.Member], reports: Sequence[_HostReport]) -> list[str]:
     """Return the names of the voters that are no node of the plan."""
-    ids = {h.status.member_id for h in heard if h.status}
-    names = {h.target.name for h in heard}
+    ids = {host.status.member_id for host in reports if host.status}
+    names = {host.target.name for host in reports}
     voters = [member for member in members if member.name and not member.is_learner]
     return [member.name for member in voters if member.id not in ids and member.name not in names]
 
@@ -240,17 +240,17 @@ def described(target: Target, ask: Ask) -> tuple[str, dict[str, str]]:
     """Return one host's Kubernetes version and CA fingerprints, as far as known."""
     questions = _questions(target)
     config, certs = ask([questions["config"], questions["certificates"]])
-    found = _Heard(target)
-    _certificates(found, certs)
-    return _kubernetes(supervisor(target).parse_config(config).api), found.fingerprints
+    report = _HostReport(target)
+    _check_certificates(report, certs)
+    return _kubernetes_version(supervisor(target).parse_config(config).api), report.fingerprints
 
 
-def _last(heard: _Heard) -> tuple[int, bool, bool]:
+def _preference(report: _HostReport) -> tuple[int, bool, bool]:
     """Sort key: errors last, and followers before the busier leader. Without a leader, the furthest first."""
-    status = heard.status
+    status = report.status
     if status is None:
         return 0, True, True
-    furthest_first = 0 if heard.is_current else -status.revision
+    furthest_first = 0 if report.is_current else -status.revision
     is_leader = status.leader == status.member_id
     return furthest_first, bool(status.errors), is_leader
 
@@ -260,7 +260,7 @@ def _questions(target: Target) -> dict[str, Command]:
     return {
         "lock": lock_question(target),
         "config": supervisor(target).read_config(),
-        "certificates": certificates.question(_files(target.node)),
+        "certificates": certificates.question(_certificate_files(target.node)),
         "status": with_longer_timeout(own_status(target)),
         "members": with_longer_timeout(members_listing(target)),
         "tls": client_access.handshakes(target, client_access.pairs(paths)),
@@ -269,49 +269,49 @@ def _questions(target: Target) -> dict[str, Command]:
     }
 
 
-def _files(node: Node) -> list[Credential]:
+def _certificate_files(node: Node) -> list[Credential]:
     """Return the client certificate and its CA, and the CAs that distinguish one cluster from another."""
     return [*certificates.authorities(node), Credential(role=ETCD_CLIENT, path=node.paths.etcd_cert)]
 
 
-def _judged(target: Target, answers: Mapping[str, Result], inventory: Sequence[Result]) -> _Heard:
+def _evaluate_answers(target: Target, answers: Mapping[str, Result], inventory: Sequence[Result]) -> _HostReport:
     """Evaluate one host's answers; report only the first reason why it is unusable."""
-    found = _Heard(target, holder_in(answers["lock"]))
+    report = _HostReport(target, holder_in(answers["lock"]))
     needed = [answer for name, answer in answers.items() if name != "members"]
-    silent = next((r for r in (*needed, *inventory) if r.unknown), None)
-    if silent:
-        found.why = silent.tail()
-        found.do = ssh_command(target.node, "true")
-        return found
-    found.members = roster_in(answers["members"]).members
+    unanswered = next((result for result in (*needed, *inventory) if result.unknown), None)
+    if unanswered:
+        report.why = unanswered.tail()
+        report.do = ssh_command(target.node, "true")
+        return report
+    report.members = roster_in(answers["members"]).members
     uploads = offered(target.plan)
-    found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
+    report.tools = {name: tool.path for name, tool in tools.found(inventory[-1]).items() if tool.path}
     api = supervisor(target).parse_config(answers["config"]).api
-    found.kubernetes = _kubernetes(api)
-    found.prefix = api.etcd_prefix if api else ""
+    report.kubernetes = _kubernetes_version(api)
+    report.prefix = api.etcd_prefix if api else ""
     path = target.node.paths.workspace
-    loose = workspace.open_places(answers["workspace"], path)
-    if loose is None:
-        found.why = f"the owner of {path} cannot be read"
-        found.do = ssh_command(target.node, "ls", "-ld", path)
-    elif loose:  # root runs etcdctl from there
-        found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
-        found.do = workspace.MAKE_PRIVATE
-    elif "etcdctl" not in (*found.tools, *uploads):
+    open_places = workspace.open_places(answers["workspace"], path)
+    if open_places is None:
+        report.why = f"the owner of {path} cannot be read"
+        report.do = ssh_command(target.node, "ls", "-ld", path)
+    elif open_places:  # root runs etcdctl from there
+        report.why = f"users other than root can change programs that run as root in {path}: {', '.join(open_places)}"
+        report.do = workspace.MAKE_PRIVATE
+    elif "etcdctl" not in (*report.tools, *uploads):
         where = " on the host" if target.plan.runs_as.etcd_unit else ", neither on the host nor in etcd's image"
-        found.why = f"etcdctl not found{where}"
-        found.do = "install the package etcd-client on the host, or set spec.tools.etcdctl or spec.tools.upload"
+        report.why = f"etcdctl not found{where}"
+        report.do = "install the package etcd-client on the host, or set spec.tools.etcdctl or spec.tools.upload"
     else:
-        found.why, found.do = _certificates(found, answers["certificates"])
-        if not found.why:
-            _etcd(found, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
-    unknown = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
-    if lack := etcd_tools.lacks(inventory[:2], (*uploads, *unknown)):
-        found.warns.append(str(lack))
-    return found
+        report.why, report.do = _check_certificates(report, answers["certificates"])
+        if not report.why:
+            _check_etcd(report, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
+    optional_tools = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
+    if lack := etcd_tools.lacks(inventory[:2], (*uploads, *optional_tools)):
+        report.warns.append(str(lack))
+    return report
 
 
-def _kubernetes(api: ApiServerConfig | None) -> str:
+def _kubernetes_version(api: ApiServerConfig | None) -> str:
     """Return the Kubernetes version from the API server's image, "" if unknown."""
     if not api:
         return ""
@@ -319,30 +319,30 @@ def _kubernetes(api: ApiServerConfig | None) -> str:
     return version[1] if version else ""
 
 
-def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
+def _check_certificates(report: _HostReport, result: Result) -> tuple[str, str]:
     """Return why the certificates prevent access to etcd, and the fix. Records the fingerprints of readable CAs."""
-    node = found.target.node
+    node = report.target.node
     try:
-        seen = certificates.read(_files(node), result)
+        host_certificates = certificates.read(_certificate_files(node), result)
     except untrusted.ParseError as error:
         list_files = ssh_command(node, "ls", "-laR", kubeadm_certificates.pki(node))
         return f"the certificates cannot be read: {error}", list_files
-    found.now = datetime.fromtimestamp(seen.now, UTC)
-    for file in seen.files:
+    report.now = datetime.fromtimestamp(host_certificates.now, UTC)
+    for file in host_certificates.files:
         if file.role == ETCD_CLIENT and not file.for_clients:
-            found.unfit = client_access.SERVER_ONLY
-    found.fingerprints = certificates.fingerprints(node, seen)
-    for flaw in flaws(seen):
+            report.unfit = client_access.SERVER_ONLY
+    report.fingerprints = certificates.fingerprints(node, host_certificates)
+    for flaw in flaws(host_certificates):
         if flaw.file.role not in (ETCD_CA, ETCD_CLIENT):
             continue
         if flaw.cause is EXPIRED:
-            return str(flaw), _renewal(found.target, flaw.path)
+            return str(flaw), _renewal_advice(report.target, flaw.path)
         if flaw.cause is EXPIRES_SOON:
-            found.warns.append(f"{flaw}; to renew it: {_renewal(found.target, flaw.path)}")
+            report.warns.append(f"{flaw}; to renew it: {_renewal_advice(report.target, flaw.path)}")
     return "", ""
 
 
-def _renewal(target: Target, path: str) -> str:
+def _renewal_advice(target: Target, path: str) -> str:
     node = target.node
     if target.plan.runs_as.etcd_unit:
         return "issue the certificate again, with the tool that installed the cluster"
@@ -355,39 +355,41 @@ def _renewal(target: Target, path: str) -> str:
     return f"{renew}, then, on that host, restart etcd: {restart}"
 
 
-def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried]) -> None:
-    look = runtime_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
-    if unit := found.target.plan.runs_as.etcd_unit:
-        look = ssh_command(found.target.node, "systemctl", "status", unit)
-    found.status = state.status
-    is_refused = found.status is None and any(t.verdict in ("refused", "unusable") for t in tried[:1])
+def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_access.Tried]) -> None:
+    inspect_command = runtime_command(report.target.node, "crictl", "ps", "-a", "--name", "etcd")
+    if unit := report.target.plan.runs_as.etcd_unit:
+        inspect_command = ssh_command(report.target.node, "systemctl", "status", unit)
+    report.status = state.status
+    is_refused = report.status is None and any(attempt.verdict in ("refused", "unusable") for attempt in tried[:1])
     if is_refused or client_access.is_denied(tried):
-        path = found.target.node.paths.etcd_cert
-        why = found.unfit or tried[0].why
-        found.why = f"etcd rejects {path}: {why}"
-        found.do = client_access.remedy(found.target.node, tried)
-    elif found.status is None:
-        found.why = f"etcd does not answer: {state.said}"
-        found.do = look
-    elif found.status.is_learner:
-        found.why = "the member is a learner, which has no vote and may lack data"
-        found.do = look
-    elif found.status.member_id in found.accused:
-        found.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
-        found.do = "replace that member; its snapshot would have damaged data"
-    elif found.accused - {member.id for member in found.members}:
-        found.why = "etcd has the alarm CORRUPT, and nothing shows which member's data is damaged"
-        found.do = "run `runbook triage --deep` with all hosts"
-    elif not found.is_current:
-        found.warns.append(f"etcd follows no leader, so its data may be old; to look at it: {look}")
+        path = report.target.node.paths.etcd_cert
+        why = report.unfit or tried[0].why
+        report.why = f"etcd rejects {path}: {why}"
+        report.do = client_access.remedy(report.target.node, tried)
+    elif report.status is None:
+        report.why = f"etcd does not answer: {state.said}"
+        report.do = inspect_command
+    elif report.status.is_learner:
+        report.why = "the member is a learner, which has no vote and may lack data"
+        report.do = inspect_command
+    elif report.status.member_id in report.accused:
+        report.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
+        report.do = "replace that member; its snapshot would have damaged data"
+    elif report.accused - {member.id for member in report.members}:
+        report.why = "etcd has the alarm CORRUPT, and nothing shows which member's data is damaged"
+        report.do = "run `runbook triage --deep` with all hosts"
+    elif not report.is_current:
+        report.warns.append(f"etcd follows no leader, so its data may be old; to look at it: {inspect_command}")
     elif state.lacks_space:
-        found.warns.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
+        report.warns.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
     else:
-        found.warns += [f"etcd says: {error}" for error in found.status.errors]
+        report.warns += [f"etcd says: {error}" for error in report.status.errors]
 
 
-def _none(backup: Backup, heard: Sequence[_Heard]) -> Refused:
-    members = [f"  {h.target.name} ({h.target.node.host}): {h.why}\n    to fix it: {h.do}" for h in heard]
+def _no_member_error(backup: Backup, reports: Sequence[_HostReport]) -> Refused:
+    members = [
+        f"  {host.target.name} ({host.target.node.host}): {host.why}\n    to fix it: {host.do}" for host in reports
+    ]
     return Refused(
         "\n".join([f"no member of {backup.name} can provide a snapshot:", *members]),
         reference="no-member-fit",
@@ -397,8 +399,8 @@ def _none(backup: Backup, heard: Sequence[_Heard]) -> Refused:
     )
 
 
-def _two_clusters(backup: Backup, able: Sequence[_Heard]) -> Refused:
-    ids: Iterator[str] = (f"{h.target.name} in {h.status.cluster_id:x}" for h in able if h.status)
+def _several_clusters_error(backup: Backup, candidates: Sequence[_HostReport]) -> Refused:
+    ids: Iterator[str] = (f"{host.target.name} in {host.status.cluster_id:x}" for host in candidates if host.status)
     return Refused(
         f"the members belong to different clusters: {', '.join(ids)}",
         reference="several-clusters",

@@ -53,11 +53,11 @@ def write(directory: Path, cluster: str, values: Mapping[str, float], now: float
     ``now`` is in seconds since 1970. It updates the age of the newest snapshot, even if none was added.
     """
     path = file(directory, cluster)
-    known = read(path) | dict(values)
-    known.pop(_AGE, None)
-    if _SUCCESS in known:
-        known[_AGE] = round(now - known[_SUCCESS], 3)
-    _METRICS.write(path, cluster, known)
+    merged = read(path) | dict(values)
+    merged.pop(_AGE, None)
+    if _SUCCESS in merged:
+        merged[_AGE] = round(now - merged[_SUCCESS], 3)
+    _METRICS.write(path, cluster, merged)
 
 
 def record(backup: Backup, values: Mapping[str, float]) -> list[str]:

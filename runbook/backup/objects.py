@@ -29,23 +29,23 @@ from runbook.sources.opening.flaws import Use
 @contextlib.contextmanager
 def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Iterator[Index]:
     """Yield the wanted keys of a source. Copies have no name, and end with the block. Raises RunbookError."""
-    with contextlib.ExitStack() as held:
+    with contextlib.ExitStack() as stack:
         with verify.naming(source.word, source.listing()):
             if is_plan(source.word):
-                file = held.enter_context(scratch.room(0))
+                file = stack.enter_context(scratch.room(0))
                 name = _copy_cluster(planfile.load_hosts(Path(source.word)), file, source.tell)
             else:
-                snapshot = held.enter_context(verify.open_typed(source, Use.READ))
+                snapshot = stack.enter_context(verify.open_typed(source, Use.READ))
                 for warning in snapshot.warnings():
                     source.tell(f"warning: {warning}")
                 name = snapshot.name
-                file = held.enter_context(snapshot.path.open("rb"))
+                file = stack.enter_context(snapshot.path.open("rb"))
         yield index_of(name, file, source, wanted, keys)
 
 
-def is_plan(word: str) -> bool:
+def is_plan(argument: str) -> bool:
     """Return True if a source is the path of a plan."""
-    return "://" not in word and word.endswith((".yaml", ".yml"))
+    return "://" not in argument and argument.endswith((".yaml", ".yml"))
 
 
 def index_of(name: str, file: IO[bytes], source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Index:

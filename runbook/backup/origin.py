@@ -18,7 +18,7 @@ from runbook.cluster import certificates
 
 CAS = ("etcd/ca.crt", "ca.crt", "front-proxy-ca.crt")
 """CA certificates below the PKI directory, in kubeadm's layout."""
-_LARGEST = 1 << 20
+_MAX_CA_BYTES = 1 << 20
 
 
 @dataclass(frozen=True)
@@ -36,33 +36,37 @@ def origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], None]
     An unreadable CA only causes a warning: it is no reason to go without a snapshot.
     """
     if member and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,252}", member):
-        raise _wrong(f"--member {shlex.quote(member)} is not an etcd member's name (letters, digits, . _ -)")
+        raise _invalid_option_error(
+            f"--member {shlex.quote(member)} is not an etcd member's name (letters, digits, . _ -)"
+        )
     if etcd and not re.fullmatch(r"\d+\.\d+\.\d+(-[A-Za-z0-9.]+)?", etcd):
-        raise _wrong(f"--etcd {shlex.quote(etcd)} is not an etcd version, such as 3.5.21")
-    return Origin(member, etcd, _fingerprints(pki, tell) if pki else {})
+        raise _invalid_option_error(f"--etcd {shlex.quote(etcd)} is not an etcd version, such as 3.5.21")
+    return Origin(member, etcd, _read_fingerprints(pki, tell) if pki else {})
 
 
-def _fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]:
-    found = {}
+def _read_fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]:
+    fingerprints = {}
     faults = []
     for name in CAS:
         try:
             with (pki / name).open("rb") as file:
-                found[name] = certificates.certificate(file.read(_LARGEST).decode("utf-8", "replace")).fingerprint
+                fingerprints[name] = certificates.certificate(
+                    file.read(_MAX_CA_BYTES).decode("utf-8", "replace")
+                ).fingerprint
         except FileNotFoundError:
             continue
         except OSError as error:
             faults.append(f"{pki / name}: {error.strerror}")
         except untrusted.ParseError as error:
             faults.append(f"{pki / name}: {error}")
-    if not found and not faults:
+    if not fingerprints and not faults:
         faults.append(f"{pki} has none of {', '.join(CAS)}")
     for fault in faults:
         tell(f"warning: --pki: {fault}; the metadata file will not have this CA's fingerprint")
-    return found
+    return fingerprints
 
 
-def _wrong(message: str) -> UsageError:
+def _invalid_option_error(message: str) -> UsageError:
     return UsageError(
         message,
         reference="origin-invalid",

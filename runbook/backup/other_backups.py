@@ -53,43 +53,43 @@ class Reading:
         return Reading(content.revision, printable(content.identity.uid), members, why)
 
     @staticmethod
-    def of_file(found: Read) -> Reading:
+    def of_file(file: Read) -> Reading:
         """Describe a file by itself, whatever has spoken against it in one choice."""
-        if not found.opened:
-            return Reading(why=found.copy.unusable)
-        flaw = found.opened.obstacle(flaws.Use.TRUST)
-        return Reading(why=flaw.found) if flaw else Reading.of(found.opened.content)
+        if not file.opened:
+            return Reading(why=file.copy.unusable)
+        flaw = file.opened.obstacle(flaws.Use.TRUST)
+        return Reading(why=flaw.found) if flaw else Reading.of(file.opened.content)
 
 
-def remember(backup: Backup, reading: Reading) -> None:
+def remember(backup: Backup, summary: Reading) -> None:
     """Keep a result, if the state directory allows it."""
     with contextlib.suppress(OSError, RunbookError):
-        file = state_dir() / _file(backup)
+        file = state_dir() / _cache_file(backup)
         file.parent.mkdir(mode=0o700, exist_ok=True)
-        replace_file(file, json.dumps(asdict(reading)).encode())
+        replace_file(file, json.dumps(asdict(summary)).encode())
 
 
 def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
     """Return what is known of each backup, without the files that turn out to be none."""
-    found = {}
+    summaries = {}
     budget = AT_ONCE
     for backup in backups:
-        reading = _recalled(backup)
+        summary = _recall(backup)
         if end := names.delta_end(backup.entry.name):
-            reading = Reading(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
-        if reading is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
+            summary = Reading(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
+        if summary is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read
-                one = read(Lead(backup))
+                file = read(Lead(backup))
                 held_copy.release(backup.place)
-                if one.unrelated:
+                if file.unrelated:
                     continue
-                reading = Reading.of_file(one)
-        found[backup] = reading
-    return found
+                summary = Reading.of_file(file)
+        summaries[backup] = summary
+    return summaries
 
 
-def document(backup: Backup, reading: Reading | None, now: datetime) -> dict[str, Any]:
+def document(backup: Backup, summary: Reading | None, now: datetime) -> dict[str, Any]:
     """Return one backup for programs."""
     taken = names.taken(backup.entry)
     return {
@@ -97,45 +97,45 @@ def document(backup: Backup, reading: Reading | None, now: datetime) -> dict[str
         "stored_size": backup.entry.size,
         "at": rfc3339(taken),
         "age_seconds": round((now - taken).total_seconds()),
-        "read": reading is not None,
-        "good": reading is not None and not reading.why,
-        **asdict(reading or Reading()),
+        "read": summary is not None,
+        "good": summary is not None and not summary.why,
+        **asdict(summary or Reading()),
     }
 
 
-def table(found: dict[Backup, Reading | None], now: datetime, verify: str) -> str:
-    """Return the backups for people. ``verify`` is the command that reads one."""
+def table(summaries: dict[Backup, Reading | None], now: datetime, verify_command: str) -> str:
+    """Return the backups for people. ``verify_command`` is the command that reads one."""
     rows = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")]
     notes = []
-    for backup, reading in found.items():
-        known = reading or Reading()
+    for backup, summary in summaries.items():
+        known = summary or Reading()
         entry = backup.entry
-        mark = _mark_of(reading)
+        mark = _mark_of(summary)
         age = aged(names.taken(entry), now).removesuffix(" old")
         cluster = f"{known.cluster[:8]} {known.members}".strip() or "?"
         rows.append((mark, age, str(known.revision or "?"), size(entry.size), cluster, entry.name))
         if known.why:
             notes.append(f"{entry.name}: {known.why}")
     notes.append("Another tool wrote these files, and runbook never changes them.")
-    if None in found.values():
-        notes.append(f"To read one that is marked with ?: {verify}")
+    if None in summaries.values():
+        notes.append(f"To read one that is marked with ?: {verify_command}")
     return "\n".join([*columns(rows), "", *notes])
 
 
-def _mark_of(reading: Reading | None) -> str:
-    if reading is None:
+def _mark_of(summary: Reading | None) -> str:
+    if summary is None:
         return "?"
-    return "-" if reading.why else "+"
+    return "-" if summary.why else "+"
 
 
-def _file(backup: Backup) -> Path:
+def _cache_file(backup: Backup) -> Path:
     """The folder names the format, so that another release can use another."""
     key = json.dumps([backup.store.endpoint, backup.place, backup.entry.size, backup.entry.at.timestamp()])
     return Path("backups-read-v1", hashlib.sha256(key.encode()).hexdigest())
 
 
-def _recalled(backup: Backup) -> Reading | None:
+def _recall(backup: Backup) -> Reading | None:
     try:
-        return Reading(**untrusted.load((state_path() / _file(backup)).read_bytes()))
+        return Reading(**untrusted.load((state_path() / _cache_file(backup)).read_bytes()))
     except (OSError, ValueError, TypeError):
         return None

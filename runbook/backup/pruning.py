@@ -97,43 +97,43 @@ class Pruner:
         """Read the whole store. Raises StoreTrouble."""
         return catalogue.read(self._store, datetime.now(UTC), self._cache)
 
-    def judge(self, listed: Catalogue, hosts_time: datetime | None = None) -> Pruning:
+    def judge(self, contents: Catalogue, hosts_time: datetime | None = None) -> Pruning:
         """Decide what goes. ``hosts_time`` is a second opinion about the clock. Raises StoreTrouble."""
         backup = self._backup
         now = datetime.now(UTC)
-        held = hold.read(self._store, backup.name) or clock(self._store, listed, backup.name, now)
+        held = hold.read(self._store, backup.name) or clock(self._store, contents, backup.name, now)
         if hosts_time:
             if not held and now - hosts_time > JUMP:
                 held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
             now = min(now, hosts_time + log_window.LEAD)
-        window = log_window.of(backup, listed, now, is_clock_confirmed=bool(hosts_time))
-        pruning = judge(listed, backup.name, backup.keep, now, window.seconds, held)
-        if window.doubt and listed.logs:
-            as_planned = judge(listed, backup.name, backup.keep, now, backup.follow.keep, held)
-            if len(as_planned.segments) > len(pruning.segments):
-                return replace(pruning, about_logs=f"old logs stay, because {window.doubt}")
-        return replace(pruning, about_logs=log_window.shortened(backup, listed) if pruning.segments else "")
+        window = log_window.of(backup, contents, now, is_clock_confirmed=bool(hosts_time))
+        decision = judge(contents, backup.name, backup.keep, now, window.seconds, held)
+        if window.doubt and contents.logs:
+            as_planned = judge(contents, backup.name, backup.keep, now, backup.follow.keep, held)
+            if len(as_planned.segments) > len(decision.segments):
+                return replace(decision, about_logs=f"old logs stay, because {window.doubt}")
+        return replace(decision, about_logs=log_window.shortened(backup, contents) if decision.segments else "")
 
-    def carry_out(self, pruning: Pruning, locked: list[str]) -> Iterator[str]:
+    def carry_out(self, decision: Pruning, locked: list[str]) -> Iterator[str]:
         """Like :func:`carry_out`. A hold that appears meanwhile ends the removals."""
         try:
-            yield from carry_out(self._store, pruning, locked, self._tell, self._look_again)
+            yield from carry_out(self._store, decision, locked, self._tell, self._require_no_hold)
         except StoreTrouble as error:
             if error.reason == CHANGED:
                 self._cache.clear()
             raise
 
-    def unattended(self, listed: Catalogue | None = None, hosts_time: datetime | None = None) -> Outcome:
+    def unattended(self, contents: Catalogue | None = None, hosts_time: datetime | None = None) -> Outcome:
         """Prune without a question. A failing store only adds a warning, because backups must go on."""
         outcome = Outcome()
         locked: list[str] = []
         try:
-            listed = listed or self.listed()
-            pruning = self.judge(listed, hosts_time)
-            outcome.warnings += _warnings(pruning, listed, self._backup.name)
-            outcome.is_blocked = bool(pruning.held)
-            outcome.made_room = bool(pruning.goes or pruning.segments)
-            for name in self.carry_out(pruning, locked):
+            contents = contents or self.listed()
+            decision = self.judge(contents, hosts_time)
+            outcome.warnings += _warnings(decision, contents, self._backup.name)
+            outcome.is_blocked = bool(decision.held)
+            outcome.made_room = bool(decision.goes or decision.segments)
+            for name in self.carry_out(decision, locked):
                 self._tell(f"pruned {name}")
                 outcome.removed.append(name)
         except StoreTrouble as error:
@@ -151,15 +151,15 @@ class Pruner:
             self._tell(f"warning: {warning}")
         return outcome
 
-    def _look_again(self) -> None:
+    def _require_no_hold(self) -> None:
         if held := hold.read(self._store, self._backup.name):
             raise StoreTrouble(held, "")
         self._may_go_on()
 
 
-def clock(store: Store, listed: Catalogue, cluster: str, now: datetime) -> str:
+def clock(store: Store, contents: Catalogue, cluster: str, now: datetime) -> str:
     """Return why this machine's clock may be behind, or "". Its new snapshots would then look like old ones."""
-    for item in listed.items:
+    for item in contents.items:
         is_ahead = item.ahead or item.entry.at > now + catalogue.AHEAD
         if is_ahead and not item.misdated and cluster_of(item.name) == cluster:
             return (
@@ -169,12 +169,12 @@ def clock(store: Store, listed: Catalogue, cluster: str, now: datetime) -> str:
     return ""
 
 
-def _warnings(pruning: Pruning, listed: Catalogue, cluster: str) -> Iterator[str]:
-    if pruning.held:
-        yield f"nothing is pruned: {pruning.held}"
-    if pruning.about_logs:
-        yield pruning.about_logs
-    for item in listed.items:
+def _warnings(decision: Pruning, contents: Catalogue, cluster: str) -> Iterator[str]:
+    if decision.held:
+        yield f"nothing is pruned: {decision.held}"
+    if decision.about_logs:
+        yield decision.about_logs
+    for item in contents.items:
         if item.misdated and cluster_of(item.name) == cluster:
             yield (
                 f"{item.name} is {item.why}; check `date -u` on this machine, and only if that is right, remove that "
@@ -183,7 +183,7 @@ def _warnings(pruning: Pruning, listed: Catalogue, cluster: str) -> Iterator[str
 
 
 def judge(
-    listed: Catalogue,
+    contents: Catalogue,
     cluster: str,
     keep: RetentionCounts,
     now: datetime,
@@ -191,36 +191,36 @@ def judge(
     held: str = "",
 ) -> Pruning:
     """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
-    snapshots = [(item, item.sidecar) for item in listed.items if item.sidecar and item.sidecar.cluster == cluster]
-    taken = [_taken(item, sidecar, listed) for item, sidecar in snapshots]
-    decision = decide_retention(taken, keep, timedelta(seconds=log_keep), now, held=bool(held))
+    snapshots = [(item, item.sidecar) for item in contents.items if item.sidecar and item.sidecar.cluster == cluster]
+    dated = [_taken(item, sidecar, contents) for item, sidecar in snapshots]
+    retention = decide_retention(dated, keep, timedelta(seconds=log_keep), now, held=bool(held))
     verdicts = [
-        Verdict(replace(sidecar, name=item.name), tuple(decision.keep_reasons[item.name]))
+        Verdict(replace(sidecar, name=item.name), tuple(retention.keep_reasons[item.name]))
         for item, sidecar in snapshots
     ]
     kept = tuple(verdict for verdict in verdicts if verdict.why)
-    unreadable = tuple(item.name for item in listed.unreadable(cluster))
+    unreadable = tuple(item.name for item in contents.unreadable(cluster))
     if held:
         return Pruning(kept, (), unreadable=unreadable, held=held)
 
-    unjudged = {item.name for item in listed.items} - decision.keep_reasons.keys()
+    unjudged = {item.name for item in contents.items} - retention.keep_reasons.keys()
     segments = []
-    for base in listed.logs:
-        if cluster_of(base) == cluster and base not in decision.kept_logs and base not in unjudged:
-            segments += listed.segments(base)
+    for base in contents.logs:
+        if cluster_of(base) == cluster and base not in retention.kept_logs and base not in unjudged:
+            segments += contents.segments(base)
     good = [sidecar for item, sidecar in snapshots if item.good]
     return Pruning(
         kept,
         goes=tuple(verdict for verdict in verdicts if not verdict.why),
-        orphans=tuple(sidecar.name for sidecar in listed.orphans if sidecar.cluster == cluster),
+        orphans=tuple(sidecar.name for sidecar in contents.orphans if sidecar.cluster == cluster),
         segments=tuple(segments),
         unreadable=unreadable,
-        bundled=listed.bundled,
-        to_read=_to_read(good, {verdict.name for verdict in kept}, now),
+        bundled=contents.bundled,
+        to_read=_choose_snapshot_to_read(good, {verdict.name for verdict in kept}, now),
     )
 
 
-def _taken(item: Item, sidecar: Sidecar, listed: Catalogue) -> DatedSnapshot:
+def _taken(item: Item, sidecar: Sidecar, contents: Catalogue) -> DatedSnapshot:
     uid = sidecar.identity.uid if sidecar.identity else ""
     return DatedSnapshot(
         item.name,
@@ -229,28 +229,28 @@ def _taken(item: Item, sidecar: Sidecar, listed: Catalogue) -> DatedSnapshot:
         suspect=item.suspect,
         revision=sidecar.revision,
         problem="" if item.suspect else item.why,  # suspect ones expire, or they would fill the store
-        is_base=sidecar.base or item.name in listed.logs,
-        log_end=log_window.end(item, listed),
+        is_base=sidecar.base or item.name in contents.logs,
+        log_end=log_window.end(item, contents),
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
         history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",
     )
 
 
-def _to_read(good: Sequence[Sidecar], stay: set[str], now: datetime) -> Sidecar | None:
+def _choose_snapshot_to_read(good: Sequence[Sidecar], kept_names: set[str], now: datetime) -> Sidecar | None:
     """Return the newest snapshot that stays, if good ones go and it is the only one left or its mark is old."""
-    left = [sidecar for sidecar in good if sidecar.name in stay]
-    if not left or len(left) == len(good):
+    kept = [sidecar for sidecar in good if sidecar.name in kept_names]
+    if not kept or len(kept) == len(good):
         return None
-    newest = max(left, key=lambda sidecar: sidecar.order)
-    if len(left) == 1 or now - datetime.fromisoformat(newest.verified) > TRUSTED:
+    newest = max(kept, key=lambda sidecar: sidecar.order)
+    if len(kept) == 1 or now - datetime.fromisoformat(newest.verified) > TRUSTED:
         return newest
     return None
 
 
 def carry_out(
     store: Store,
-    pruning: Pruning,
+    decision: Pruning,
     locked: list[str] | None = None,
     tell: Tell = lambda _: None,
     may_go_on: Callable[[], None] = _always,
@@ -261,15 +261,15 @@ def carry_out(
     at once if the store does not answer or ``to_read`` is damaged, and at the end if the store has refused for another
     reason. ``tell`` gets the progress of that reading.
     """
-    if pruning.to_read:
-        _require_unchanged(store, pruning.to_read, tell)
-    removal = Removal(store, pruning.bundled, may_go_on, [] if locked is None else locked)
-    oldest_first = sorted((verdict.sidecar for verdict in pruning.goes), key=lambda sidecar: sidecar.order)
+    if decision.to_read:
+        _require_unchanged(store, decision.to_read, tell)
+    removal = Removal(store, decision.bundled, may_go_on, [] if locked is None else locked)
+    oldest_first = sorted((verdict.sidecar for verdict in decision.goes), key=lambda sidecar: sidecar.order)
     yield from removal.snapshots(oldest_first)
-    for name in pruning.orphans:
+    for name in decision.orphans:
         removal.orphan(name)
-    staying = {verdict.name for verdict in pruning.goes} - removal.gone
-    for base, segments in itertools.groupby(pruning.segments, base_of):
+    staying = {verdict.name for verdict in decision.goes} - removal.gone
+    for base, segments in itertools.groupby(decision.segments, base_of):
         if base not in staying:
             removal.log(list(segments))
     if removal.refused:
@@ -278,14 +278,14 @@ def carry_out(
 
 def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], None]) -> None:
     """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
-    whole = size(sidecar.stored.size)
-    tell(f"reading {sidecar.name} ({whole}), to see that it is intact before others are removed")
+    total = size(sidecar.stored.size)
+    tell(f"reading {sidecar.name} ({total}), to see that it is intact before others are removed")
     stored = Counted(store.read(sidecar.name))
-    spoke = time.monotonic()
+    reported_at = time.monotonic()
     for _ in stored:
-        if time.monotonic() - spoke >= WAITS.next_notice:
-            spoke = time.monotonic()
-            tell(f"read {size(stored.size)} of {whole}")
+        if time.monotonic() - reported_at >= WAITS.next_notice:
+            reported_at = time.monotonic()
+            tell(f"read {size(stored.size)} of {total}")
     if (stored.size, stored.sha256) == (sidecar.stored.size, sidecar.stored.sha256):
         return
     fault = "does not have the SHA-256 in its metadata file"
@@ -303,68 +303,73 @@ def locked_note(locked: Sequence[str]) -> str:
     return f"the store's retention still protects {plural(len(locked), 'old file')}; a later prune tries again"
 
 
-def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell) -> tuple[dict[str, Any], str]:
+def prune(
+    store_argument: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell
+) -> tuple[dict[str, Any], str]:
     """Remove the snapshots and logs that the plan does not keep. Raises UsageError without a plan."""
-    backup = at.backup
+    backup = store_argument.backup
     if backup is None:
-        raise _no_plan(at.word, "prune")
-    pruner = Pruner(backup, at.store, tell)
+        raise _no_plan(store_argument.word, "prune")
+    pruner = Pruner(backup, store_argument.store, tell)
     removed: list[str] = []
     locked: list[str] = []
     means = "snapshots that were reported as removed are gone; all others are unchanged"
-    with translate_errors([at.typed("list")], means):
-        listed = pruner.listed()
-        for warning in at.store.missing_disks():
+    with translate_errors([store_argument.typed("list")], means):
+        contents = pruner.listed()
+        for warning in store_argument.store.missing_disks():
             tell(f"warning: {warning}")
-        for item in listed.unread(backup.name):
+        for item in contents.unread(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
-        pruning = pruner.judge(listed)
-        for warning in _warnings(pruning, listed, backup.name):
+        decision = pruner.judge(contents)
+        for warning in _warnings(decision, contents, backup.name):
             tell(f"warning: {warning}")
-        if not dry_run and (pruning.goes or pruning.orphans or pruning.segments):
-            confirm(_format_question(pruning, backup.name, at.store.url))
-            for name in pruner.carry_out(pruning, locked):
+        if not dry_run and (decision.goes or decision.orphans or decision.segments):
+            confirm(_format_question(decision, backup.name, store_argument.store.url))
+            for name in pruner.carry_out(decision, locked):
                 tell(f"removed {name}")
                 removed.append(name)
-    if pruning.unreadable:
-        tell(f"warning: snapshots that stay because their metadata files cannot be read: {len(pruning.unreadable)}")
+    if decision.unreadable:
+        tell(f"warning: snapshots that stay because their metadata files cannot be read: {len(decision.unreadable)}")
     if locked:
         tell(locked_note(locked))
     document = {
-        "store": at.store.url,
+        "store": store_argument.store.url,
         "dry_run": dry_run,
-        "kept": [{"name": verdict.name, "at": verdict.at, "why": list(verdict.why)} for verdict in pruning.kept],
-        "goes": [{"name": verdict.name, "at": verdict.at} for verdict in pruning.goes],
+        "kept": [{"name": verdict.name, "at": verdict.at, "why": list(verdict.why)} for verdict in decision.kept],
+        "goes": [{"name": verdict.name, "at": verdict.at} for verdict in decision.goes],
         "removed": removed,
         "locked": locked,
-        "orphans": list(pruning.orphans),
-        "segments": len(pruning.segments),
-        "held": pruning.held,
+        "orphans": list(decision.orphans),
+        "segments": len(decision.segments),
+        "held": decision.held,
     }
-    text = _format_table(pruning, locked, dry_run=dry_run) or f"{at.store.url} has no snapshot of {backup.name}."
-    if pruning.segments:
-        text += f"\n\nlog segments that the plan does not keep: {len(pruning.segments)}"
+    text = (
+        _format_table(decision, locked, dry_run=dry_run)
+        or f"{store_argument.store.url} has no snapshot of {backup.name}."
+    )
+    if decision.segments:
+        text += f"\n\nlog segments that the plan does not keep: {len(decision.segments)}"
     return document, text
 
 
-def _format_question(pruning: Pruning, cluster: str, store_url: str) -> str:
-    names = [verdict.name for verdict in pruning.goes]
-    names += [f"{name}.json (its snapshot is gone)" for name in pruning.orphans]
-    total = len(pruning.goes) + len(pruning.kept)
-    summary = f"{len(pruning.goes)} of {plural(total, 'snapshot')} of {cluster}"
-    if pruning.orphans:
-        summary += f" and {len(pruning.orphans)} metadata files without a snapshot"
-    if pruning.segments:
-        summary += f" and {plural(len(pruning.segments), 'log segment')}"
+def _format_question(decision: Pruning, cluster: str, store_url: str) -> str:
+    names = [verdict.name for verdict in decision.goes]
+    names += [f"{name}.json (its snapshot is gone)" for name in decision.orphans]
+    total = len(decision.goes) + len(decision.kept)
+    summary = f"{len(decision.goes)} of {plural(total, 'snapshot')} of {cluster}"
+    if decision.orphans:
+        summary += f" and {len(decision.orphans)} metadata files without a snapshot"
+    if decision.segments:
+        summary += f" and {plural(len(decision.segments), 'log segment')}"
     return "\n".join([*(f"  {name}" for name in names), f"Remove these ({summary}) from {store_url}?"])
 
 
-def _format_table(pruning: Pruning, locked: Sequence[str], *, dry_run: bool) -> str:
+def _format_table(decision: Pruning, locked: Sequence[str], *, dry_run: bool) -> str:
     """Return "" if the cluster has no snapshot."""
     verb = "remove" if dry_run else "removed"
-    protected = [verdict for verdict in pruning.goes if verdict.name in locked]
-    removable = [verdict for verdict in pruning.goes if verdict.name not in locked]
-    rows = [("keep", stamp(verdict.at), verdict.name, ", ".join(verdict.why)) for verdict in pruning.kept]
+    protected = [verdict for verdict in decision.goes if verdict.name in locked]
+    removable = [verdict for verdict in decision.goes if verdict.name not in locked]
+    rows = [("keep", stamp(verdict.at), verdict.name, ", ".join(verdict.why)) for verdict in decision.kept]
     rows += [("locked", stamp(verdict.at), verdict.name, "the store's retention") for verdict in protected]
     rows += [(verb, stamp(verdict.at), verdict.name, "") for verdict in removable]
     if not rows:

@@ -47,10 +47,10 @@ class Pushed:
 
 def push(
     file: Path,
-    at: Where,
+    store_argument: Where,
     cluster: str,
     recipients: Sequence[str],
-    known: Origin,
+    origin: Origin,
     tell: Tell,
     *,
     new_cluster: bool = False,
@@ -59,44 +59,53 @@ def push(
 
     Raises RunbookError, and then leaves nothing incomplete in the store.
     """
-    backup = at.backup
+    backup = store_argument.backup
     name = backup.name if backup else cluster
-    at.store.be_patient()
-    with translate_errors([at.typed("list")]):
-        _with_room(at, tell, at.store.trial)
-        warnings = at.store.covering_disks()
-        listed = catalogue.read(at.store, datetime.now(UTC))
-    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.of(listed, name)
-    with _proven(file, tell) as (path, proof):
+    store_argument.store.be_patient()
+    with translate_errors([store_argument.typed("list")]):
+        _retry_if_full(store_argument, tell, store_argument.store.trial)
+        warnings = store_argument.store.covering_disks()
+        contents = catalogue.read(store_argument.store, datetime.now(UTC))
+    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.of(contents, name)
+    with _open_verified(file, tell) as (path, proof):
         for warning in proof.warnings:
             tell(f"warning: {warning}")
         tell(
             f"{proof.name}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; "
-            f"storing it in {at.store.url}"
+            f"storing it in {store_argument.store.url}"
         )
-        facts = baseline.judged(_metadata_of(proof, name, known))
-        key = load_key(backup.sign) if backup and backup.sign else None
-        keys = backup.recipients if backup else tuple(recipients)
+        metadata = baseline.judged(_metadata_of(proof, name, origin))
+        signing_key = load_key(backup.sign) if backup and backup.sign else None
+        public_keys = backup.recipients if backup else tuple(recipients)
         compress = backup.compress if backup else True
-        stale = staleness(proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time())
+        stale_warning = staleness(
+            proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time()
+        )
 
         def ship() -> Sidecar:
-            return upload.ship(at.store, _pieces(path, proof), facts, keys, compress=compress, sign=key)
+            return upload.ship(
+                store_argument.store,
+                _read_pieces(path, proof),
+                metadata,
+                public_keys,
+                compress=compress,
+                sign=signing_key,
+            )
 
-        with translate_errors([at.typed("list")]):
-            made = _with_room(at, tell, ship)
-    if stale:
-        warnings.append(stale)
-    if made.suspect:
-        warnings.append(baseline.warning(made))
+        with translate_errors([store_argument.typed("list")]):
+            sidecar = _retry_if_full(store_argument, tell, ship)
+    if stale_warning:
+        warnings.append(stale_warning)
+    if sidecar.suspect:
+        warnings.append(baseline.warning(sidecar))
     if backup and backup.bundle:
         warnings.append("a pushed snapshot has no bundle: `snapshot save` stores one")
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
-    if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
-        warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})
-    if backup and backup.metrics and _is_newest_good(made, baseline):
-        warnings += metrics.record(backup, _measure_newest(at.store, made, name))
-    return Pushed(made, list(dict.fromkeys(warnings)), bool(stale))
+    if backup and (sidecar.suspect or new_cluster or not contents.suspects(name, sidecar.taken)):
+        warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
+    if backup and backup.metrics and _is_newest_good(sidecar, baseline):
+        warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
+    return Pushed(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning))
 
 
 def _metadata_of(proof: Proof, cluster: str, origin: Origin) -> upload.Facts:
@@ -122,17 +131,17 @@ def _is_newest_good(sidecar: Sidecar, baseline: Baseline) -> bool:
 def _measure_newest(store: Store, sidecar: Sidecar, cluster: str) -> dict[str, float]:
     values = metrics.objects(sidecar)
     with contextlib.suppress(StoreTrouble):
-        listed = catalogue.read_newest(store, datetime.now(UTC))
-        values["restorable_timestamp_seconds"] = restorable.of(store, listed, cluster).at
+        contents = catalogue.read_newest(store, datetime.now(UTC))
+        values["restorable_timestamp_seconds"] = restorable.of(store, contents, cluster).at
     return values
 
 
-def staleness(content: Content, octets: int, schedule: Schedule, now: float) -> str:
+def staleness(content: Content, size_bytes: int, schedule: Schedule, now: float) -> str:
     """Say why a file does not have the cluster's present data; "" if nothing shows that."""
     if not content.renewed:
         return ""
     written = min(now, content.touched[3] / 1e9)
-    was_renewed_until_saved = written - content.renewed <= QUIET + octets / SLOWEST
+    was_renewed_until_saved = written - content.renewed <= QUIET + size_bytes / SLOWEST
     if was_renewed_until_saved and now - content.renewed <= QUIET + schedule.deadline:
         return ""
     return (
@@ -141,20 +150,20 @@ def staleness(content: Content, octets: int, schedule: Schedule, now: float) -> 
     )
 
 
-def _with_room(at: Where, tell: Tell, write: Callable[[], T]) -> T:
+def _retry_if_full(store_argument: Where, tell: Tell, write: Callable[[], T]) -> T:
     """Repeat a write after pruning a full store: the CronJob's own prune runs only after a push."""
     try:
         return write()
     except StoreTrouble as error:
-        if error.reason != FULL or not at.backup:
+        if error.reason != FULL or not store_argument.backup:
             raise
-        if not Pruner(at.backup, at.store, tell).make_room().made_room:
+        if not Pruner(store_argument.backup, store_argument.store, tell).make_room().made_room:
             raise
     return write()
 
 
 @contextlib.contextmanager
-def _proven(file: Path, tell: Tell) -> Iterator[tuple[Path, Proof]]:
+def _open_verified(file: Path, tell: Tell) -> Iterator[tuple[Path, Proof]]:
     """Yield the verified snapshot of a file that may be packed, or the newest good one of a directory."""
     source = Source(str(file), StoreLocation(""), None, (), tell)
     with naming(str(file), source.listing()):
@@ -163,12 +172,12 @@ def _proven(file: Path, tell: Tell) -> Iterator[tuple[Path, Proof]]:
         yield opened.path, Proof.of(opened)
 
 
-def _pieces(file: Path, proof: Proof) -> Iterator[bytes]:
+def _read_pieces(file: Path, proof: Proof) -> Iterator[bytes]:
     """Read the verified file. Raises NotASnapshot if it was changed or replaced since."""
     try:
         with file.open("rb", buffering=0) as source:
-            seen = os.fstat(source.fileno())
-            if (seen.st_dev, seen.st_ino, seen.st_size, seen.st_mtime_ns) != proof.content.touched[:4]:
+            status = os.fstat(source.fileno())
+            if (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns) != proof.content.touched[:4]:
                 raise NotASnapshot(f"{file} was changed or replaced after it was verified")
             while piece := source.read(PIECE):
                 yield piece

@@ -25,18 +25,18 @@ class ReadBack:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._bases: set[Entry] = set()
+        self._intact_bases: set[Entry] = set()
         self._headers: dict[Entry, segment.Header] = {}
 
-    def fault(self, base: Sidecar, listed: Catalogue) -> str:
+    def fault(self, base: Sidecar, contents: Catalogue) -> str:
         """Say what is wrong with a base that has a log, or with that log; "" if nothing shows. Raises StoreTrouble."""
-        log = listed.logs[base.name]
+        log = contents.logs[base.name]
         if log[-1].name != segment_name(base.name, len(log) - 1):
             return "a segment is missing"
-        file = next(item.entry for item in listed.items if item.name == base.name)
+        file = next(item.entry for item in contents.items if item.name == base.name)
         if file.at > log[0].at and not self._is_intact(base, file):
             return f"{base.name} does not have the SHA-256 in its metadata file"
-        numbers = _doubtful(log)
+        numbers = _choose_segments(log)
         with_previous = numbers | {number - 1 for number in numbers if number}
         if unreadable := self._read([log[number] for number in sorted(with_previous)]):
             return unreadable
@@ -47,13 +47,13 @@ class ReadBack:
         return ""
 
     def _is_intact(self, base: Sidecar, file: Entry) -> bool:
-        if file not in self._bases:
+        if file not in self._intact_bases:
             stored = Counted(self._store.read(base.name))
             for _ in stored:
                 pass
             if stored.sha256 == base.stored.sha256:
-                self._bases.add(file)
-        return file in self._bases
+                self._intact_bases.add(file)
+        return file in self._intact_bases
 
     def _read(self, files: Sequence[Entry]) -> str:
         """Get the headers of these segments, and forget all others. Return the first fault, or ""."""
@@ -70,7 +70,7 @@ class ReadBack:
         return ""
 
 
-def _doubtful(log: Sequence[Entry]) -> set[int]:
+def _choose_segments(log: Sequence[Entry]) -> set[int]:
     """Return the numbers of the segments to read."""
     numbers = set(range(len(log))[-RECENT:])
     earliest_later_write = log[-1].at

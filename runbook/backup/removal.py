@@ -18,7 +18,7 @@ from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
 T = TypeVar("T")
 CHANGED = "sidecar-changed"
 """The reason of a StoreTrouble if a sidecar is not the one that was judged."""
-_REFUSALS = 16
+_MAX_REFUSALS = 16
 """After so many refusals and no success, the credentials probably may not delete."""
 
 
@@ -41,72 +41,72 @@ class Removal:
         """Remove snapshots with their other files, and yield the name of each removed one."""
         waiting = list(oldest_first)
         while waiting:
-            is_last_try = len(self.refused) >= _REFUSALS and not self.gone
+            is_last_try = len(self.refused) >= _MAX_REFUSALS and not self.gone
             if is_last_try:  # the store may refuse only old files
                 batch = [waiting.pop()]
             else:
                 batch = waiting[: self.store.at_once]
                 del waiting[: len(batch)]
-            self._each(self._snapshot, batch)
+            self._remove_batch(self._remove_snapshot, batch)
             yield from (sidecar.name for sidecar in batch if sidecar.name in self.gone)
             if is_last_try and not self.gone:
                 return
 
     def orphan(self, snapshot: str) -> None:
         """Remove the bundle and the sidecar of a snapshot that is gone."""
-        self._each(self._rest, [snapshot])
+        self._remove_batch(self._remove_bundle_and_sidecar, [snapshot])
 
     def log(self, segments: Sequence[str]) -> None:
         """Remove a log from its end, so that its beginning stays usable. Batches grow while the store agrees."""
         waiting = sorted(segments, reverse=True)
         done = 0
         while batch := waiting[done : done + min(self.store.at_once, 1 + done // 4)]:
-            self._each(self._file, batch)
+            self._remove_batch(self._remove_file, batch)
             if not self.gone.issuperset(batch):
                 return
             done += len(batch)
 
-    def _each(self, remove: Callable[[T], object], batch: Sequence[T]) -> None:
+    def _remove_batch(self, remove: Callable[[T], object], batch: Sequence[T]) -> None:
         self.may_go_on()
         others = [beside(partial(remove, item)) for item in batch[1:]]
         remove(batch[0])
         for call in others:
             call.result()
 
-    def _snapshot(self, judged: Sidecar) -> None:
-        if self._is_unchanged(judged) and self._file(judged.name):
-            self._rest(judged.name)
+    def _remove_snapshot(self, sidecar: Sidecar) -> None:
+        if self._is_unchanged(sidecar) and self._remove_file(sidecar.name):
+            self._remove_bundle_and_sidecar(sidecar.name)
 
-    def _is_unchanged(self, judged: Sidecar) -> bool:
+    def _is_unchanged(self, sidecar: Sidecar) -> bool:
         """The verdict may rest on a cached sidecar, or be older than a prompt."""
-        name = judged.name + SUFFIX
+        name = sidecar.name + SUFFIX
         try:
-            if Sidecar.from_json(self.store.read_small(name, MAX_BYTES)) == judged:
+            if Sidecar.from_json(self.store.read_small(name, MAX_BYTES)) == sidecar:
                 return True
         except NotThere:
             return False  # another prune was faster
         except NoSidecar:
             pass
         except StoreTrouble as error:
-            self._note(name, error)
+            self._note_failure(name, error)
             return False
         self.refused.append(StoreTrouble(f"{name} has changed, so its snapshot stays", "prune again", CHANGED))
         return False
 
-    def _rest(self, snapshot: str) -> None:
-        if snapshot not in self.bundled or self._file(snapshot + BUNDLE):
-            self._file(snapshot + SUFFIX)
+    def _remove_bundle_and_sidecar(self, snapshot: str) -> None:
+        if snapshot not in self.bundled or self._remove_file(snapshot + BUNDLE):
+            self._remove_file(snapshot + SUFFIX)
 
-    def _file(self, name: str) -> bool:
+    def _remove_file(self, name: str) -> bool:
         try:
             self.store.remove(name)
         except StoreTrouble as error:
-            self._note(name, error)
+            self._note_failure(name, error)
             return False
         self.gone.add(name)
         return True
 
-    def _note(self, name: str, error: StoreTrouble) -> None:
+    def _note_failure(self, name: str, error: StoreTrouble) -> None:
         if error.transient:
             raise error
         if error.reason == "locked":

@@ -21,27 +21,27 @@ class Restorable:
     revision: int = 0
 
 
-def of(store: Store, listed: Catalogue, cluster: str, read_back: ReadBack | None = None) -> Restorable:
+def of(store: Store, contents: Catalogue, cluster: str, read_back: ReadBack | None = None) -> Restorable:
     """Choose as a restore does."""
-    if not listed.newest(cluster):
+    if not contents.newest(cluster):
         return Restorable()
     try:
-        (base,) = restoring.bases(store, cluster, "", listed=listed)
-        if base.segments and (read_back or ReadBack(store)).fault(base.sidecar, listed):
+        (base,) = restoring.bases(store, cluster, "", listed=contents)
+        if base.segments and (read_back or ReadBack(store)).fault(base.sidecar, contents):
             return Restorable()
         end = base.end
     except (StoreTrouble, Refused, Unsealable):
         return Restorable()
     if end:
         return Restorable(end.at, end.revision)
-    return Restorable(_proven_time(base.sidecar, listed), base.sidecar.revision)
+    return Restorable(_proven_time(base.sidecar, contents), base.sidecar.revision)
 
 
-def _proven_time(chosen: Sidecar, listed: Catalogue) -> float:
+def _proven_time(chosen: Sidecar, contents: Catalogue) -> float:
     """A member without a leader may have missed any write since the last snapshot of a member with one."""
     if not chosen.leaderless:
         return chosen.taken.timestamp()
-    for item in listed.items:
+    for item in contents.items:
         if item.good and item.sidecar and item.sidecar.cluster == chosen.cluster and not item.sidecar.leaderless:
             return item.sidecar.taken.timestamp()
     return 0

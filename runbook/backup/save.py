@@ -119,13 +119,13 @@ class _Saving:
 
     def run(self) -> Sidecar:
         try:
-            sidecar, unbundled = self._store_snapshot()
+            sidecar, bundle_failure = self._store_snapshot()
         except StoreTrouble as error:
             if error.reason != FULL or not self._make_room():
                 raise
-            sidecar, unbundled = self._store_snapshot()
-        self.values |= _success(sidecar, time.monotonic() - self.began)
-        shortfall = _shortfall(self.backup, sidecar, unbundled)
+            sidecar, bundle_failure = self._store_snapshot()
+        self.values |= _success_metrics(sidecar, time.monotonic() - self.began)
+        shortfall = _find_shortfall(self.backup, sidecar, bundle_failure)
         self.values["last_run_success"] = int(shortfall is None)
         self._prune()
         if shortfall:
@@ -134,8 +134,8 @@ class _Saving:
 
     def _store_snapshot(self) -> tuple[Sidecar, str]:
         """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
-        bring = brought(self.backup.hosts)
-        listed, stored = self._look()
+        uploads = brought(self.backup.hosts)
+        contents, stored = self._read_store()
         try:
             self.store.trial()
         except StoreTrouble as error:
@@ -143,16 +143,18 @@ class _Saving:
                 self._release_if_agreed(self._choose(datetime.now(UTC)))
             raise
         self.warnings += self.store.covering_disks()
-        baseline = Baseline(new_cluster=True) if self.new_cluster else Baseline.of(listed, self.backup.name)
+        baseline = Baseline(new_cluster=True) if self.new_cluster else Baseline.of(contents, self.backup.name)
         at = datetime.now(UTC)
         chosen = self._choose(at)
         damaged: list[Damaged] = []
         for member in (chosen, *chosen.spares):
             if not member.is_current:
-                _require_new_data(self.backup, member, listed, stored.revision)
-            _announce(self.backup, member, bring, self.tell)
+                _require_new_data(self.backup, member, contents, stored.revision)
+            _announce(self.backup, member, uploads, self.tell)
             try:
-                sidecar, unread, unbundled = _taken(self.backup, self.store, baseline, member, bring, at, self.tell)
+                sidecar, warnings, bundle_failure = _taken(
+                    self.backup, self.store, baseline, member, uploads, at, self.tell
+                )
                 break
             except Damaged as error:
                 damaged.append(error)
@@ -161,20 +163,20 @@ class _Saving:
         else:
             self.warnings += _discard(self.store, damaged[1:])
             raise damaged[0]
-        self.warnings += unread
+        self.warnings += warnings
         if sidecar.suspect:
             self.warnings.append(baseline.warning(sidecar))
         elif damaged:
             self.warnings += _discard(self.store, damaged)
         else:
             self._release_if_agreed(chosen)
-        return sidecar, unbundled
+        return sidecar, bundle_failure
 
-    def _look(self) -> tuple[catalogue.Catalogue, restorable.Restorable]:
-        listed = self.pruner.listed()
-        stored = restorable.of(self.store, listed, self.backup.name, self.read_back)
+    def _read_store(self) -> tuple[catalogue.Catalogue, restorable.Restorable]:
+        contents = self.pruner.listed()
+        stored = restorable.of(self.store, contents, self.backup.name, self.read_back)
         self.values["restorable_timestamp_seconds"] = stored.at
-        return listed, stored
+        return contents, stored
 
     def _choose(self, at: datetime) -> Chosen:
         enter_lab(self.backup.hosts)
@@ -227,30 +229,30 @@ class _Saving:
         return outcome.made_room
 
     def _prune(self) -> None:
-        listed = None
+        contents = None
         with contextlib.suppress(StoreTrouble):  # the pruner tries again, and warns
-            listed, _ = self._look()
+            contents, _ = self._read_store()
         if not self._may_prune:
             return
         metrics.record(self.backup, self.values)  # a long prune may outlast the service's deadline
-        outcome = self.pruner.unattended(listed, self._hosts_time)
+        outcome = self.pruner.unattended(contents, self._hosts_time)
         self.pruned += outcome.removed
         self.warnings += outcome.warnings
         self.values["prune_blocked"] = int(outcome.is_blocked)
 
 
-def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | None:
+def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Refused | None:
     """Return the error for a snapshot that was stored, but is not the backup that the plan asks for."""
     if sidecar.leaderless:
-        return _without_leader(backup, sidecar.member, f"its data was stored as {sidecar.name}")
-    if not unbundled:
+        return _no_leader_error(backup, sidecar.member, f"its data was stored as {sidecar.name}")
+    if not bundle_failure:
         return None
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
     steps = [NextStep(typed("save", backup), "once the problem is fixed")]
     if sidecar.suspect:
         steps.insert(0, NextStep("runbook triage --help", "triage finds out whether the cluster has lost its data"))
     return Refused(
-        unbundled,
+        bundle_failure,
         reference="bundle-not-stored",
         true=f"the snapshot was stored as {sidecar.name}, {how}",
         means="new machines get what is missing only if another snapshot's bundle has it",
@@ -258,9 +260,9 @@ def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | No
     )
 
 
-def _require_new_data(backup: Backup, member: Chosen, listed: catalogue.Catalogue, restorable_revision: int) -> None:
+def _require_new_data(backup: Backup, member: Chosen, contents: catalogue.Catalogue, restorable_revision: int) -> None:
     """Frozen data must neither hide newer data nor, copy by copy, displace the snapshots from before the trouble."""
-    item = listed.newest(backup.name)
+    item = contents.newest(backup.name)
     newest = item.sidecar if item else None
     revision = max(restorable_revision, newest.revision if newest else 0)
     if member.status.revision < revision:
@@ -269,10 +271,10 @@ def _require_new_data(backup: Backup, member: Chosen, listed: catalogue.Catalogu
         reason = f"{newest.name} already has this revision"
     else:
         return
-    raise _without_leader(backup, member.target.name, f"no snapshot was taken, because {reason}")
+    raise _no_leader_error(backup, member.target.name, f"no snapshot was taken, because {reason}")
 
 
-def _without_leader(backup: Backup, member: str, true: str) -> Refused:
+def _no_leader_error(backup: Backup, member: str, true: str) -> Refused:
     return Refused(
         f"no member of {backup.name} can provide a current snapshot: {member} answers, but follows no leader",
         reference="no-member-fit",
@@ -285,10 +287,10 @@ def _without_leader(backup: Backup, member: str, true: str) -> Refused:
     )
 
 
-def _announce(backup: Backup, chosen: Chosen, bring: Sequence[Tool], tell: Tell) -> None:
+def _announce(backup: Backup, chosen: Chosen, uploads: Sequence[Tool], tell: Tell) -> None:
     tell(f"saving on {chosen.target.name} ({chosen.node.host}): about {size(chosen.status.db_size)}")
-    if bring:
-        tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
+    if uploads:
+        tell(f"uploading {' and '.join(tool.name for tool in uploads)} from {backup.hosts.tools.upload}")
 
 
 def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
@@ -302,26 +304,32 @@ def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
 
 
 def _taken(
-    backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
+    backup: Backup,
+    store: Store,
+    baseline: Baseline,
+    chosen: Chosen,
+    uploads: tuple[Tool, ...],
+    at: datetime,
+    tell: Tell,
 ) -> _StoredSnapshot:
     """Take a snapshot on this member, and store it. Raises Damaged if another member's may be better."""
-    files = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.Read()
-    unbundled = [files.why]
+    bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.Read()
+    bundle_failures = [bundle_reading.why]
     key = load_key(backup.sign) if backup.sign else None
-    order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)
-    with Taking(Link(Address.from_target(chosen.target)), order) as taking:
-        _save_outside_outage(taking, chosen.target)
-        revision = _status(taking.status, chosen).revision if order.has_etcdutl else 0
+    request = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, uploads, chosen.tools)
+    with Taking(Link(Address.from_target(chosen.target)), request) as capture:
+        _save_outside_outage(capture, chosen.target)
+        revision = _status(capture.status, chosen).revision if request.has_etcdutl else 0
         at_revision = f" at revision {revision}" if revision else ""
-        tell(f"storing {size(taking.size)}{at_revision} in {store.url}")
+        tell(f"storing {size(capture.size)}{at_revision} in {store.url}")
 
         @cache
-        def reading() -> Future[_ClusterContent]:
-            return beside(lambda: _content(chosen, taking.tool("etcdctl"), revision or inspection.revision))
+        def content_future() -> Future[_ClusterContent]:
+            return beside(lambda: _content(chosen, capture.tool("etcdctl"), revision or inspection.revision))
 
         if revision:  # the member counts while the file travels
-            reading()
-        facts = upload.Facts(
+            content_future()
+        metadata = upload.Facts(
             cluster=backup.name,
             at=at,
             revision=revision,
@@ -333,36 +341,41 @@ def _taken(
             leaderless=not chosen.is_current,
         )
 
-        inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients), required=not revision)
+        inspection = Inspection(capture.pieces(), capture.size, off_disk=bool(backup.recipients), required=not revision)
 
-        def completed() -> upload.Facts:
-            identity, kinds, uncounted = reading().result()
+        def final_metadata() -> upload.Facts:
+            identity, kinds, why_uncounted = content_future().result()
             complete = replace(
-                facts,
+                metadata,
                 revision=revision or inspection.revision,
                 kinds=kinds,
                 identity=identity,
                 damaged=inspection.damage,
             )
-            return baseline.judged(complete, counted=not uncounted)
+            return baseline.judged(complete, counted=not why_uncounted)
 
         sidecar = upload.ship(
             store,
             inspection,
-            facts,
+            metadata,
             backup.recipients,
             compress=backup.compress,
-            late=completed,
+            late=final_metadata,
             sign=key,
-            bundle=files.bundle,
-            refused=unbundled.append,
+            bundle=bundle_reading.bundle,
+            refused=bundle_failures.append,
         )
     if sidecar.damaged:
         raise _damaged_error(chosen, sidecar)
-    identity, _, uncounted = reading().result()
+    identity, _, why_uncounted = content_future().result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
-    warnings = (uncounted, "" if identity else unknown, *files.warnings, *inspection.warnings(sidecar.name))
-    return _StoredSnapshot(sidecar, [text for text in warnings if text], unbundled[-1])
+    warnings = (
+        why_uncounted,
+        "" if identity else unknown,
+        *bundle_reading.warnings,
+        *inspection.warnings(sidecar.name),
+    )
+    return _StoredSnapshot(sidecar, [text for text in warnings if text], bundle_failures[-1])
 
 
 def _damaged_error(chosen: Chosen, sidecar: Sidecar) -> Damaged:
@@ -378,11 +391,11 @@ def _damaged_error(chosen: Chosen, sidecar: Sidecar) -> Damaged:
     return error
 
 
-def _save_outside_outage(taking: Taking, target: Target) -> None:
+def _save_outside_outage(capture: Taking, target: Target) -> None:
     """An outage that has begun since the member was chosen may have stopped etcd, or replaced its data."""
     ask = partial(_ask, target)
     try:
-        taking.save()
+        capture.save()
     except Refused:
         require_no_outage(target, read_holder(target, ask), ask)
         raise
@@ -417,7 +430,7 @@ def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
 
 
 def _content(chosen: Chosen, program: str, revision: int) -> _ClusterContent:
-    """Ask the member for the cluster's identity and for :func:`_kinds`, both at the snapshot's revision."""
+    """Ask the member for the cluster's identity and for :func:`_count_kinds`, both at the snapshot's revision."""
     target = chosen.target
     paths = target.node.paths
     url = target.node.client_urls[0]
@@ -428,36 +441,38 @@ def _content(chosen: Chosen, program: str, revision: int) -> _ClusterContent:
         f"--key={paths.etcd_key}",
     )
     gets = [
-        Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
-        for words in identity_keys.questions(chosen.prefix, revision)
+        Command((*etcdctl, f"--endpoints={url}", *arguments), changes=False)
+        for arguments in identity_keys.questions(chosen.prefix, revision)
     ]
     if not chosen.is_current:  # the listing needs a quorum
         identity = identity_keys.answered(_ask(target, gets))
         return _ClusterContent(identity, {}, "the objects could not be counted by kind without a leader")
-    ask = read_only_script(key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30)
-    *got, listing = _ask(target, [*gets, replace(ask, large_output=True)])
-    identity = identity_keys.answered(got)
-    kinds, why_uncounted = _kinds(listing, chosen.prefix)
+    list_keys = read_only_script(
+        key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30
+    )
+    *answers, listing = _ask(target, [*gets, replace(list_keys, large_output=True)])
+    identity = identity_keys.answered(answers)
+    kinds, why_uncounted = _count_kinds(listing, chosen.prefix)
     return _ClusterContent(identity, kinds, why_uncounted)
 
 
-def _kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
+def _count_kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     """Return the number of objects by kind, or why they could not be counted."""
-    listed, why = key_listing.lines(result)
-    if not key_listing.is_whole(listed):
-        last_words = listed[-1].split() if listed else []
+    rows, why = key_listing.lines(result)
+    if not key_listing.is_whole(rows):
+        last_words = rows[-1].split() if rows else []
         reported = " ".join(last_words[1:]) if last_words[:1] == ["failed"] else ""
         why = why or reported or result.tail(1) or "it took too long"
         return {}, f"the objects could not be counted by kind: {why[:200]}"
-    if key_listing.prefix(listed) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
+    if key_listing.prefix(rows) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
         return {}, "the objects could not be counted by kind: several clusters share this etcd"
     kinds: dict[str, int] = {}
-    for place, _, _ in key_listing.objects(listed):
+    for place, _, _ in key_listing.objects(rows):
         kinds[named(place)] = kinds.get(named(place), 0) + 1
     return dict(sorted(kinds.items(), key=lambda pair: (-pair[1], pair[0]))), ""
 
 
-def _success(sidecar: Sidecar, seconds: float) -> dict[str, float]:
+def _success_metrics(sidecar: Sidecar, seconds: float) -> dict[str, float]:
     """A doubtful snapshot leaves the figures of the newest good one, so that the alert on its age fires too."""
     if sidecar.suspect or sidecar.leaderless:
         return {"suspect": int(bool(sidecar.suspect))}

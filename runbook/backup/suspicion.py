@@ -30,44 +30,50 @@ class Baseline:
         return Baseline.of(catalogue.read_newest(store, datetime.now(UTC)), cluster)
 
     @staticmethod
-    def of(listed: catalogue.Catalogue, cluster: str) -> Baseline:
+    def of(contents: catalogue.Catalogue, cluster: str) -> Baseline:
         """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
-        dated = [item for item in listed.items if not item.misdated]
+        dated = [item for item in contents.items if not item.misdated]
         faultless = [item.sidecar for item in dated if item.good or item.ahead]
-        own = [sidecar for sidecar in faultless if sidecar and not sidecar.suspect]
-        own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
-        unreadable = bool(listed.unreadable(cluster) or listed.unread(cluster))
+        trusted = [sidecar for sidecar in faultless if sidecar and not sidecar.suspect]
+        trusted.sort(key=lambda sidecar: (sidecar.taken, sidecar.revision, sidecar.name), reverse=True)
+        unreadable = bool(contents.unreadable(cluster) or contents.unread(cluster))
         # A new name must not make the first snapshot of a wiped cluster a good one.
-        named = [one for one in own if one.cluster == cluster]
+        named = [sidecar for sidecar in trusted if sidecar.cluster == cluster]
         if not named:
-            named = [one for one in own if becomes(one, cluster)]
+            named = [sidecar for sidecar in trusted if becomes(sidecar, cluster)]
         return Baseline(tuple(named), unreadable)
 
     @property
     def reference(self) -> Sidecar | None:
         """The snapshot to compare with. One without an identity was never compared, and may itself be empty."""
-        trusted = (one for one in self.snapshots if one.identity or _profile(one).stage is Stage.SET_UP)
+        trusted = (sidecar for sidecar in self.snapshots if sidecar.identity or _profile(sidecar).stage is Stage.SET_UP)
         return next(trusted, self.snapshots[0] if self.snapshots else None)
 
-    def judged(self, facts: Facts, *, counted: bool = True) -> Facts:
+    def judged(self, metadata: Facts, *, counted: bool = True) -> Facts:
         """Return the facts, marked if the snapshot is suspect. ``counted``: their ``kinds`` are known."""
         if self.new_cluster:
-            return replace(facts, new_cluster=True)
-        new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
+            return replace(metadata, new_cluster=True)
+        new = Profile(
+            metadata.identity, metadata.kinds if counted else None, metadata.fingerprints, revision=metadata.revision
+        )
         reference = self.reference
         if reference is None:
-            return replace(facts, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else facts
+            return (
+                replace(metadata, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else metadata
+            )
         # An old snapshot may be of the cluster that the store had before --new-cluster. It cannot become the newest.
-        if facts.at < reference.taken and any(identity.is_same(facts.identity, one.identity) for one in self.snapshots):
-            return facts
-        return replace(facts, suspect=identity.mismatch(new, _profile(reference)))
+        if metadata.at < reference.taken and any(
+            identity.is_same(metadata.identity, sidecar.identity) for sidecar in self.snapshots
+        ):
+            return metadata
+        return replace(metadata, suspect=identity.mismatch(new, _profile(reference)))
 
-    def warning(self, made: Sidecar) -> str:
+    def warning(self, sidecar: Sidecar) -> str:
         """Return what a person must know about a suspect snapshot that was stored."""
         newest = next(iter(self.snapshots), None)
         latest = f"remains {newest.name}, from {newest.at}" if newest else "does not choose it"
         return (
-            f"{made.name} is suspect: it is a snapshot of {identity.described(made.suspect)}. It is stored, but "
+            f"{sidecar.name} is suspect: it is a snapshot of {identity.described(sidecar.suspect)}. It is stored, but "
             f"?latest {latest}. If the cluster has lost its data, run `runbook triage`. "
             "If this is the cluster that you mean to back up from now on, repeat the command once with --new-cluster"
         )

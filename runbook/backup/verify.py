@@ -101,23 +101,23 @@ class Proof:
 
 def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
     """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result."""
-    word = source.word
-    if is_local_file(word):
-        with naming(word, source.listing()):
-            return _local(Path(word), token)
+    argument = source.word
+    if is_local_file(argument):
+        with naming(argument, source.listing()):
+            return _verify_local(Path(argument), token)
     reference = reference_of(source)
-    with naming(word, source.listing()):
+    with naming(argument, source.listing()):
         store = source.store(reference.store_url)
-        found = select(store, reference, source.cluster, tell)
+        snapshot = select(store, reference, source.cluster, tell)
         with (
-            marked_if_damaged(store, found, tell),
-            _remembered(store, found.entry) as note,
-            _open_stored(store, found, source.identities, tell, Use.TRUST) as opened,
+            marked_if_damaged(store, snapshot, tell),
+            _remembering(store, snapshot.entry) as note,
+            _open_stored(store, snapshot, source.identities, tell, Use.TRUST) as opened,
         ):
             proof = _with_token(Proof.of(opened), opened.path, token)
-            proof = _with_bundle(proof, store, found, source.identities, opened.path)
+            proof = _with_bundle(proof, store, snapshot, source.identities, opened.path)
             note(proof.content)
-    _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
+    _record_in_sidecar(store, snapshot, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
 
 
@@ -127,17 +127,17 @@ def open_typed(source: Source, use: Use) -> Opened:
         return open_local(Path(source.word), use)
     reference = reference_of(source)
     store = source.store(reference.store_url)
-    found = select(store, reference, source.cluster, source.tell)
-    return _open_stored(store, found, source.identities, source.tell, use)
+    snapshot = select(store, reference, source.cluster, source.tell)
+    return _open_stored(store, snapshot, source.identities, source.tell, use)
 
 
 def open_local(path: Path, use: Use) -> Opened:
     """Open a local file. To be trusted, it must also match the sidecar beside it."""
-    return open_snapshot(path, use, sidecar=_sidecar_of(path) if use >= Use.TRUST else None)
+    return open_snapshot(path, use, sidecar=_read_sidecar_beside(path) if use >= Use.TRUST else None)
 
 
 @contextlib.contextmanager
-def marked_if_damaged(store: Store, found: selection.Found, tell: Tell) -> Iterator[None]:
+def marked_if_damaged(store: Store, snapshot: selection.Found, tell: Tell) -> Iterator[None]:
     """Take the verified mark from a snapshot that the block finds damaged.
 
     Then ``?latest=verified`` does not select it, and ``prune`` does not keep it in place of a good one.
@@ -146,16 +146,16 @@ def marked_if_damaged(store: Store, found: selection.Found, tell: Tell) -> Itera
         yield
     except Flawed as error:
         if error.flaw.is_damage:
-            _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.found}", tell)
+            _record_in_sidecar(store, snapshot, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.found}", tell)
         raise
 
 
-def _with_bundle(proof: Proof, store: Store, found: selection.Found, keys: Sequence[Any], path: Path) -> Proof:
+def _with_bundle(proof: Proof, store: Store, snapshot: selection.Found, keys: Sequence[Any], path: Path) -> Proof:
     """Add the verdict on the snapshot's bundle. Whatever it is, the snapshot is intact, and restores on its hosts."""
-    if not (found.sidecar and found.sidecar.bundle):
+    if not (snapshot.sidecar and snapshot.sidecar.bundle):
         return proof
     try:
-        verdict = stored.judge(store, found.sidecar.bundle, keys, path, proof.content)
+        verdict = stored.judge(store, snapshot.sidecar.bundle, keys, path, proof.content)
     except (StoreTrouble, NotBolt) as error:
         verdict = Verdict(State.UNREAD, f"the bundle was not checked: {error}")
     if verdict.state is State.COMPLETE:
@@ -164,16 +164,16 @@ def _with_bundle(proof: Proof, store: Store, found: selection.Found, keys: Seque
     return replace(proof, bundle=verdict, warnings=(*proof.warnings, warning))
 
 
-def is_local_file(word: str) -> bool:
+def is_local_file(argument: str) -> bool:
     """Return True if a typed source is read without its store."""
-    is_sealed = word.endswith(SEALED_SUFFIXES if is_name(os.path.basename(word)) else ".age")
-    if "://" in word or is_sealed:
+    is_sealed = argument.endswith(SEALED_SUFFIXES if is_name(os.path.basename(argument)) else ".age")
+    if "://" in argument or is_sealed:
         return False
-    return os.path.isfile(word) or "?" not in route_through_store(word, Path.cwd())
+    return os.path.isfile(argument) or "?" not in route_through_store(argument, Path.cwd())
 
 
 @contextlib.contextmanager
-def _remembered(store: Store, entry: Entry | None) -> Iterator[Callable[[Content], None]]:
+def _remembering(store: Store, entry: Entry | None) -> Iterator[Callable[[Content], None]]:
     """Keep for `snapshot list` what another tool's file has shown: the content that the block reports, or a fault."""
 
     def keep(reading: Reading) -> None:
@@ -188,12 +188,12 @@ def _remembered(store: Store, entry: Entry | None) -> Iterator[Callable[[Content
         raise
 
 
-def _local(given: Path, token: Token | None) -> Proof:
-    real = Path(os.path.realpath(given))
+def _verify_local(path: Path, token: Token | None) -> Proof:
+    real = Path(os.path.realpath(path))
     entry = None
     with contextlib.suppress(OSError):
         entry = Entry(real.name, real.stat().st_size, datetime.fromtimestamp(real.stat().st_mtime, UTC))
-    with _remembered(Files(real.parent), entry) as note, open_local(given, Use.TRUST) as opened:
+    with _remembering(Files(real.parent), entry) as note, open_local(path, Use.TRUST) as opened:
         note(opened.content)
         return _with_token(Proof.of(opened), opened.path, token)
 
@@ -212,32 +212,32 @@ def _with_token(proof: Proof, path: Path, token: Token | None) -> Proof:
 
 def select(store: Store, reference: SnapshotReference, cluster: str, tell: Tell) -> selection.Found:
     """Find the requested snapshot, and warn if it may not be what the user expects. Raises StoreTrouble."""
-    found = selection.find(store, reference, datetime.now(UTC), cluster)
-    for warning in choice_warnings.about(store, reference, found):
+    snapshot = selection.find(store, reference, datetime.now(UTC), cluster)
+    for warning in choice_warnings.about(store, reference, snapshot):
         tell(f"warning: {warning}")
-    if found.chosen:
-        if found.chosen.effort:
-            tell(f"chose {found.name}: {found.chosen.effort}")
-        for one in found.chosen.reading.read:
-            if not (one.unrelated or one.copy.state is copy.State.UNREAD):
-                other_backups.remember(one.backup, Reading.of_file(one))
-    return found
+    if snapshot.chosen:
+        if snapshot.chosen.effort:
+            tell(f"chose {snapshot.name}: {snapshot.chosen.effort}")
+        for file in snapshot.chosen.reading.read:
+            if not (file.unrelated or file.copy.state is copy.State.UNREAD):
+                other_backups.remember(file.backup, Reading.of_file(file))
+    return snapshot
 
 
-def _noted(
-    store: Store, found: selection.Found, verified: str, damaged: str, tell: Tell, bundle: Verdict | None = None
+def _record_in_sidecar(
+    store: Store, snapshot: selection.Found, verified: str, damaged: str, tell: Tell, bundle: Verdict | None = None
 ) -> None:
     """Write the result into the sidecar. If the store cannot be written, only warn: the result was already reported."""
-    if found.sidecar is None:
+    if snapshot.sidecar is None:
         return
-    sidecar = replace(found.sidecar, verified=verified, damaged=damaged)
+    sidecar = replace(snapshot.sidecar, verified=verified, damaged=damaged)
     if sidecar.bundle and bundle and bundle.state is not State.UNREAD:
         complete = bundle.state not in (State.INCOMPLETE, State.DAMAGED)
         sidecar = replace(sidecar, bundle=replace(sidecar.bundle, complete=complete))
-    if sidecar == found.sidecar:
+    if sidecar == snapshot.sidecar:
         return
     try:
-        store.write(found.name + SUFFIX, [sidecar.json().encode()], over=True)
+        store.write(snapshot.name + SUFFIX, [sidecar.json().encode()], over=True)
     except StoreTrouble as error:
         tell(f"warning: the metadata file still has the previous result: {error.what}")
         return
@@ -245,7 +245,7 @@ def _noted(
         tell("the snapshot is now marked as damaged in its metadata file: ?latest=verified and `prune` ignore it")
 
 
-def _sidecar_of(path: Path) -> Sidecar | None:
+def _read_sidecar_beside(path: Path) -> Sidecar | None:
     """Return the sidecar next to a plain file, or None. Raises NotASnapshot if it is invalid or of another file."""
     file = path.with_name(path.name + SUFFIX)
     try:
@@ -266,13 +266,13 @@ def _sidecar_of(path: Path) -> Sidecar | None:
 
 def reference_of(source: Source) -> SnapshotReference:
     """Parse the typed path or URL, as ``parse_reference`` does. Raises UsageError if it does not name a snapshot."""
-    word = source.word
-    url = route_through_store(word, Path.cwd())
+    argument = source.word
+    url = route_through_store(argument, Path.cwd())
     if "://" not in url:
-        url = f"file://{quote(str(Path(word).absolute()))}"
+        url = f"file://{quote(str(Path(argument).absolute()))}"
     store_url = url.removesuffix("?latest")
     if url.endswith("?latest") and not check_store_url(store_url):
-        with naming(word, source.listing()):
+        with naming(argument, source.listing()):
             if Shelf.of(source.store(store_url)).is_another_tools:  # without a log, both words choose the same file
                 url += "=verified"
     try:
@@ -281,7 +281,7 @@ def reference_of(source: Source) -> SnapshotReference:
             raise ValueError(fault)
     except ValueError as error:
         raise UsageError(
-            f"{masked(word)} {masked(str(error))}",
+            f"{masked(argument)} {masked(str(error))}",
             reference="store-url-invalid",
             true="nothing was changed",
             means="give a local file, STORE/NAME or STORE?latest=verified",
@@ -290,27 +290,27 @@ def reference_of(source: Source) -> SnapshotReference:
     return reference
 
 
-def _open_stored(store: Store, found: selection.Found, identities: Sequence[Any], tell: Tell, use: Use) -> Opened:
-    tell(f"fetching {found.name} from {store.url}: {size(found.size)}")
-    return open_snapshot(backup_of(store, found), use, name=found.name, download=Download(identities))
+def _open_stored(store: Store, snapshot: selection.Found, identities: Sequence[Any], tell: Tell, use: Use) -> Opened:
+    tell(f"fetching {snapshot.name} from {store.url}: {size(snapshot.size)}")
+    return open_snapshot(backup_of(store, snapshot), use, name=snapshot.name, download=Download(identities))
 
 
 @contextlib.contextmanager
-def naming(word: str, listing: str) -> Iterator[None]:
+def naming(argument: str, list_command: str) -> Iterator[None]:
     """Convert errors so that they name the snapshot as typed and suggest the command that lists the alternatives."""
-    look = NextStep(listing, "look for another snapshot")
-    with translate_errors([look]):
+    find_another = NextStep(list_command, "look for another snapshot")
+    with translate_errors([find_another]):
         try:
             yield
         except Flawed as error:
-            if not is_local_file(word):
-                error.next = (look,)
+            if not is_local_file(argument):
+                error.next = (find_another,)
             raise
         except OSError as error:
             raise Refused(
-                f"{word}: {error.strerror or error}",
+                f"{argument}: {error.strerror or error}",
                 reference="snapshot-unreadable",
                 true="nothing was changed",
                 means="it is unknown whether the snapshot is intact",
-                next=(look,),
+                next=(find_another,),
             ) from error

@@ -47,32 +47,32 @@ class Chain:
     def append(self, header: Header, entries: Sequence[bytes]) -> None:
         """Store the next segment. Raises StoreTrouble; AlreadyThere if another follower was faster."""
         header = replace(header, previous=self.head.sha256 if self.count else self.base.sha256)
-        made = segment.seal(header, entries, self.base.stored.recipients, self.key)
-        self.store.write(segment_name(self.base.name, self.count), made.pieces())
-        self.head = made.header
+        sealed = segment.seal(header, entries, self.base.stored.recipients, self.key)
+        self.store.write(segment_name(self.base.name, self.count), sealed.pieces())
+        self.head = sealed.header
         self.count = self.count + 1
 
 
-def newest(backup: Backup, store: Store, key: Key | None, listed: catalogue.Catalogue) -> Chain | None:
+def newest(backup: Backup, store: Store, key: Key | None, contents: catalogue.Catalogue) -> Chain | None:
     """Return the cluster's newest chain, if there is one.
 
     Raises StoreTrouble, and Refused if a later release has written it: this program cannot compare it with the cluster.
     """
-    item = listed.followed(backup.name)
+    item = contents.followed(backup.name)
     since = item.sidecar.taken + timedelta(seconds=1) if item and item.sidecar else None
-    if unread := [one for one in listed.unread(backup.name, since) if listed.segments(one.name)]:
-        raise _later(f"the base of the store's newest log, {unread[0].name}, is {unread[0].why}")
-    names = listed.segments(item.name) if item else []
+    if unread := [base for base in contents.unread(backup.name, since) if contents.segments(base.name)]:
+        raise _later_release_error(f"the base of the store's newest log, {unread[0].name}, is {unread[0].why}")
+    names = contents.segments(item.name) if item else []
     try:
         head = segment.newest_header(store, names)
     except segment.LaterSegment as error:
-        raise _later(f"the newest log in {store.url} {error}") from None
+        raise _later_release_error(f"the newest log in {store.url} {error}") from None
     if not (item and item.sidecar and head):
         return None
     chain = Chain(store, key, item.sidecar, head, len(names))
-    chain.fault = item.why or _fault(backup, chain, names[-1])
+    chain.fault = item.why or _describe_fault(backup, chain, names[-1])
     chain.is_superseded = any(
-        _supersedes(other.sidecar, chain) for other in listed.items if other.good and other.sidecar
+        _supersedes(other.sidecar, chain) for other in contents.items if other.good and other.sidecar
     )
     return chain
 
@@ -84,18 +84,18 @@ def _supersedes(snapshot: Sidecar, chain: Chain) -> bool:
     return snapshot.new_cluster or snapshot.is_of_another_cluster(chain.base)
 
 
-def _later(message: str) -> Refused:
+def _later_release_error(message: str) -> Refused:
     return Refused(
         message, reference="later-release", next=(formats.UPGRADE, Prose("or add --new-base, to start a new log"))
     )
 
 
-def _fault(backup: Backup, chain: Chain, last: str) -> str:
+def _describe_fault(backup: Backup, chain: Chain, last: str) -> str:
     try:
-        found = segment.read(chain.store, last)
+        last_segment = segment.read(chain.store, last)
     except Unsealable as error:
         return f"{last} {error}"
-    is_signed_as_planned = found.is_signed([chain.key.public_key()]) if chain.key else not found.signature
+    is_signed_as_planned = last_segment.is_signed([chain.key.public_key()]) if chain.key else not last_segment.signature
     if not is_signed_as_planned:
         return f"the signature of {last} does not match spec.sign"
     return "" if chain.base.stored.recipients == backup.recipients else "the recipients have changed"
@@ -107,15 +107,15 @@ def begin(
     key: Key | None,
     member: Member,
     status: Status,
-    described: tuple[str, dict[str, str]],
+    description: tuple[str, dict[str, str]],
     admit: Admit,
 ) -> tuple[Chain, list[str]]:
     """Store a new base, without a file on the host. Return it, and warnings about its disk and its bundle.
 
-    ``described`` is from :meth:`Member.describe`.
+    ``description`` is from :meth:`Member.describe`.
     Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
     """
-    kubernetes, fingerprints = described
+    kubernetes, fingerprints = description
     store.trial()
     warnings = store.covering_disks()
     at = datetime.now(UTC)
@@ -125,39 +125,39 @@ def begin(
             file.write(hashlib.file_digest(copy, "sha256").digest())
         file.flush()
         try:
-            found = open_snapshot(file, Use.TRUST, name=member.name).content
+            content = open_snapshot(file, Use.TRUST, name=member.name).content
         except Flawed as error:
             if error.flaw.id == NO_KEYS:
                 raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty") from error
             raise Unreadable(f"its snapshot is damaged: {error.flaw.found}") from error  # another member may be intact
         database = opened(file)
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
-        facts = upload.Facts(
+        metadata = upload.Facts(
             cluster=backup.name,
             at=at,
             revision=head.revision,
-            kinds=dict(found.kinds),
+            kinds=dict(content.kinds),
             etcd=status.version,
             kubernetes=kubernetes,
             member=member.name,
             cluster_id=status.cluster_id,
             fingerprints=fingerprints,
-            identity=found.identity,
+            identity=content.identity,
         )
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
-        files = member.bundle() if backup.bundle else bundling.Read()
-        warnings += [files.why, *files.warnings]
+        bundle_reading = member.bundle() if backup.bundle else bundling.Read()
+        warnings += [bundle_reading.why, *bundle_reading.warnings]
         member.require_no_outage()  # it may have begun during the copy
-        facts = admit(replace(facts, base=True, log_keep=math.ceil(backup.follow.keep)))
+        metadata = admit(replace(metadata, base=True, log_keep=math.ceil(backup.follow.keep)))
         base = upload.ship(
             store,
             pieces,
-            facts,
+            metadata,
             backup.recipients,
             compress=backup.compress,
             sign=key,
-            bundle=files.bundle,
+            bundle=bundle_reading.bundle,
             refused=warnings.append,
         )
     return Chain(store, key, base, head), list(filter(None, warnings))

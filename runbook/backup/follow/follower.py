@@ -79,55 +79,55 @@ class Follower:
         self.tail: Tail | None = None
         self.revision = 0
         self.current = 0.0
-        self._retry = 0.0
-        self._intended = False
+        self._next_base_attempt = 0.0
+        self._is_new_base_requested = False
         self._read_back = ReadBack(store)
-        self._limit = math.inf
+        self._restore_limit = math.inf
         """The time up to which ``?latest`` restores, if that was not the log's end at the last look."""
 
     @property
     def restorable(self) -> float:
         """The time up to which ``?latest`` has all writes; 0 if it would fail."""
-        return min(self._limit, max(self.current, self.chain.head.at)) if self.chain else 0
+        return min(self._restore_limit, max(self.current, self.chain.head.at)) if self.chain else 0
 
     def start_anew(self) -> None:
         """Take a new base in the next round, whatever the cluster holds."""
         self.chain = None
-        self._intended = True
+        self._is_new_base_requested = True
 
     def require_unlocked(self) -> None:
         """Raise HostLocked if a restore is under way on a host that answers."""
-        for asked in [beside(member.require_unlocked) for member in self._members]:
-            asked.result()
+        for answer in [beside(member.require_unlocked) for member in self._members]:
+            answer.result()
 
     def look(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
         try:
-            found = self._stored_chain()
+            stored = self._stored_chain()
         except StoreTrouble as error:
             if error.reason != "archived":
                 raise
-            self._limit = 0
-            found = None  # an archived log cannot be continued, and must not prevent a new one
-        if found:
-            if not self.chain or found.head.last < self.chain.head.last:
+            self._restore_limit = 0
+            stored = None  # an archived log cannot be continued, and must not prevent a new one
+        if stored:
+            if not self.chain or stored.head.last < self.chain.head.last:
                 self.tail = None
-                self.current = found.head.at
-            self.chain = found
+                self.current = stored.head.at
+            self.chain = stored
         elif self.chain:
             self.chain.fault = "the store no longer has the log"
 
     def _stored_chain(self) -> Chain | None:
-        listed = catalogue.read_newest(self._store, datetime.now(UTC))
-        chain = chains.newest(self._backup, self._store, self._key, listed)
+        contents = catalogue.read_newest(self._store, datetime.now(UTC))
+        chain = chains.newest(self._backup, self._store, self._key, contents)
         if chain and not chain.fault:
-            chain.fault = self._read_back.fault(chain.base, listed)
-        self._find_limit(listed, chain)
+            chain.fault = self._read_back.fault(chain.base, contents)
+        self._update_restore_limit(contents, chain)
         return chain
 
-    def _find_limit(self, listed: catalogue.Catalogue, chain: Chain | None) -> None:
-        stored = restorable.of(self._store, listed, self._backup.name, self._read_back)
-        self._limit = math.inf if chain and stored.revision >= chain.head.revision else stored.at
+    def _update_restore_limit(self, contents: catalogue.Catalogue, chain: Chain | None) -> None:
+        stored = restorable.of(self._store, contents, self._backup.name, self._read_back)
+        self._restore_limit = math.inf if chain and stored.revision >= chain.head.revision else stored.at
 
     def round(self) -> None:
         """Bring the store up to date. Raises RunbookError."""
@@ -138,9 +138,9 @@ class Follower:
                 self._round()
             except AlreadyThere:  # from another follower, or from a write that only seemed to fail
                 self.look()
-        if self.chain is not previous and self._limit < math.inf:  # a new base may have mended it
+        if self.chain is not previous and self._restore_limit < math.inf:  # a new base may have mended it
             with contextlib.suppress(StoreTrouble):
-                self._find_limit(catalogue.read_newest(self._store, datetime.now(UTC)), self.chain)
+                self._update_restore_limit(catalogue.read_newest(self._store, datetime.now(UTC)), self.chain)
 
     def hosts_time(self) -> datetime | None:
         """Return the time on a member's host, as a second opinion; None if it does not answer."""
@@ -165,7 +165,7 @@ class Follower:
                 self._tell(f"warning: {tail.member.name}: {error}")
                 self.tail = None
         try:
-            self._choose()
+            self._choose_member()
         except (Unreadable, Refused):
             # The cluster is down. Its last commits may still be on the disk.
             if self.chain and tail:
@@ -173,9 +173,9 @@ class Follower:
                     self._ship(self.chain, tail, None)
             raise
 
-    def _choose(self) -> None:
+    def _choose_member(self) -> None:
         """Continue with any member that can. Only if none can, take a new base."""
-        fit, failed = self._statuses()
+        fit, failed = self._ask_statuses()
         broken = []
         for member, status in fit:
             try:
@@ -196,14 +196,14 @@ class Follower:
         doubted = 0
         for member, status, why in broken:
             needs_proof = not (self._is_superseded() or self._has_the_data(status, why))
-            if needs_proof and not self._is_new(status):
+            if needs_proof and not self._has_new_cluster_id(status):
                 doubted += 1
                 continue
             try:
                 tail = Tail(member, status.applied - MARGIN)
                 while tail.read(status):  # first, because a base is wasted if the log is unreadable
                     pass
-                self._ship(self._new_base(tail, status, str(why), needs_proof=needs_proof), tail, member.status())
+                self._ship(self._take_base(tail, status, str(why), needs_proof=needs_proof), tail, member.status())
                 return
             except (Unreadable, SourceError, NotBolt) as error:
                 failed.append(f"{member.name}: {error}")
@@ -214,13 +214,13 @@ class Follower:
             raise Refused(f"the cluster may have lost its data; {'; '.join(failed)}", reference="follow-other-history")
         raise Unreadable("; ".join(failed))
 
-    def _statuses(self) -> tuple[list[tuple[Member, Status]], list[str]]:
+    def _ask_statuses(self) -> tuple[list[tuple[Member, Status]], list[str]]:
         """Return the fit members, the most advanced first, and the problems of the others."""
         fit = []
         failed = []
-        for member, asked in [(member, beside(member.status)) for member in self._members]:
+        for member, pending in [(member, beside(member.status)) for member in self._members]:
             try:
-                fit.append((member, asked.result()))
+                fit.append((member, pending.result()))
             except Unreadable as error:
                 failed.append(f"{member.name}: {error}")
         points = {member: Point(status.applied, status.revision, pending=1) for member, status in fit}
@@ -246,57 +246,59 @@ class Follower:
     def _is_superseded(self) -> bool:
         return bool(self.chain and self.chain.is_superseded)
 
-    def _is_new(self, status: Status) -> bool:
+    def _has_new_cluster_id(self, status: Status) -> bool:
         """A restore without a bump lowers the revision. It also changes the cluster ID, unlike a member that lags."""
         return bool(self.chain and status.cluster_id != self.chain.base.cluster_id)
 
-    def _admit(self, needs_proof: bool, facts: Facts) -> Facts:
-        self._require_same_cluster(needs_proof, facts)
+    def _admit(self, needs_proof: bool, metadata: Facts) -> Facts:
+        self._require_same_cluster(needs_proof, metadata)
         self._before_storing()
-        return replace(facts, new_cluster=self._intended or self._is_superseded())
+        return replace(metadata, new_cluster=self._is_new_base_requested or self._is_superseded())
 
-    def _require_same_cluster(self, needs_proof: bool, facts: Facts) -> None:
+    def _require_same_cluster(self, needs_proof: bool, metadata: Facts) -> None:
         """Raise Suspect unless a snapshot is of the cluster that the store has."""
-        if self._intended:
+        if self._is_new_base_requested:
             return
         if self.tail and self.chain and self.chain.base.identity == Identity():
             return  # the log continues, and its base had no cluster that could be lost
-        if suspect := Baseline.read(self._store, self._backup.name).judged(facts).suspect:
-            raise Suspect(f"{facts.member} holds {identity.described(suspect)}")
-        if needs_proof and not (self.chain and identity.is_same(facts.identity, self.chain.base.identity)):
-            raise Suspect(f"nothing shows that {facts.member} holds the cluster that was followed")
+        if suspect := Baseline.read(self._store, self._backup.name).judged(metadata).suspect:
+            raise Suspect(f"{metadata.member} holds {identity.described(suspect)}")
+        if needs_proof and not (self.chain and identity.is_same(metadata.identity, self.chain.base.identity)):
+            raise Suspect(f"nothing shows that {metadata.member} holds the cluster that was followed")
 
     def _continue(self, chain: Chain, tail: Tail, status: Status) -> None:
-        behind = status.applied < chain.head.last or status.revision < chain.head.revision
-        if behind or status.cluster_id != chain.base.cluster_id:
-            now = f"cluster {status.cluster_id} is at revision {status.revision}"
-            raise OtherHistory(f"{now}, and the stored log of {chain.base.cluster_id} at {chain.head.revision}")
+        is_behind = status.applied < chain.head.last or status.revision < chain.head.revision
+        if is_behind or status.cluster_id != chain.base.cluster_id:
+            present = f"cluster {status.cluster_id} is at revision {status.revision}"
+            raise OtherHistory(f"{present}, and the stored log of {chain.base.cluster_id} at {chain.head.revision}")
         self._ship(chain, tail, status)
-        if time.time() < max(self._retry, chain.base.taken.timestamp() + self._backup.follow.base):
+        if time.time() < max(self._next_base_attempt, chain.base.taken.timestamp() + self._backup.follow.base):
             return
         try:
             with self._storing():
-                new = self._new_base(tail, status, "spec.follow.base has passed")
+                new_chain = self._take_base(tail, status, "spec.follow.base has passed")
         except (RunbookError, Suspect) as error:
-            self._retry = time.time() + REST
+            self._next_base_attempt = time.time() + REST
             self._tell(f"warning: no new base, so the previous log continues: {error}")
             return
         status = tail.member.status()
         self._ship(chain, tail, status)  # the logs overlap, so that every revision can be restored
-        self._ship(new, tail, status)
+        self._ship(new_chain, tail, status)
 
-    def _new_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
+    def _take_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
         tail.member.require_no_outage()
-        described = tail.member.describe()
+        description = tail.member.describe()
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
         if self.chain:  # snapshots are ordered by their second, so a new base needs a later one
             next_second = int(self.chain.base.taken.timestamp()) + 1
             time.sleep(max(0.0, min(1.0, next_second - time.time())))
         admit = partial(self._admit, needs_proof)
-        self.chain, warnings = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
+        self.chain, warnings = chains.begin(
+            self._backup, self._store, self._key, tail.member, status, description, admit
+        )
         for warning in warnings:
             self._tell(f"warning: {warning}")
-        self._intended = False
+        self._is_new_base_requested = False
         self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
         return self.chain
 
@@ -304,9 +306,9 @@ class Follower:
         """Append all committed entries up to ``status``. Raises Unreadable and StoreTrouble."""
         if status:
             self.revision = status.revision
-        more = True
-        while more:
-            more = tail.read(status)
+        has_more = True
+        while has_more:
+            has_more = tail.read(status)
             if tail.committed < chain.head.last:
                 continue
             if chain.head.mark not in ("", mark(tail.entry(chain.head.last))):
@@ -316,11 +318,11 @@ class Follower:
             if status and self.tail is not tail:
                 self.tail = tail
                 self._tell(f"following {tail.member.name} after entry {chain.head.last} of {chain.base.name}")
-            idle = status and not more and status.at >= chain.head.at + IDLE
-            while chain.head.last < tail.committed or not chain.count or idle:
+            is_idle = status and not has_more and status.at >= chain.head.at + IDLE
+            while chain.head.last < tail.committed or not chain.count or is_idle:
                 self._before_storing()
                 _append(chain, tail, status)
-                idle = False
+                is_idle = False
             if chain is self.chain:
                 tail.forget(chain.head.last - MARGIN)
         if status and chain.head.last >= status.applied and not chain.fault:

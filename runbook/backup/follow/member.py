@@ -63,18 +63,18 @@ class Member:
             access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
             result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
         else:  # openssl speaks no plain HTTP, but such an etcd is a unit, and its host has etcdctl
-            ask = clients.etcdctl(self._target, "endpoint", "status", "-w", "json", timeout=TIME, early=True)
-            (result,) = self._ask([ask])
+            command = clients.etcdctl(self._target, "endpoint", "status", "-w", "json", timeout=TIME, early=True)
+            (result,) = self._ask([command])
         try:
-            said, _ = json.JSONDecoder().raw_decode(result.out, result.out.index("{"))
-            said = said.get("Status", said)
-            if not said.get("leader") or said.get("isLearner") or "CORRUPT" in str(said.get("errors")):
+            document, _ = json.JSONDecoder().raw_decode(result.out, result.out.index("{"))
+            document = document.get("Status", document)
+            if not document.get("leader") or document.get("isLearner") or "CORRUPT" in str(document.get("errors")):
                 raise Unreadable("etcd has no leader, is a learner, or has the alarm CORRUPT")
-            cluster = int(said["header"]["cluster_id"])
-            revision = int(said["header"]["revision"])
-            applied = int(said["raftAppliedIndex"])
-            term = int(said["raftTerm"])
-            return Status(f"{cluster:x}", revision, applied, term, str(said["version"]), at)
+            cluster_id = int(document["header"]["cluster_id"])
+            revision = int(document["header"]["revision"])
+            applied = int(document["raftAppliedIndex"])
+            term = int(document["raftTerm"])
+            return Status(f"{cluster_id:x}", revision, applied, term, str(document["version"]), at)
         except (ValueError, KeyError, TypeError):
             raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
 
@@ -89,8 +89,8 @@ class Member:
         Without a readable manifest, the last known directories stay.
         """
         node = self._target.node
-        asks = {node.name: [supervisor(self._target).read_config()]}
-        (result,) = ask_with_sequels(lambda own: {node.name: self._ask(own[node.name])}, asks)[node.name]
+        questions = {node.name: [supervisor(self._target).read_config()]}
+        (result,) = ask_with_sequels(lambda commands: {node.name: self._ask(commands[node.name])}, questions)[node.name]
         member = supervisor(self._target).parse_config(result).member
         if member and member.data_dir and member.wal_dir is not None:
             paths = replace(node.paths, data_dir=member.data_dir, wal_dir=member.wal_dir)
@@ -132,9 +132,9 @@ class Member:
         """Drop the connection."""
         self._link.drop()
 
-    def _run(self, script: str, *words: str) -> Result:
-        limit = TIME if script in (STATUS, CLOCK) else remote_reader.TIME
-        command = Command(("nice", "sh", "-c", script, "runbook", *words), limit, changes=False)
+    def _run(self, script: str, *arguments: str) -> Result:
+        timeout = TIME if script in (STATUS, CLOCK) else remote_reader.TIME
+        command = Command(("nice", "sh", "-c", script, "runbook", *arguments), timeout, changes=False)
         return self._ask([command])[0]
 
     def _ask(self, commands: Sequence[Command]) -> Sequence[Result]:

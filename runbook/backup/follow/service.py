@@ -54,8 +54,8 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
     plan = PlanFile(backup)
     while True:
         backup = plan.backup
-        with contextlib.ExitStack() as held, unavailable():
-            members = [held.enter_context(contextlib.closing(Member(target))) for target in targets(backup)]
+        with contextlib.ExitStack() as stack, unavailable():
+            members = [stack.enter_context(contextlib.closing(Member(target))) for target in targets(backup)]
             follower = Follower(backup, open_store(backup.store, None, tell), members, tell, plan.refresh)
             service = Service(plan, follower, tell)
             try:
@@ -93,7 +93,7 @@ class Service:
         """Raises PlanChanged and RunbookError."""
         every = self._backup.follow.every
         rounds = itertools.count(1)
-        rounds_per_look = max(1, min(LOOK, int(LOOK_EVERY / every)))
+        rounds_per_check = max(1, min(LOOK, int(LOOK_EVERY / every)))
         deadline = 0.0
         failures = 0
         is_waiting = False
@@ -102,7 +102,7 @@ class Service:
             began = time.monotonic()
             self._refresh()
             try:
-                if next(rounds) % rounds_per_look == 0 or was_refused:  # somebody may have saved with --new-cluster
+                if next(rounds) % rounds_per_check == 0 or was_refused:  # somebody may have saved with --new-cluster
                     with unavailable():
                         self._follower.look()
                 self._round()
@@ -111,7 +111,7 @@ class Service:
                 is_waiting = was_refused = False
             except RunbookError as error:
                 was_refused = error.reference == "follow-other-history"
-                lock = None if once else _lock(self._follower, error)
+                lock = None if once else _find_restore_lock(self._follower, error)
                 if lock:
                     # A restore takes as long as it takes, and backups are needed most right after it.
                     if not is_waiting:
@@ -211,7 +211,7 @@ class Service:
             self._tell(f"warning: cannot write metrics to {backup.metrics} (spec.metrics): {error.strerror}")
 
 
-def _lock(follower: Follower, error: RunbookError) -> HostLocked | None:
+def _find_restore_lock(follower: Follower, error: RunbookError) -> HostLocked | None:
     """Return the lock of a restore, which explains a failed round: it stops etcd, and then replaces the data."""
     if isinstance(error, HostLocked):
         return error

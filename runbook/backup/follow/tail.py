@@ -46,7 +46,7 @@ class Tail:
         self._entries: dict[int, records.Entry] = {}
         self._reader = Reader(sink=self)
         self._file = ""
-        self._usual = 0
+        self._last_batch_bytes = 0
 
     def add(self, entry: records.Entry) -> None:
         """Take an entry from the reader. Changes of members are kept as empty entries."""
@@ -73,21 +73,21 @@ class Tail:
 
         Raises Unreadable.
         """
-        more = self._batch()
+        has_more = self._read_batch()
         log = self._reader.log()
         # Stop at the status, so that a member that is behind the store later must have lost something.
         limit = min(status.applied, log.last_index) if status else log.last_index
         self.committed = max(self.committed, min(log.known_commit, limit))
         if not status:
-            return more
+            return has_more
         # etcd records a commit only with the next write. Index and term identify the applied entry, and all before it.
         if (applied := self._entries.get(status.applied)) and applied.term == status.term:
             self.committed = max(self.committed, status.applied)
-        if not more and log.last_index < status.applied:
+        if not has_more and log.last_index < status.applied:
             raise Broken(f"etcd has applied entry {status.applied}, but its log ends at {log.why or log.last_index}")
-        return more and self.committed < status.applied
+        return has_more and self.committed < status.applied
 
-    def _batch(self) -> bool:
+    def _read_batch(self) -> bool:
         """The files are listed first: a file that has a successor then is complete."""
         names = self.member.files()
         if names and not self._file:
@@ -97,7 +97,7 @@ class Tail:
             raise Broken(f"the log has no file {self._file or '*.wal'}")
         start = offset = self._reader.rewind()
         # Most of the newest file is zeros, so ask for little more than the last time.
-        expected = start + self._usual * 9 // 8
+        expected = start + self._last_batch_bytes * 9 // 8
         length = min(LONGEST, expected - offset + 2 * AHEAD)
         while True:
             data = self.member.piece(self._file, offset, length)
@@ -107,7 +107,7 @@ class Tail:
             length = min(LONGEST, abs(expected - offset) + 2 * AHEAD)  # doubles once the guess was too small
             if self._reader.offset - start >= BATCH:
                 return True
-        self._usual = self._reader.offset - start
+        self._last_batch_bytes = self._reader.offset - start
         if self._file == names[-1] or self._reader.broken:
             return False
         self._begin(names[names.index(self._file) + 1])

@@ -39,32 +39,34 @@ HOST_IP = "HOST_IP"
 FIND_IMAGE = "kubectl -n kube-system get pod -l component=etcd -o jsonpath='{.items[*].spec.containers[0].image}'"
 
 
-def cronjob(it: Facts) -> str:
+def cronjob(valid_schedule: Facts) -> str:
     """Return the ConfigMap with the plan for the pod, and the CronJob. Raises UsageError with all obstacles."""
-    backup = it.backup
-    schedule = it.backup.schedule
-    node = it.backup.hosts.nodes[0]
-    if faults := list(_faults(backup)):
+    backup = valid_schedule.backup
+    schedule = valid_schedule.backup.schedule
+    node = valid_schedule.backup.hosts.nodes[0]
+    if faults := list(_find_faults(backup)):
         units = f"runbook snapshot schedule {shlex.quote(str(backup.file))} --systemd"
         timer = NextStep(units, "or use a systemd timer outside the cluster, which needs none of these settings")
         next_steps = [FIND_IMAGE, timer] if "etcdImage" in faults[0] else [timer]
         raise refused(backup, faults, "the pod would fail", *next_steps)
     endpoint = _endpoints(backup)[0]
-    version = _version(schedule.etcd_image)
-    old = tuple(map(int, version.split("."))) < (3, 6)
+    version = _etcd_version_of(schedule.etcd_image)
+    is_before_3_6 = tuple(map(int, version.split("."))) < (3, 6)
     paths = {"cacert": node.paths.etcd_ca, "cert": node.paths.etcd_cert, "key": node.paths.etcd_key}
     files = paths if endpoint.startswith("https:") else {}
     # In another layout than kubeadm's, push would not find the CA, and warn each time.
     ca = files.get("cacert") if node.paths.etcd_ca == f"{pki(node)}/{CAS[0]}" else None
-    values = it.values | {
+    values = valid_schedule.values | {
         "file_word": shlex.quote(backup.file.name),
         "secret": schedule.secret or None,
         "pull_secret": schedule.pull_secret or None,
         "service_account": schedule.service_account or None,
-        "open_store": None if schedule.secret or schedule.service_account or it.directory else backup.store.url,
+        "open_store": None
+        if schedule.secret or schedule.service_account or valid_schedule.directory
+        else backup.store.url,
         "plan": format_document(plan_inside(backup)).splitlines(),
-        "starting_deadline": max(60, min(3600, int(it.shortest / 2))),
-        "kept": max(KEPT, it.stale),
+        "starting_deadline": max(60, min(3600, int(valid_schedule.shortest / 2))),
+        "kept": max(KEPT, valid_schedule.stale),
         "etcd_image": schedule.etcd_image,
         "image": schedule.image,
         "client_flags": [f"--endpoints={endpoint}", *(f"--{flag}={path}" for flag, path in files.items())],
@@ -72,29 +74,31 @@ def cronjob(it: Facts) -> str:
         "etcd_ca": files.get("cacert"),
         "etcd_cert": files.get("cert"),
         "etcd_key": files.get("key"),
-        "old_tool": "etcdctl" if old else None,
-        "new_tool": None if old else "etcdutl",
+        "old_tool": "etcdctl" if is_before_3_6 else None,
+        "new_tool": None if is_before_3_6 else "etcdutl",
         "etcd_version": version,
         "pushed_ca": ca,
         "pki": f" --pki {shlex.quote(pki(node))}" if ca else "",
-        "directory": it.directory or None,
+        "directory": valid_schedule.directory or None,
     }
     return fill(__package__, "cronjob.yaml", values, _quote)
 
 
-def alerts(it: Facts) -> str:
+def alerts(valid_schedule: Facts) -> str:
     """Return the PrometheusRule."""
-    file = shlex.quote(str(it.backup.file)).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
-    follow = it.backup.follow
-    values = it.values | {
+    file = shlex.quote(str(valid_schedule.backup.file)).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
+    follow = valid_schedule.backup.follow
+    values = valid_schedule.values | {
         "plan_file": file,
-        "followed": it.backup.name if follow.wanted else None,
+        "followed": valid_schedule.backup.name if follow.wanted else None,
         "log_stale": int(max(LOG_STALE, 3 * follow.every)),
-        "most_lost": int(min(it.stale, max(MOST_LOST, 3 * follow.every))) if follow.wanted else it.stale,
-        "stale": it.stale,
-        "two_intervals": format_duration(it.stale),
-        "window": format_duration(max(DAY, 3 * it.longest)),
-        "first_run": format_duration(min(it.longest, DAY) + it.deadline),
+        "most_lost": int(min(valid_schedule.stale, max(MOST_LOST, 3 * follow.every)))
+        if follow.wanted
+        else valid_schedule.stale,
+        "stale": valid_schedule.stale,
+        "two_intervals": format_duration(valid_schedule.stale),
+        "window": format_duration(max(DAY, 3 * valid_schedule.longest)),
+        "first_run": format_duration(min(valid_schedule.longest, DAY) + valid_schedule.deadline),
     }
     return fill(__package__, "alerts.yaml", values, _quote)
 
@@ -122,22 +126,23 @@ def plan_inside(backup: Backup) -> dict[str, Any]:
     return {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": metadata, "spec": spec}
 
 
-def _version(image: str) -> str:
+def _etcd_version_of(image: str) -> str:
     """Return etcd's version from the tag of its image; "" if the tag does not begin with one."""
-    found = re.fullmatch(r"[^@]+:v?(\d+\.\d+\.\d+)[^:/@]*(@sha256:[0-9a-f]{64})?", image)
-    return found[1] if found else ""
+    match = re.fullmatch(r"[^@]+:v?(\d+\.\d+\.\d+)[^:/@]*(@sha256:[0-9a-f]{64})?", image)
+    return match[1] if match else ""
 
 
 def _endpoints(backup: Backup) -> list[str]:
     """Return the URL at which a pod reaches its node's etcd; if the nodes have none in common, return all URLs."""
     nodes = [
-        dict.fromkeys(_from_within(url, node.peer_urls) for url in node.client_urls) for node in backup.hosts.nodes
+        dict.fromkeys(_url_from_own_node(url, node.peer_urls) for url in node.client_urls)
+        for node in backup.hosts.nodes
     ]
     common = [url for url in nodes[0] if all(url in urls for urls in nodes)]
     return common[:1] or sorted({url for urls in nodes for url in urls})
 
 
-def _from_within(url: str, peer_urls: Sequence[str]) -> str:
+def _url_from_own_node(url: str, peer_urls: Sequence[str]) -> str:
     """Return a member's client URL as seen from its own node, so that it is the same on every node.
 
     Etcd listens on the address that it advertises, and on loopback only if configured. If the URL has a name, the peer
@@ -145,8 +150,8 @@ def _from_within(url: str, peer_urls: Sequence[str]) -> str:
     certificate.
     """
     parts = urlsplit(url)
-    addresses = [parse_ip_address(urlsplit(known).hostname or "") for known in (url, *peer_urls)]
-    address = next((found for found in addresses if found), None)
+    addresses = [parse_ip_address(urlsplit(member_url).hostname or "") for member_url in (url, *peer_urls)]
+    address = next((candidate for candidate in addresses if candidate), None)
     if address is None:
         host = "localhost"
     else:
@@ -155,7 +160,7 @@ def _from_within(url: str, peer_urls: Sequence[str]) -> str:
     return f"{parts.scheme}://{host}:{parts.port}"
 
 
-def _faults(backup: Backup) -> Iterator[str]:
+def _find_faults(backup: Backup) -> Iterator[str]:
     schedule = backup.schedule
     if backup.hosts.runs_as.etcd_unit:
         yield "spec.etcd.runsAs: the CronJob needs kubeadm's static pod of etcd, not a systemd service; use --systemd"
@@ -165,7 +170,7 @@ def _faults(backup: Backup) -> Iterator[str]:
             "spec.schedule.etcdImage: this key is missing; set the image that the cluster's etcd runs, because the job "
             "uses the etcdctl in it"
         )
-    elif not _version(schedule.etcd_image):
+    elif not _etcd_version_of(schedule.etcd_image):
         yield (
             f"spec.schedule.etcdImage: found {schedule.etcd_image!r}; allowed: an image with a tag that begins with "
             "etcd's version, such as registry.k8s.io/etcd:3.5.16-0; a digest may follow"
@@ -187,9 +192,9 @@ def _faults(backup: Backup) -> Iterator[str]:
             "spec.nodes: etcdCA, etcdCert or etcdKey differ between the nodes, but one CronJob serves all of them; "
             "use the same paths on all nodes"
         )
-    found = _endpoints(backup)
-    if len(found) > 1:
+    endpoints = _endpoints(backup)
+    if len(endpoints) > 1:
         yield (
-            f"spec.nodes: etcd's URL differs between the nodes ({', '.join(found)}), but one CronJob serves all; "
+            f"spec.nodes: etcd's URL differs between the nodes ({', '.join(endpoints)}), but one CronJob serves all; "
             "allowed: the same scheme, port and IP version in all clientURLs"
         )

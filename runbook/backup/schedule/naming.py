@@ -68,23 +68,24 @@ def facts(backup: Backup) -> Facts:
     except ValueError as error:
         fault = f"spec.schedule.cron: {cron!r} {error}"
     else:
-        found = Facts(backup, longest_gap(cron), shortest_gap(cron))
-        if deadline < found.shortest:
-            return found
+        schedule = Facts(backup, longest_gap(cron), shortest_gap(cron))
+        if deadline < schedule.shortest:
+            return schedule
         fault = (
             f"spec.schedule.deadline: found {format_duration(deadline)}, but {cron!r} starts the next run after "
-            f"{format_duration(found.shortest)}; set a shorter time, so that a hanging run does not block the next one"
+            f"{format_duration(schedule.shortest)}; set a shorter time, "
+            "so that a hanging run does not block the next one"
         )
     validate = NextStep(f"runbook validate {shlex.quote(str(backup.file))}", "after correcting the plan")
     raise refused(backup, [fault], "the plan has no valid schedule", validate)
 
 
-def refused(backup: Backup, faults: Sequence[str], means: str, *next_: str) -> UsageError:
+def refused(backup: Backup, faults: Sequence[str], means: str, *next_steps: str) -> UsageError:
     """Return the error for a plan that has no schedule, or none for a CronJob."""
     return UsageError(
         "\n".join(f"{backup.file}: {fault}" for fault in faults),
         reference="schedule-invalid",
         true="no schedule was printed, and nothing was changed",
         means=means,
-        next=next_,
+        next=next_steps,
     )

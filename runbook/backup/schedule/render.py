@@ -26,8 +26,8 @@ def render(backup: Backup, kind: Kind, etcd_image: str = "", program: Path = Pat
     """
     if etcd_image:
         backup = replace(backup, schedule=replace(backup.schedule, etcd_image=etcd_image))
-    it = facts(backup)
+    schedule = facts(backup)
     if kind == "systemd":
-        return as_one_text(it, program)
-    documents = {"kubernetes": (cronjob, alerts), "cronjob": (cronjob,), "rules": (alerts,)}[kind]
-    return "---\n".join(document(it) for document in documents)
+        return as_one_text(schedule, program)
+    renderers = {"kubernetes": (cronjob, alerts), "cronjob": (cronjob,), "rules": (alerts,)}[kind]
+    return "---\n".join(renderer(schedule) for renderer in renderers)

@@ -27,7 +27,7 @@ WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there
 _HOMES = ("/home", "/root", "/var/home", "/var/roothome")
 SELINUX = Path("/sys/fs/selinux/enforce")
-_CREDENTIALS = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
+_CREDENTIAL_PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 """How the variables of each store begin."""
 
 
@@ -42,15 +42,17 @@ def refuse_others(backup: Backup, directory: Path | None = None, *, with_drill: 
 def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
     """Write the units, and the drill's plan. Return their paths. Raises UsageError and Refused."""
     refuse_others(backup, directory)
-    texts = _texts(facts(backup), program, directory.absolute())
+    texts = _render_files(facts(backup), program, directory.absolute())
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in texts.items():
             replace_file(directory / name, text.encode(), 0o644)
     except OSError as error:
-        said = f"-o {directory}: {error.strerror}"
-        look = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
-        raise UsageError(said, reference="file-unwritable", true="no unit was installed", next=(look,)) from error
+        message = f"-o {directory}: {error.strerror}"
+        inspect_command = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
+        raise UsageError(
+            message, reference="file-unwritable", true="no unit was installed", next=(inspect_command,)
+        ) from error
     return [directory / name for name in texts]
 
 
@@ -58,7 +60,7 @@ def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iter
     """Yield the commands that install and start the units. Another plan may be installed before they are typed."""
     check = shlex.join(["runbook", "snapshot", "schedule", str(backup.file.absolute()), "--check"])
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in env else "sudo "
-    prefix = _CREDENTIALS.get(backup.store.url.partition("://")[0])
+    prefix = _CREDENTIAL_PREFIXES.get(backup.store.url.partition("://")[0])
     if prefix and any(name.startswith(prefix) for name in env):
         keep = f"printenv | grep ^{prefix} | {sudo}install -D -m 600 /dev/stdin /etc/runbook/{backup.name}.env"
         yield NextStep(
@@ -109,11 +111,11 @@ def _selinux_enforces() -> bool:
         return False
 
 
-def _texts(it: Facts, program: Path, directory: Path) -> dict[str, str]:
-    backup = it.backup
-    drill = f"etcd-drill-{it.backup.name}"
+def _render_files(schedule: Facts, program: Path, directory: Path) -> dict[str, str]:
+    backup = schedule.backup
+    drill = f"etcd-drill-{schedule.backup.name}"
     is_local = any(node.ssh.is_local for node in backup.hosts.nodes)
-    values = values_of(it, program) | {
+    values = values_of(schedule, program) | {
         "user": _user(),
         "confined": None if is_local else "yes",
         "drill_file": directory / f"{drill}.yaml",
@@ -130,7 +132,7 @@ def _texts(it: Facts, program: Path, directory: Path) -> dict[str, str]:
         user = fill(__package__, "as_user.service", values, quote) if name.endswith(".service") else ""
         texts[name] = head + fill(__package__, part, values, quote).partition("[Unit]\n")[2] + user
     if backup.drill:
-        texts[f"{drill}.yaml"] = _drill_plan(it)
+        texts[f"{drill}.yaml"] = _drill_plan(schedule)
     return texts
 
 
@@ -141,15 +143,15 @@ def _user() -> str:
         return str(os.geteuid())
 
 
-def _drill_plan(it: Facts) -> str:
-    backup = it.backup
+def _drill_plan(schedule: Facts) -> str:
+    backup = schedule.backup
     snapshot: dict[str, object] = {"identityFile": str((backup.drill and backup.drill.identity_file) or "")}
     if backup.follow.wanted:
         snapshot |= {"choose": "follow", "requireLog": False}  # the first drill may be faster than the first base
     spec = {
         "store": store_as_plan_values(backup.store),
         "snapshot": snapshot,
-        "targets": {"rpo": format_duration(it.stale)},
+        "targets": {"rpo": format_duration(schedule.stale)},
         "schedule": {"cron": WEEKLY, "overdue": "192h"},
         "metrics": str(backup.metrics or ""),
     }
@@ -163,22 +165,22 @@ def _drill_plan(it: Facts) -> str:
 
 # The schedule for a machine outside the cluster: a systemd timer and service. The service runs ``runbook snapshot save
 # PLAN`` over SSH, in a sandbox with access to little more than the network and the directories in the plan.
-def values_of(it: Facts, program: Path) -> dict[str, object]:
+def values_of(schedule: Facts, program: Path) -> dict[str, object]:
     """Return the values of the units' templates. ``program`` is the executable that the services start."""
-    return it.values | {
+    return schedule.values | {
         "program": program,
-        "plan_file": it.backup.file.absolute(),
-        "writable": [path for path in (it.directory, it.backup.metrics) if path],
-        "calendar": calendar(parse_cron(it.backup.schedule.effective_cron)),
-        "delay": min(300, int(it.shortest / 10)),
+        "plan_file": schedule.backup.file.absolute(),
+        "writable": [path for path in (schedule.directory, schedule.backup.metrics) if path],
+        "calendar": calendar(parse_cron(schedule.backup.schedule.effective_cron)),
+        "delay": min(300, int(schedule.shortest / 10)),
     }
 
 
-def as_one_text(it: Facts, program: Path) -> str:
+def as_one_text(schedule: Facts, program: Path) -> str:
     """Return the units, each below the path of its file."""
-    values = values_of(it, program)
+    values = values_of(schedule, program)
     files = [["snapshot.service", "sandbox.service"], ["snapshot.timer"]]
-    if it.backup.follow.wanted:
+    if schedule.backup.follow.wanted:
         files.append(["follow.service", "sandbox.service"])
     texts = ["".join(fill(__package__, part, values, quote) for part in parts) for parts in files]
     return "\n".join(texts)
