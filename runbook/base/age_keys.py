@@ -114,9 +114,13 @@ def missing_from_environment(recipients: Sequence[str]) -> str:
         identities = of_environment()
     except (NoKey, OSError) as error:
         return str(error)
-    if any(not isinstance(one, pyrage.x25519.Identity) or str(one.to_public()) in recipients for one in identities):
+    if any(_may_decrypt(identity, recipients) for identity in identities):
         return ""
     return f"{os.environ[IDENTITY]} has another key" if identities else "no key was given"
+
+
+def _may_decrypt(identity: Any, recipients: Sequence[str]) -> bool:
+    return not isinstance(identity, pyrage.x25519.Identity) or str(identity.to_public()) in recipients
 
 
 def of_environment() -> list[Any]:

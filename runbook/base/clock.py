@@ -41,7 +41,8 @@ class SteadyTime:
     """
 
     def __init__(self, began: datetime | None = None) -> None:
-        self._began, self._uptime = began or datetime.now(UTC), uptime()
+        self._began = began or datetime.now(UTC)
+        self._uptime = uptime()
 
     def now(self) -> datetime:
         """The current time in UTC."""

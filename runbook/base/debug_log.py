@@ -165,7 +165,8 @@ def _open() -> Log:
 
 def close_log() -> None:
     """Close the run's file."""
-    file, _places.file = _places.file, None
+    file = _places.file
+    _places.file = None
     if file:
         file.close()
     _silence()

@@ -30,7 +30,8 @@ class NextStep(str):
         """``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
         made = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
-        made.command, made.note = command, note
+        made.command = command
+        made.note = note
         return made
 
     @property
@@ -46,7 +47,11 @@ class Again(NextStep):
 
 def command(words: Sequence[str], options: Mapping[str, str]) -> str:
     """Quote a command to type: its words, and each option that has a value."""
-    return shlex.join([*words, *(word for option, value in options.items() if value for word in (option, value))])
+    arguments = list(words)
+    for option, value in options.items():
+        if value:
+            arguments += [option, value]
+    return shlex.join(arguments)
 
 
 def closing(true: str, means: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:
@@ -74,14 +79,16 @@ def last_screen(
     come before the verdict, and ``above`` names them. So does the summary if there is no room, and the least likely
     commands. Only a verdict that has to be cut stands twice. Without ``headed``, the details contain the verdict.
     """
-    head, named = screen.wrapped(verdict), screen.labelled("Reference:", reference)
+    head = screen.wrapped(verdict)
+    named = screen.labelled("Reference:", reference)
     whole = [*(head if headed else ()), *named, *details, *summary, *essentials, *closing("", "", next, screen)]
     if not screen.columns or screen.rows(whole) <= screen.room:
         return whole
     essentials = [*screen.labelled("Read above:", above), *essentials]
     room = screen.room - screen.rows([*named, *essentials])
     kept = list(next)
-    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room - min(screen.rows(head), room // 3):
+    room_for_commands = room - min(screen.rows(head), room // 3)
+    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room_for_commands:
         kept.pop()
     others = ["Also possible:", *screen.commands(next[len(kept) :])] if len(kept) < len(next) else []
     commands = closing("", "", kept, screen)
@@ -141,11 +148,9 @@ class RunbookError(Exception):
 
     def text(self, screen: Screen, label: str = "") -> str:
         """Format the error for a screen. ``label`` precedes the message."""
-        details = [
-            *closing(self.true, "", (), screen),
-            *self.aftercare,
-            *(["By hand:", *(f"  {line}" for line in self.by_hand)] if self.by_hand else []),
-        ]
+        details = [*closing(self.true, "", (), screen), *self.aftercare]
+        if self.by_hand:
+            details += ["By hand:", *(f"  {line}" for line in self.by_hand)]
         summary = closing("", self.means, (), screen)
         lines = last_screen(
             label + self.message,
@@ -170,7 +175,9 @@ class RunbookError(Exception):
             "means": self.means,
             "next": next_,
         }
-        return found | ({"by_hand": list(self.by_hand)} if self.by_hand else {})
+        if self.by_hand:
+            found["by_hand"] = list(self.by_hand)
+        return found
 
 
 class UsageError(RunbookError):
@@ -194,7 +201,8 @@ class NotFound(Refused):
 
     def __init__(self, message: str, *, reference: str, wanted: str, nearest: Sequence[str]) -> None:
         super().__init__(message, reference=reference)
-        self.wanted, self.nearest = wanted, tuple(nearest)
+        self.wanted = wanted
+        self.nearest = tuple(nearest)
         self.instead: NextStep | None = None
         """The command for a namespace that exists, but has lost objects."""
 

@@ -82,8 +82,10 @@ def in_prose(text: str) -> str:
 
 def _sudo() -> list[str]:
     """Return sudo's words if it has started this command. A shell that it has started passes its variables on."""
-    verb, started = "".join(sys.argv[1:2]), os.environ.get("SUDO_COMMAND")
-    if os.geteuid() or not os.environ.get("SUDO_USER") or (started and verb not in started.split()):
+    verb = "".join(sys.argv[1:2])
+    started = os.environ.get("SUDO_COMMAND")
+    has_started_other_program = started and verb not in started.split()
+    if os.geteuid() or not os.environ.get("SUDO_USER") or has_started_other_program:
         return []
     return ["sudo", *(f"{name}={os.environ[name]}" for name in CARRIED if os.environ.get(name))]
 

@@ -8,9 +8,13 @@ from pathlib import Path
 
 ROOT = Path("/run/runbook-lab")
 """Has a directory for each lab."""
-KNOWN_HOSTS, HOLDER = "known_hosts", "holder.pid"
-"""Files in that directory. The second has the ID and the start time of the process that holds the lab's namespaces."""
+KNOWN_HOSTS = "known_hosts"
+HOLDER = "holder.pid"
+"""The file in that directory with the ID and the start time of the process that holds the lab's namespaces."""
 _CLONE_NEWNET = 0x40000000
+_STATE_FIELD = 0
+_START_TIME_FIELD = 19
+"""Positions in ``/proc/PID/stat``, after the name of the program."""
 
 
 def is_known_hosts(path: Path) -> bool:
@@ -28,7 +32,10 @@ def holder_of(known_hosts: Path) -> int | None:
         fields = Path(f"/proc/{int(pid)}/stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError, ValueError):
         return None
-    return int(pid) if fields[0] not in "ZX" and fields[19] == start else None  # the ID may be another process's by now
+    is_running = fields[_STATE_FIELD] not in "ZX"
+    if is_running and fields[_START_TIME_FIELD] == start:  # the ID may be another process's by now
+        return int(pid)
+    return None
 
 
 def enter(holder: int) -> None:

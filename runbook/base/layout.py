@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import os
 import re
 import sys
@@ -58,11 +59,13 @@ class Screen:
     @classmethod
     def current(cls) -> Screen:
         """Return the size of the terminal that shows standard output or standard error."""
-        columns, lines = 0, cls.lines
+        columns = 0
+        lines = cls.lines
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(OSError, ValueError, AttributeError):
                 size = os.get_terminal_size(stream.fileno())
-                columns, lines = size.columns or 80, size.lines or lines
+                columns = size.columns or 80
+                lines = size.lines or lines
         return cls(_number("COLUMNS") or columns, _number("LINES") or lines)
 
     @property
@@ -72,7 +75,9 @@ class Screen:
 
     def rows(self, lines: Iterable[str]) -> int:
         """Return how many rows the lines take; the terminal continues a long command on the next row."""
-        return sum(max(1, -(-len(line) // self.columns)) if self.columns else 1 for line in lines)
+        if not self.columns:
+            return sum(1 for _ in lines)
+        return sum(max(1, math.ceil(len(line) / self.columns)) for line in lines)
 
     def wrapped(self, text: str, first: str = "", rest: str | None = None) -> list[str]:
         """Wrap each line of a text at words. ``first`` begins the first row, and ``rest`` all others.
@@ -86,8 +91,10 @@ class Screen:
         for line in text.split("\n"):
             words = line.lstrip(" ")
             indent = line.removesuffix(words) if words else ""
-            mark = found[0] if (found := _MARK.match(words)) else ""
-            rows += self._filled(words, (rest if rows else first) + indent, rest + indent + " " * len(mark))
+            match = _MARK.match(words)
+            mark = match[0] if match else ""
+            margin = rest if rows else first
+            rows += self._filled(words, margin + indent, rest + indent + " " * len(mark))
         return rows
 
     def _filled(self, words: str, first: str, rest: str) -> list[str]:
@@ -107,7 +114,7 @@ class Screen:
         """Align the cells in columns, and return the lines of each row. The widest columns wrap until all fit."""
         cells = list(zip(*rows, strict=True))
         widths = [max(map(len, column)) for column in cells]
-        words = [max((len(word) for cell in column for _, word in _WORD.findall(cell)), default=0) for column in cells]
+        words = [_longest_word(column) for column in cells]
         while self.columns and len(indent) + sum(widths) + 2 * (len(widths) - 1) > self.columns:
             loose = [at for at, width in enumerate(widths) if width > words[at]]
             if not loose:
@@ -128,15 +135,18 @@ class Screen:
         rows: list[str] = []
         noted = False
         for step in steps:
-            rows += [""] if noted and not step.note else []  # the note above is not about this command
+            if step.note:
+                rows += self.comment(step.note, indent)
+            elif noted:
+                rows.append("")  # the note above is not about this command
             noted = bool(step.note)
-            rows += self.comment(step.note, indent) if step.note else []
             if isinstance(step.command, pasting.Prose):
                 rows += self.comment(step.command, indent)
                 noted = True
                 continue
             command = step.command if self is UNLIMITED else invocation.typed(step.command)
-            rows += [indent + _one_line(command)] if command else []
+            if command:
+                rows.append(indent + _one_line(command))
         return rows
 
     def comment(self, text: str, indent: str = "") -> list[str]:
@@ -166,6 +176,10 @@ class Screen:
 
 UNLIMITED = Screen(0, sys.maxsize)
 """For text that is stored or sent, and not shown."""
+
+
+def _longest_word(cells: Iterable[str]) -> int:
+    return max((len(word) for cell in cells for _, word in _WORD.findall(cell)), default=0)
 
 
 def _number(variable: str) -> int:

@@ -9,7 +9,8 @@ HEAD = 512
 """Bytes that are enough to tell."""
 READABLE = ("gzip", "zstd", "xz", "bzip2", "tar", "zip")
 """The formats that runbook unpacks."""
-TAR, TAR_AT = b"ustar", 257
+TAR = b"ustar"
+TAR_AT = 257
 _CHECKSUM = slice(148, 156)
 _STARTS = {
     b"\x1f\x8b": "gzip",
@@ -31,7 +32,9 @@ def packing(head: bytes) -> str:
     if _is_tar_header(head):  # it begins with a name, which may look like another format
         return "tar"
     found = next((name for start, name in _STARTS.items() if head.startswith(start)), "")
-    return found or ("tar" if head.startswith(TAR, TAR_AT) else "")
+    if found:
+        return found
+    return "tar" if head.startswith(TAR, TAR_AT) else ""
 
 
 def _is_tar_header(head: bytes) -> bool:

@@ -77,7 +77,8 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
 
 def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms: Forms | None = None) -> Any:
     """Return the value as that type, and add the paths of keys that it lacks to ``unknown``. Raises ParseError."""
-    origin, inner = get_origin(kind), get_args(kind)
+    origin = get_origin(kind)
+    inner = get_args(kind)
     if origin in (Union, UnionType):
         return _one_of(inner, value, unknown, path, forms)
     if is_dataclass(kind) and isinstance(value, dict):
@@ -85,7 +86,8 @@ def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms:
     if origin in (Mapping, dict) and isinstance(value, dict):
         return {key: from_plain(inner[1], item, unknown, f"{path}.{key}", forms) for key, item in value.items()}
     if origin in (tuple, frozenset) and isinstance(value, list):
-        kinds = inner if origin is tuple and inner[-1] is not ... else inner[:1] * len(value)
+        has_fixed_length = origin is tuple and inner[-1] is not ...
+        kinds = inner if has_fixed_length else inner[:1] * len(value)
         if len(kinds) == len(value):
             return origin(from_plain(kinds[at], item, unknown, f"{path}[{at}]", forms) for at, item in enumerate(value))
     with contextlib.suppress(ValueError):
@@ -97,7 +99,8 @@ def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, f
     """Return the value as the type of a union that knows most of its keys."""
     if value is None and NoneType in kinds:
         return None
-    errors, fitting = [], []
+    errors = []
+    fitting = []
     for kind in kinds:
         left: list[str] = []
         try:
@@ -112,7 +115,9 @@ def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, f
 
 
 def _instance(kind: Any, value: dict[str, Any], unknown: list[str], path: str, forms: Forms | None) -> Any:
-    hints, names, known = _hints(kind), _form(kind, forms).names, {}
+    hints = _hints(kind)
+    names = _form(kind, forms).names
+    known = {}
     required = {one.name for one in fields(kind) if one.default is MISSING and one.default_factory is MISSING}
     for key, name in names.items():
         if key in value:

@@ -217,8 +217,9 @@ class _Raw(io.RawIOBase):
             return
         done: SimpleQueue[OSError | None] = SimpleQueue()
         orders.put((octets, done))
+        is_behind = self._late and patience is not None
         try:
-            error = done.get(timeout=0.0 if self._late and patience is not None else patience)
+            error = done.get(timeout=0.0 if is_behind else patience)
         except Empty:
             self._late = done  # later writes are queued behind it, and not waited for
             return
@@ -298,7 +299,8 @@ def _end_at_once(*_: object) -> NoReturn:
 
 def _hand_back_terminal() -> None:
     for stream in (sys.stdout, sys.stderr):
-        if isinstance(raw := getattr(stream, "buffer", None), _Raw):
+        raw = getattr(stream, "buffer", None)
+        if isinstance(raw, _Raw):
             raw.reader_left = True  # so that the live view does not draw over the last line
     _run_exit_hooks()
     reset = _USABLE_TERMINAL if os.isatty(2) and not os.environ.get("NO_COLOR") else ""

@@ -151,7 +151,8 @@ def _memory_limits() -> Iterator[int]:
     yield 1024 * int(available[1]) if available else 0
     for line in (ROOT / "proc/self/cgroup").read_text().splitlines():
         _, controller, path = line.split(":", 2)
-        own, name = Path(path.lstrip("/")), "memory.limit_in_bytes" if controller else "memory.max"
+        own = Path(path.lstrip("/"))
+        name = "memory.limit_in_bytes" if controller else "memory.max"
         for group in (own, *own.parents):
             with contextlib.suppress(OSError, ValueError):  # no limit
                 yield int((ROOT / "sys/fs/cgroup" / controller / group / name).read_text())

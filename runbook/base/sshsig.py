@@ -21,7 +21,9 @@ if TYPE_CHECKING:
 
 Key: TypeAlias = "Ed25519PrivateKey"
 PublicKey: TypeAlias = "Ed25519PublicKey"
-_MAGIC, _VERSION, _ALGORITHM = b"SSHSIG", (1).to_bytes(4, "big"), b"ssh-ed25519"
+_MAGIC = b"SSHSIG"
+_VERSION = (1).to_bytes(4, "big")
+_ALGORITHM = b"ssh-ed25519"
 
 
 def new_key(comment: str) -> tuple[bytes, bytes]:
@@ -49,7 +51,9 @@ def message(data: bytes, namespace: str) -> bytes:
 def parts(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
     """Return the raw public key and signature. Both are empty unless the file has exactly the form of :func:`sign`."""
     blob = _unarmored(signature)
-    public, raw = blob.partition(_ALGORITHM)[2][4:36], blob[-64:]
+    _, _, after_algorithm = blob.partition(_ALGORITHM)
+    public = after_algorithm[4:36]  # 32 bytes, after their length
+    raw = blob[-64:]
     return (public, raw) if signature == _file(public, raw, namespace) else (b"", b"")
 
 

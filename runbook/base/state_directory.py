@@ -9,8 +9,11 @@ import pwd
 import time
 from pathlib import Path
 
-DELETIONS, RECORDS_OF_DELETIONS, DELETIONS_DAYS = "deleted", "undeleted", 7
-"""The directories for the copies of `undelete`, and how long a copy stays."""
+DELETIONS = "deleted"
+RECORDS_OF_DELETIONS = "undeleted"
+"""The directories for the copies of `undelete`, and for their records."""
+DELETIONS_DAYS = 7
+"""How long such a copy stays."""
 _IN_HOME = ".local/state"
 COPIES = "copies"
 """The directory for what was fetched from hosts and stores."""
@@ -20,9 +23,11 @@ PLAIN_COPY = ".fetched-"
 
 def state_path() -> Path:
     """Return ``$RUNBOOK_STATE_DIR``, else ``$XDG_STATE_HOME/runbook``, else ``~/.local/state/runbook``."""
-    own = os.environ.get("RUNBOOK_STATE_DIR")
-    base = os.environ.get("XDG_STATE_HOME")
-    return Path(own) if own else (Path(base) if base else Path.home() / _IN_HOME) / "runbook"
+    if state_dir := os.environ.get("RUNBOOK_STATE_DIR"):
+        return Path(state_dir)
+    if state_home := os.environ.get("XDG_STATE_HOME"):
+        return Path(state_home) / "runbook"
+    return Path.home() / _IN_HOME / "runbook"
 
 
 def usual_state_path(user: str) -> Path:

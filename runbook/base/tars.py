@@ -20,7 +20,9 @@ class Stream:
     """Pieces as a file that only moves forward."""
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
-        self._pieces, self._waiting, self._at = iter(pieces), bytearray(), 0
+        self._pieces = iter(pieces)
+        self._waiting = bytearray()
+        self._at = 0
         self._for_headers: int | None = None
         self.last_header = b""
 

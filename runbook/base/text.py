@@ -15,7 +15,10 @@ def printable(text: object) -> str:
 
 def clipped(line: str, most: int) -> str:
     """Cut a line after a word, so that it has at most so many characters."""
-    return line if len(line) <= most else f"{line[: max(most - 1, 1)].rsplit(' ', 1)[0].rstrip(',;:')[: most - 2]} …"
+    if len(line) <= most:
+        return line
+    whole_words = line[: max(most - 1, 1)].rsplit(" ", 1)[0].rstrip(",;:")
+    return f"{whole_words[: most - 2]} …"
 
 
 def visible(text: str) -> str:
@@ -77,7 +80,9 @@ def listed(things: Iterable[object]) -> str:
 
 def plural(count: int, noun: str, nouns: str = "") -> str:
     """Format a count with its noun: ``1 object``, ``2 objects``. ``nouns`` is the plural, if it is not noun + "s"."""
-    return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
+    if count == 1:
+        return f"{count} {noun}"
+    return f"{count} {nouns}" if nouns else f"{count} {noun}s"
 
 
 def revisions(first: int, last: int) -> str:
@@ -97,7 +102,8 @@ def size(octets: int) -> str:
 
 def so_far(came: int, whole: int) -> str:
     """Format progress in bytes, as ``3 of 12 MiB``, with the unit chosen by the total."""
-    unit, octets = ("MiB", 2**20) if whole >= 2**20 else ("KiB", 2**10) if whole >= 2**10 else ("B", 1)
+    units = (("MiB", 2**20), ("KiB", 2**10))
+    unit, octets = next(((name, factor) for name, factor in units if whole >= factor), ("B", 1))
     end = f"{whole / octets:.0f} {unit}"
     return f"all {end}" if came >= whole else f"{came / octets:.0f} of {end}"
 
@@ -113,4 +119,8 @@ def group_hosts_by_message(by_host: Iterable[tuple[str, str]]) -> list[str]:
     hosts: dict[str, list[str]] = {}
     for host, said in by_host:
         hosts.setdefault(said, []).append(host)
-    return [f"{', '.join(h for h in names if h)}: {said}" if any(names) else said for said, names in hosts.items()]
+    lines = []
+    for said, names in hosts.items():
+        label = ", ".join(name for name in names if name)
+        lines.append(f"{label}: {said}" if label else said)
+    return lines

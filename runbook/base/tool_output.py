@@ -22,11 +22,11 @@ def readable(lines: list[str]) -> list[str]:
     If nothing else is left, return the routine entries: they show how far the program got.
     """
     frames = {at for at, line in enumerate(lines) if _FRAME.fullmatch(line)}
-    kept = [
-        _entry(line)
-        for at, line in enumerate(lines)
-        if line.strip() and not {at, at + 1} & frames and not _GOROUTINE.fullmatch(line)  # a function precedes its file
-    ]
+    kept = []
+    for at, line in enumerate(lines):
+        is_in_stack_trace = at in frames or at + 1 in frames  # a function precedes its file
+        if line.strip() and not is_in_stack_trace and not _GOROUTINE.fullmatch(line):
+            kept.append(_entry(line))
     return [text for text, routine in kept if not routine] or [text for text, _ in kept]
 
 

@@ -9,6 +9,7 @@ import json
 import re
 import reprlib
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -108,43 +109,63 @@ def _loader() -> Any:
     return Loader
 
 
+@dataclass(slots=True)
+class _Extent:
+    """The size of a YAML node with its aliases resolved, and its anchor."""
+
+    values: int = 0
+    depth: int = 0
+    characters: int = 0
+    anchor: str | None = None
+
+    def include(self, child: _Extent) -> None:
+        self.values += child.values
+        self.depth = max(self.depth, child.depth)
+        self.characters += child.characters
+
+
 def _measure(text: str, loader: Any) -> None:
     """Raise ParseError if the first document is too deep, too large, or contains itself."""
-    # For each anchor, with aliases resolved: number of values, depth, number of characters.
-    anchors: dict[str, tuple[int, int, int]] = {}
-    open_: list[list[Any]] = [["", 0, 0, 0]]  # the same for each open collection, after its anchor
-    total = characters = 0
+    anchors: dict[str, _Extent] = {}
+    open_collections = [_Extent()]
+    values = 0
+    characters = 0
     for event in yaml.parse(text, loader):
         if isinstance(event, yaml.DocumentEndEvent):
             return
         if isinstance(event, yaml.CollectionStartEvent):
-            open_.append([event.anchor, 1, 0, 0])
-            values, depth, length, total = 0, 0, 0, total + 1
+            open_collections.append(_Extent(values=1, anchor=event.anchor))
+            node = _Extent()
+            values += 1
         elif isinstance(event, yaml.CollectionEndEvent):
-            anchor, values, depth, length = open_.pop()
-            depth += 1
-            if anchor:
-                anchors[anchor] = values, depth, length
+            node = open_collections.pop()
+            node.depth += 1
         elif isinstance(event, yaml.ScalarEvent):
             _readable(event)
-            values, depth, length = 1, 0, len(event.value)
-            total, characters = total + 1, characters + length
-            if event.anchor:
-                anchors[event.anchor] = values, depth, length
+            node = _Extent(values=1, characters=len(event.value), anchor=event.anchor)
+            values += 1
+            characters += node.characters
         elif isinstance(event, yaml.AliasEvent):
             if event.anchor not in anchors:
                 raise ParseError(f"invalid YAML: the alias *{brief(event.anchor, 20)} contains itself")
-            values, depth, length = anchors[event.anchor]
-            total, characters = total + values, characters + length
+            node = anchors[event.anchor]
+            values += node.values
+            characters += node.characters
         else:
             continue
-        open_[-1][1:] = open_[-1][1] + values, max(open_[-1][2], depth), open_[-1][3] + length
-        if len(open_) - 1 + depth > DEEP:
-            raise ParseError(f"the YAML is nested too deep: more than {DEEP} levels")
-        if total > NODES:
-            raise ParseError(f"the YAML is too long: more than {NODES} values")
-        if characters > MANIFEST:
-            raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
+        if node.anchor:
+            anchors[node.anchor] = node
+        open_collections[-1].include(node)
+        _require_within_limits(len(open_collections) - 1 + node.depth, values, characters)
+
+
+def _require_within_limits(depth: int, values: int, characters: int) -> None:
+    if depth > DEEP:
+        raise ParseError(f"the YAML is nested too deep: more than {DEEP} levels")
+    if values > NODES:
+        raise ParseError(f"the YAML is too long: more than {NODES} values")
+    if characters > MANIFEST:
+        raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
 
 
 def _readable(scalar: Any) -> None:

@@ -40,7 +40,8 @@ def edited(text: str, change: Callable[[Any], object]) -> str:
         with contextlib.suppress(ParseError, yaml.YAMLError, KeyError):
             # Only Python's parser counts positions in characters, and it takes no tab for a space.
             root = next(yaml.compose_all(text.replace("\t", " "), yaml.SafeLoader))
-            if from_yaml(result := write(text, root, old, new)) == new:
+            result = write(text, root, old, new)
+            if from_yaml(result) == new:
                 return result
     raise ParseError("runbook cannot edit this form of YAML")
 
@@ -137,7 +138,8 @@ def _in_block(text: str, node: Node, entries: list[_Entry]) -> Iterator[_Splice]
             continue
         key = "" if entry.key is None else f"{_written(entry.key)}: "
         line = f"{lead}{key}{_written(entry.new)}"
-        yield _Splice(at, at, newline + line if at == len(text) and not text.endswith("\n") else line + newline)
+        follows_unended_line = at == len(text) and not text.endswith("\n")
+        yield _Splice(at, at, newline + line if follows_unended_line else line + newline)
 
 
 def _end(node: Any) -> int:

@@ -77,7 +77,10 @@ def only_text(text: str, found: Found) -> str:
 
 
 def _readable(line: str, found: Found) -> str:
-    if line.isprintable() or len(odd := _NOT_TEXT.findall(line)) <= min(8, len(line) / 10):
+    if line.isprintable():
+        return line
+    odd = _NOT_TEXT.findall(line)
+    if len(odd) <= min(8, len(line) / 10):
         return line
     found["not text"] += 1
     return f"{MASK} (a line that is not text: {len(line)} characters, {len(odd)} of them not printable)"
@@ -90,7 +93,8 @@ class _Lines:
     """
 
     def __init__(self, lines: Sequence[str], found: Found) -> None:
-        self.lines, self.found = lines, found
+        self.lines = lines
+        self.found = found
         self.out: list[str] = []
         self.inside: tuple[str, int] | None = None
         self.next_item = False
@@ -144,7 +148,8 @@ class _Lines:
     def _go_on(self, value: str, column: int) -> None:
         """Remember that a value masked on its own line may continue below."""
         if not _WHOLE.fullmatch(value):
-            self.inside = "block" if _SCALAR.fullmatch(value) else "rest", column
+            how = "block" if _SCALAR.fullmatch(value) else "rest"
+            self.inside = how, column
 
     def _placed(self, at: int, line: str) -> str:
         """Return the line, masked if its position shows that it contains or begins a secret."""
@@ -184,7 +189,8 @@ class _Lines:
         up = () if _item(self.lines[at]) else range(at - 1, max(-1, at - FAR), -1)
         for steps in (up, range(at + 1, min(len(self.lines), at + FAR))):
             for i in steps:
-                line, own = self.lines[i], _column(self.lines[i])
+                line = self.lines[i]
+                own = _column(self.lines[i])
                 head = _item(line) and own <= column
                 if line.strip() and (own < column or (head and i > at)):
                     break
@@ -198,7 +204,8 @@ class _Lines:
         return ""
 
     def _named(self, at: int, named: re.Match[str], line: str) -> str:
-        rest, column = named[3], len(named[1])
+        rest = named[3]
+        column = len(named[1])
         if _SCALAR.fullmatch(rest) or (not rest.strip() and self._continues(at, column)):
             self.found["named value"] += 1
             self.inside = "scalar", column

@@ -239,13 +239,14 @@ def by_form(text: str, found: Found) -> str:
 
 def _without_data(text: str, found: Found) -> str:
     """Mask ``data`` and ``stringData`` in JSON, as in a Secret; also in JSON within a string."""
-    pieces, at = [], 0
+    pieces = []
+    at = 0
     while match := _DATA.search(text, at):
         start = match.end() - 1
         plain = None if match[1] else _STRINGS.match(text, start)
         end = plain.end() if plain else _closed(text, start)
         empty = not text[start:end].strip("{} \n\t")
-        found["Secret data"] += not empty
+        found["Secret data"] += 0 if empty else 1
         pieces += [text[at:start], text[start:end] if empty else f'{match[1]}"{MASK}{match[1]}"']
         at = end
     return "".join([*pieces, text[at:]])
@@ -294,15 +295,17 @@ def without_inner_lines(text: str, found: Counter[str]) -> str:
     for begin, end in list(_groups(lines)):
         found["private key"] += 1
         column = _column(lines[end - 1])
-        last = end < len(lines) and _LAST_LINE.fullmatch(lines[end][column:]) is not None
-        for at in range(begin, end + last):
-            lines[at] = lines[at][: _column(lines[at]) if at < end else column] + MASK
+        for at in range(begin, end):
+            lines[at] = lines[at][: _column(lines[at])] + MASK
+        if end < len(lines) and _LAST_LINE.fullmatch(lines[end][column:]):
+            lines[end] = lines[end][:column] + MASK
     return "\n".join(lines)
 
 
 def _groups(lines: list[str]) -> Iterator[tuple[int, int]]:
     """Yield the start and end index of each group of key lines, outside of certificates and other public blocks."""
-    begin, public = 0, False
+    begin = 0
+    public = False
     for at, line in enumerate([*lines, ""]):
         if "-----" in line:
             public = "-----BEGIN" in line and "PRIVATE" not in line and "-----END" not in line
