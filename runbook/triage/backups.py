@@ -57,13 +57,13 @@ class Host:
     def searched(self) -> Iterator[Searched]:
         """Yield the places with what they have, and the limits."""
         hits = [*self.files.hits, *self.data.hits]
-        for place in sorted({one.path for one in hits if one.what == "place"}):
-            own = [one for one in hits if f"{one.path}/".startswith(f"{place}/")]
-            files = [one for one in own if one.what in ("file", "kept")]
-            likely = sum(1 for one in files if names.is_likely(one.entry))
+        for place in sorted({hit.path for hit in hits if hit.what == "place"}):
+            hits_inside = [hit for hit in hits if f"{hit.path}/".startswith(f"{place}/")]
+            files = [hit for hit in hits_inside if hit.what in ("file", "kept")]
+            likely = sum(1 for hit in files if names.is_likely(hit.entry))
             counts = {"possible backup": likely, "other file": len(files) - likely}
             saw = [plural(count, noun) for noun, count in counts.items() if count]
-            saw += [f"etcd's data in {one.path}" for one in own if one.what == "data"]
+            saw += [f"etcd's data in {hit.path}" for hit in hits_inside if hit.what == "data"]
             yield Searched(f"host://{self.name}{place}", ", ".join(saw))
         for limit in dict.fromkeys((*self.files.gaps(self.name), *self.data.gaps(self.name))):
             yield Searched(f"host://{self.name}", limit=limit)
@@ -81,9 +81,9 @@ class Backups:
             wanted.objection, wanted.by_kubeadm, goes_on=True, wanted=wanted, glance=positions.glance
         )
         self.searched: list[Searched] = []
-        self._own: dict[str, list[Offer]] = {}
-        self._hosts: dict[Backup, Host] = {}
-        self._kept: set[Backup] = set()
+        self._runbook_offers: dict[str, list[Offer]] = {}
+        self._host_by_backup: dict[Backup, Host] = {}
+        self._kept_by_runs: set[Backup] = set()
         self._named: Store | None = None
         self._has_read_hosts = False
 
@@ -125,9 +125,11 @@ class Backups:
                 self._read_at_its_time(shelf, state.option)
                 return
             for folder in shelf.own:
-                own = OwnStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
-                own = replace(own, given=None if folder else self.given, with_log=state.option == "latest")
-                self._read_own(own, known)
+                runbook_store = OwnStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
+                runbook_store = replace(
+                    runbook_store, given=None if folder else self.given, with_log=state.option == "latest"
+                )
+                self._read_runbook_store(runbook_store, known)
             shelf.read(self.reading, self.with_own(known))
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.own]
@@ -141,13 +143,16 @@ class Backups:
     def _read_at_its_time(self, shelf: Shelf, option: str) -> None:
         if self.given.unread:
             reference = parse_reference(f"{shelf.store.url}?{option}")
-            has_own = self.given.revision  # a snapshot of runbook is from before that time too
+            has_runbook_snapshot = self.given.revision  # a snapshot of runbook is from before that time too
             now = datetime.now(UTC)
-            if has_own and not find(shelf.store, reference, now, self.given.cluster, wanted=self.wanted).entry:
+            if (
+                has_runbook_snapshot
+                and not find(shelf.store, reference, now, self.given.cluster, wanted=self.wanted).entry
+            ):
                 return
             best, choice = newest_good(shelf, reference.moment, objection=self.wanted.objection)
-            found = stored_snapshot.source_of(best.intact, [one.saw for one in choice.warnings()])
-            self.given = replace(found, store=self.given.store)
+            source = stored_snapshot.source_of(best.intact, [warning.saw for warning in choice.warnings()])
+            self.given = replace(source, store=self.given.store)
 
     def read_hosts(self, known: Sequence[Copy] = ()) -> None:
         """Read what the hosts have outside the store that was named."""
@@ -156,28 +161,28 @@ class Backups:
         self._has_read_hosts = True
         leads = []
         kept = set()
-        inside = f"{self._named.url}/" if self._named and not self.is_named else None
+        store_prefix = f"{self._named.url}/" if self._named and not self.is_named else None
         for host in sorted(self.hosts, key=lambda host: bool(host.unplanned)):
             self.searched += host.searched()
-            urls = {one: f"host://{host.name}{one.path}" for one in host.files.every("file")}
-            files = [one for one, url in urls.items() if not (inside and url.startswith(inside))]
-            self._read_own_on(host, files, known)
-            others = (one for one in files if names.may_be_backup(one.path) and not _is_own(one))
-            leads += [self._lead(host, one) for one in others if urls[one] != self.given.url]
+            urls = {hit: f"host://{host.name}{hit.path}" for hit in host.files.every("file")}
+            files = [hit for hit, url in urls.items() if not (store_prefix and url.startswith(store_prefix))]
+            self._read_runbook_stores_on(host, files, known)
+            others = (hit for hit in files if names.may_be_backup(hit.path) and not _is_runbook_snapshot(hit))
+            leads += [self._make_lead(host, hit) for hit in others if urls[hit] != self.given.url]
             # A restore has staged the same file on every host.
-            leads += [self._lead(host, one) for one in host.data.every("kept") if (one.path, one.size) not in kept]
-            kept |= {(one.path, one.size) for one in host.data.every("kept") if not one.exposed}
+            leads += [self._make_lead(host, hit) for hit in host.data.every("kept") if (hit.path, hit.size) not in kept]
+            kept |= {(hit.path, hit.size) for hit in host.data.every("kept") if not hit.exposed}
         self.reading.add(list({lead.backup: lead for lead in leads}.values()), self.with_own(known))
 
-    def _lead(self, host: Host, hit: Hit) -> Lead:
+    def _make_lead(self, host: Host, hit: Hit) -> Lead:
         directory = posixpath.dirname(hit.path)
         while check_store_url(f"host://{host.name}{directory}") and directory.count("/") > 1:
             directory = posixpath.dirname(directory)
         entry = replace(hit.entry, name=posixpath.relpath(hit.path, directory))
         backup = Backup(self._store_at(f"host://{host.name}{directory}"), entry)
-        self._hosts[backup] = host
+        self._host_by_backup[backup] = host
         if hit.what == "kept":
-            self._kept.add(backup)
+            self._kept_by_runs.add(backup)
         withheld = NAMED if self.is_named and hit.what != "kept" else ""
         return Lead(
             backup,
@@ -186,63 +191,75 @@ class Backups:
             is_needed=hit.path == self.records.snapshot,
         )
 
-    def _read_own_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
-        for folder in sorted({posixpath.dirname(one.path) for one in files if _is_own(one)}):
-            reasons = [host.withheld(one) for one in files if _is_own(one) and posixpath.dirname(one.path) == folder]
+    def _read_runbook_stores_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
+        for folder in sorted({posixpath.dirname(hit.path) for hit in files if _is_runbook_snapshot(hit)}):
+            reasons = [
+                host.withheld(hit)
+                for hit in files
+                if _is_runbook_snapshot(hit) and posixpath.dirname(hit.path) == folder
+            ]
             withheld = max(reasons) or (NAMED if self.is_named else "")
             store = self._store_at(f"host://{host.name}{folder}")
-            self._read_own(OwnStore(store, self.wanted, withheld=withheld), known, host.unplanned)
+            self._read_runbook_store(OwnStore(store, self.wanted, withheld=withheld), known, host.unplanned)
 
-    def _read_own(self, own: OwnStore, known: Sequence[Copy], unplanned: str = "") -> None:
+    def _read_runbook_store(self, runbook_store: OwnStore, known: Sequence[Copy], unplanned: str = "") -> None:
         try:
-            self._own[own.store.url] = [replace(one, unplanned_host=unplanned) for one in own.offers(known)]
+            self._runbook_offers[runbook_store.store.url] = [
+                replace(offer, unplanned_host=unplanned) for offer in runbook_store.offers(known)
+            ]
         except StoreTrouble as error:
-            self.searched.append(Searched(own.store.url, limit=f"{own.store.url} is not used: {error}"))
+            self.searched.append(
+                Searched(runbook_store.store.url, limit=f"{runbook_store.store.url} is not used: {error}")
+            )
 
     def with_own(self, known: Sequence[Copy]) -> list[Copy]:
         """Return these copies, and those in the stores of runbook that were read."""
-        return [*known, *(one.copy for offers in self._own.values() for one in offers)]
+        return [*known, *(offer.copy for offers in self._runbook_offers.values() for offer in offers)]
 
     def offers(self) -> Iterator[Offer]:
         """Yield what was read, and then one entry for the unread files of each series."""
-        yield from (one for offers in self._own.values() for one in offers)
+        yield from (offer for offers in self._runbook_offers.values() for offer in offers)
         shown = self.reading.copies
-        for found in self.reading.read:
-            if found.copy not in shown:
+        for read_file in self.reading.read:
+            if read_file.copy not in shown:
                 continue
-            host = self._hosts.get(found.backup)
+            host = self._host_by_backup.get(read_file.backup)
             source = None
-            is_kept = found.backup in self._kept
-            if found.opened:
-                doubts = () if is_kept else self._doubts(found.copy.source, found.opened.content)
-                source = replace(stored_snapshot.source_of(found.opened, doubts), searched=bool(host) and not is_kept)
-            yield Offer(found.copy, source, unplanned_host=host.unplanned if host else "", is_kept=is_kept)
+            is_kept = read_file.backup in self._kept_by_runs
+            if read_file.opened:
+                doubts = () if is_kept else self._find_doubts(read_file.copy.source, read_file.opened.content)
+                source = replace(
+                    stored_snapshot.source_of(read_file.opened, doubts), searched=bool(host) and not is_kept
+                )
+            yield Offer(read_file.copy, source, unplanned_host=host.unplanned if host else "", is_kept=is_kept)
         yield from map(Offer, (*self.reading.continued(), *self.reading.unread()))
 
-    def _doubts(self, url: str, content: Content) -> list[str]:
+    def _find_doubts(self, url: str, content: Content) -> list[str]:
         return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]
 
     def passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
-        read = {one.backup.place for one in self.reading.read if one.copy in named}
+        read = {read_file.backup.place for read_file in self.reading.read if read_file.copy in named}
         if self._has_read_hosts:
             for host in self.hosts:
                 yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
-        for offers in self._own.values():
-            unusable = [one.copy for one in offers if one.copy.unusable]
+        for offers in self._runbook_offers.values():
+            unusable = [offer.copy for offer in offers if offer.copy.unusable]
             if skipped := [copy for copy in unusable if copy.state is State.DAMAGED or copy.remark]:
-                yield f"skipped {some([f'{one.source} ({one.unusable})' for one in skipped], 2)}"
+                yield f"skipped {some([f'{copy.source} ({copy.unusable})' for copy in skipped], 2)}"
 
     def strange_owner(self, copy: Copy) -> list[str]:
         """Return a warning if a stranger has put this file into the store that was named."""
-        found = self.reading.of(copy)
-        if not found or found.backup in self._hosts:
+        read_file = self.reading.of(copy)
+        if not read_file or read_file.backup in self._host_by_backup:
             return []
         try:
-            return [one.saw for one in in_store.strange_owner(found.backup.store, found.backup.entry.name)]
+            return [
+                warning.saw for warning in in_store.strange_owner(read_file.backup.store, read_file.backup.entry.name)
+            ]
         except StoreTrouble as error:
             return [error.what]
 
 
-def _is_own(hit: Hit) -> bool:
+def _is_runbook_snapshot(hit: Hit) -> bool:
     return is_name(posixpath.basename(hit.path))

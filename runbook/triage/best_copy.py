@@ -37,62 +37,62 @@ class Found:
     """Whether a directory is read even if its position shows that another copy continues it."""
 
 
-def is_in_question(c: Cluster) -> bool:
+def is_in_question(cluster: Cluster) -> bool:
     """Return True if the members' own data may not be enough. A cluster that serves its data costs no copy."""
-    if c.began_empty or c.unconfigured or c.dispute or not c.viable:
+    if cluster.began_empty or cluster.unconfigured or cluster.dispute or not cluster.viable:
         return True
-    if c.quorum:
+    if cluster.quorum:
         return False
-    return not c.survivor or sum(1 for m in c.voting if m.broken or m.silent) > c.spare
+    return not cluster.survivor or sum(1 for member in cluster.voting if member.broken or member.silent) > cluster.spare
 
 
 def best_backup(backups: Backups) -> Source:
     """Return the best of the backups that were read, without a look at any disk."""
     offers = list(backups.offers())
-    ranking = rank([one.copy for one in offers])
-    return _snapshot(_best(offers, ranking, Kind.BACKUP), ranking, backups)
+    ranking = rank([offer.copy for offer in offers])
+    return _choose_snapshot_source(_find_best_offer(offers, ranking, Kind.BACKUP), ranking, backups)
 
 
-def chosen(c: Cluster, found: Found) -> Cluster:
+def chosen(cluster: Cluster, locations: Found) -> Cluster:
     """Return the facts with all copies, and with the best backup and the best disk as the sources. Raises OSError."""
-    backups = found.backups
-    offers, aside = _gathered(c, found)
-    offers = _with_signs(offers, backups)
-    logs = [] if c.dispute or c.survivor else orphan_logs.of_members(c, found.disks)
-    offers += _with_a_log(offers, logs, found)
-    offers, undecided = _left_to_a_person(c, offers)
-    ranking = _ranked(offers)
+    backups = locations.backups
+    offers, aside = _gather_offers(cluster, locations)
+    offers = _apply_ca_and_run_records(offers, backups)
+    logs = [] if cluster.dispute or cluster.survivor else orphan_logs.of_members(cluster, locations.disks)
+    offers += _offer_with_orphan_log(offers, logs, locations)
+    offers, undecided = _withhold_competing_copies(cluster, offers)
+    ranking = _rank_offers(offers)
     backups.searched += [Searched("", limit=saw) for saw in orphan_logs.unused(logs, ranking.chosen)]
-    c = _with_sources(replace(c, undecided=undecided), offers, ranking, found)
-    member = next((copy for copy in ranking.copies if copy.source == c.survivor), None)
-    if c.viable and member and not member.unusable:
-        needs_restore = old_data.against_a_start(c, member, ranking)
-        c = replace(c, unexplained=old_data.unexplained(member, ranking), needs_restore=needs_restore)
+    cluster = _with_sources(replace(cluster, undecided=undecided), offers, ranking, locations)
+    member = next((copy for copy in ranking.copies if copy.source == cluster.survivor), None)
+    if cluster.viable and member and not member.unusable:
+        needs_restore = old_data.against_a_start(cluster, member, ranking)
+        cluster = replace(cluster, unexplained=old_data.unexplained(member, ranking), needs_restore=needs_restore)
     ranked = {copy.source: copy for copy in ranking.copies}
     return replace(
-        c,
-        copies=tuple(_entries(c, offers, ranking, backups)),
-        searched=(*backups.searched, *(Searched("", limit=one) for one in _limits(ranking, backups))),
-        set_aside=tuple(_set_aside(one, ranked[offer.copy.source]) for one, offer in aside.items()),
+        cluster,
+        copies=tuple(_describe_copies(cluster, offers, ranking, backups)),
+        searched=(*backups.searched, *(Searched("", limit=limit) for limit in _describe_limits(ranking, backups))),
+        set_aside=tuple(_set_aside(directory, ranked[offer.copy.source]) for directory, offer in aside.items()),
     )
 
 
-def beside_the_members(c: Cluster, ranked: Cluster) -> Cluster:
+def beside_the_members(cluster: Cluster, ranked: Cluster) -> Cluster:
     """Take from the result of :func:`chosen` only what concerns a cluster that keeps its data, if it may."""
-    is_behind = ranked.needs_restore or ranked.newer_than(c.survivor)
+    is_behind = ranked.needs_restore or ranked.newer_than(cluster.survivor)
     if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
-        return c
-    if is_behind and not c.quorum:
+        return cluster
+    if is_behind and not cluster.quorum:
         return ranked
-    return replace(c, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
+    return replace(cluster, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
 
 
-def before_deletion(c: Cluster, backups: Backups) -> Source | None:
+def before_deletion(cluster: Cluster, backups: Backups) -> Source | None:
     """Return the backup that undoes the deletions, if the best one is from after them."""
-    if c.snapshot.url and not c.snapshot.revision:  # with a shipped log, the run finds its base
+    if cluster.snapshot.url and not cluster.snapshot.revision:  # with a shipped log, the run finds its base
         return None
-    for deletion in to_undo(c.deletions):
-        if 0 < (c.snapshot.revision or 0) < deletion.revision:
+    for deletion in to_undo(cluster.deletions):
+        if 0 < (cluster.snapshot.revision or 0) < deletion.revision:
             return None
         backups.read_store()
         if earlier := backups.before(deletion.revision):
@@ -100,38 +100,44 @@ def before_deletion(c: Cluster, backups: Backups) -> Source | None:
     return None
 
 
-def _gathered(c: Cluster, found: Found) -> tuple[list[Offer], dict[Aside, Offer]]:
+def _gather_offers(cluster: Cluster, locations: Found) -> tuple[list[Offer], dict[Aside, Offer]]:
     """Read all that may matter. Return every copy, and those of the directories again."""
-    backups = found.backups
-    members = list(disk_copies.of_members(c, found.disks))
-    survivor = next((one.disk for one in members if one.copy.source == c.survivor), None)
-    known = [one.copy for one in members]
-    continuing = None if found.deep or c.began_empty else known
-    aside = disk_copies.of_set_aside(found.aside, backups.wanted, backups.records, survivor, continuing, found.prefix)
-    known += [one.copy for one in aside.values()]
+    backups = locations.backups
+    members = list(disk_copies.of_members(cluster, locations.disks))
+    survivor = next((offer.disk for offer in members if offer.copy.source == cluster.survivor), None)
+    known = [offer.copy for offer in members]
+    continuing = None if locations.deep or cluster.began_empty else known
+    aside = disk_copies.of_set_aside(
+        locations.aside, backups.wanted, backups.records, survivor, continuing, locations.prefix
+    )
+    known += [offer.copy for offer in aside.values()]
     backups.read_store(known)
-    named = list(given_snapshot.offers(backups, c, found.disks))
-    backups.read_hosts([*known, *(one.copy for one in named)])
-    backups.reading.look_for_restores(backups.with_own(known), samples=c.serves_its_data)
+    named = list(given_snapshot.offers(backups, cluster, locations.disks))
+    backups.read_hosts([*known, *(offer.copy for offer in named)])
+    backups.reading.look_for_restores(backups.with_own(known), samples=cluster.serves_its_data)
     others = [*aside.values(), *named, *backups.offers()]
-    if any(one.copy.unusable in ("", OTHER_CA) for one in others):
-        members = list(disk_copies.of_members(c, found.disks, found.prefix))
-    if c.serves_its_data and c.survivor and members:
+    if any(offer.copy.unusable in ("", OTHER_CA) for offer in others):
+        members = list(disk_copies.of_members(cluster, locations.disks, locations.prefix))
+    if cluster.serves_its_data and cluster.survivor and members:
         serving = members[0].copy
-        others = [one for one in others if one.disk or not old_data.was_saved_meanwhile(one.copy, serving, found.disks)]
-    return _distinct([*members, *others]), aside
+        others = [
+            offer
+            for offer in others
+            if offer.disk or not old_data.was_saved_meanwhile(offer.copy, serving, locations.disks)
+        ]
+    return _drop_duplicates([*members, *others]), aside
 
 
-def _with_signs(offers: Sequence[Offer], backups: Backups) -> list[Offer]:
+def _apply_ca_and_run_records(offers: Sequence[Offer], backups: Backups) -> list[Offer]:
     """Add what the hosts' CA and the runs' records say of each copy."""
-    copies = [one.copy for one in offers]
+    copies = [offer.copy for offer in offers]
     fitting = [copy for copy in copies if not (copy.unusable or copy.withheld)]
-    copies = [_despite_its_ca(copy, fitting) for copy in copies]
-    copies = list(run_records.after_repairs(copies, [one.copy for one in offers if one.is_kept]))
+    copies = [_reconsider_other_ca(copy, fitting) for copy in copies]
+    copies = list(run_records.after_repairs(copies, [offer.copy for offer in offers if offer.is_kept]))
     return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.marked(copies), strict=True)]
 
 
-def _despite_its_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
+def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
     """Another CA alone makes no other cluster. It does together with another UID than that of data which fits."""
     if copy.unusable != OTHER_CA:
         return copy
@@ -141,104 +147,115 @@ def _despite_its_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
     return replace(copy, unusable="", withheld=copy.withheld or _NEW_CA)
 
 
-def _with_a_log(offers: Sequence[Offer], logs: Sequence[Disk], found: Found) -> list[Offer]:
-    by_source = {one.copy.source: one for one in offers}
-    usable = [copy for copy in _ranked(offers).copies if not copy.unusable] if logs else []
+def _offer_with_orphan_log(offers: Sequence[Offer], logs: Sequence[Disk], locations: Found) -> list[Offer]:
+    by_source = {offer.copy.source: offer for offer in offers}
+    usable = [copy for copy in _rank_offers(offers).copies if not copy.unusable] if logs else []
     usable.sort(key=lambda copy: (copy.presence is not Presence.NAMED, bool(copy.withheld)))
     bases = [by_source[copy.source] for copy in usable if not by_source[copy.source].unplanned_host]
-    continued = orphan_logs.applied(logs, bases, found.disks, found.prefix)
+    continued = orphan_logs.applied(logs, bases, locations.disks, locations.prefix)
     return [continued] if continued else []
 
 
-def _left_to_a_person(c: Cluster, offers: list[Offer]) -> tuple[list[Offer], tuple[str, ...]]:
+def _withhold_competing_copies(cluster: Cluster, offers: list[Offer]) -> tuple[list[Offer], tuple[str, ...]]:
     """Withhold all copies if histories compete. Also return the rivals, unless the members' own dispute names them."""
-    if c.dispute:
-        return [replace(one, copy=replace(one.copy, withheld=disk_copies.DISPUTED)) for one in offers], ()
-    ranking = _ranked(offers)
-    if not ranking.rivals or c.viable:
+    if cluster.dispute:
+        return [replace(offer, copy=replace(offer.copy, withheld=disk_copies.DISPUTED)) for offer in offers], ()
+    ranking = _rank_offers(offers)
+    if not ranking.rivals or cluster.viable:
         return offers, ()
     judged = {copy.source: replace(copy, withheld=copy.withheld or _UNDECIDED) for copy in ranking.copies}
-    withheld = [replace(one, copy=judged[one.copy.source]) for one in offers]
+    withheld = [replace(offer, copy=judged[offer.copy.source]) for offer in offers]
     return withheld, tuple(copy.source for copy in ranking.rivals)
 
 
-def _ranked(offers: Sequence[Offer]) -> Ranking:
-    return rank([one.copy for one in offers])
+def _rank_offers(offers: Sequence[Offer]) -> Ranking:
+    return rank([offer.copy for offer in offers])
 
 
-def _distinct(offers: Sequence[Offer]) -> list[Offer]:
-    found: dict[str, Offer] = {}
-    for one in offers:
-        found.setdefault(one.copy.source, one)
-    return list(found.values())
+def _drop_duplicates(offers: Sequence[Offer]) -> list[Offer]:
+    by_source: dict[str, Offer] = {}
+    for offer in offers:
+        by_source.setdefault(offer.copy.source, offer)
+    return list(by_source.values())
 
 
-def _best(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) -> Offer | None:
-    by_source = {one.copy.source: one for one in offers}
-    usable = (one for one in ranking.copies if one.kind in kinds and one.source in by_source and not one.unusable)
-    candidates = [by_source[one.source].copy for one in usable]
+def _find_best_offer(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) -> Offer | None:
+    by_source = {offer.copy.source: offer for offer in offers}
+    usable = (copy for copy in ranking.copies if copy.kind in kinds and copy.source in by_source and not copy.unusable)
+    candidates = [by_source[copy.source].copy for copy in usable]
     best = ranking.chosen if ranking.chosen in candidates else rank(candidates).chosen
     return by_source[best.source] if best else None
 
 
-def _with_sources(c: Cluster, offers: Sequence[Offer], ranking: Ranking, found: Found) -> Cluster:
-    is_named = found.backups.is_named
-    backup = _best([one for one in offers if not (is_named and one.is_kept)], ranking, Kind.BACKUP)
-    kept = _best([one for one in offers if one.is_kept], ranking, Kind.BACKUP)
-    c = replace(c, snapshot=_snapshot(backup, ranking, found.backups), replay=backup.other if backup else None)
-    if kept and (not c.survivor or kept.copy == ranking.chosen):
-        c = replace(c, kept=c.snapshot if kept == backup else kept.snapshot)
+def _with_sources(cluster: Cluster, offers: Sequence[Offer], ranking: Ranking, locations: Found) -> Cluster:
+    is_named = locations.backups.is_named
+    backup = _find_best_offer([offer for offer in offers if not (is_named and offer.is_kept)], ranking, Kind.BACKUP)
+    kept = _find_best_offer([offer for offer in offers if offer.is_kept], ranking, Kind.BACKUP)
+    cluster = replace(
+        cluster,
+        snapshot=_choose_snapshot_source(backup, ranking, locations.backups),
+        replay=backup.other if backup else None,
+    )
+    if kept and (not cluster.survivor or kept.copy == ranking.chosen):
+        cluster = replace(cluster, kept=cluster.snapshot if kept == backup else kept.snapshot)
     if is_named and kept and kept.copy == ranking.chosen:
         url = kept.copy.source
         revision = kept.copy.revision
         what = f"the snapshot that a run has kept, {url} (revision {revision}),"
-        return replace(c, other_source=OtherSource(url, revision, what, "every change since that snapshot"))
-    disk = _best(offers, ranking, Kind.MEMBER, Kind.SET_ASIDE)
+        return replace(cluster, other_source=OtherSource(url, revision, what, "every change since that snapshot"))
+    disk = _find_best_offer(offers, ranking, Kind.MEMBER, Kind.SET_ASIDE)
     if not disk:
-        return c
+        return cluster
     if disk.other and disk.other.has_log and disk.disk:
-        logged, deleted = deletions(events(disk.disk), found.since)
-        c = replace(c, compacted=disk.disk.compacted, logged=logged, deletions=deleted)
-    return replace(c, other_source=disk.other)
+        logged, deleted = deletions(events(disk.disk), locations.since)
+        cluster = replace(cluster, compacted=disk.disk.compacted, logged=logged, deletions=deleted)
+    return replace(cluster, other_source=disk.other)
 
 
-def _snapshot(best: Offer | None, ranking: Ranking, backups: Backups) -> Source:
+def _choose_snapshot_source(best: Offer | None, ranking: Ranking, backups: Backups) -> Source:
     """Return the source of the way ``snapshot``, with the warnings of the search."""
     given = source = backups.given
     if best and best.snapshot and not backups.is_named:
         source = best.snapshot
     elif not (backups.is_named or (given.store and given.store.trouble)):
         source = Source()
-    was_read = given.store and any(one.place == given.store.url for one in backups.searched)
+    was_read = given.store and any(searched.place == given.store.url for searched in backups.searched)
     doubts = [] if was_read else [given.damage]
     doubts.append(source.damage)
     if best:
         doubts += backups.strange_owner(best.copy)
-    doubts += [one.saw for one in in_store.about_reading(backups.reading, ranking)]
-    doubts += [f"{one.source}: {one.remark}" for one in ranking.copies if one.remark and not one.unusable]
+    doubts += [warning.saw for warning in in_store.about_reading(backups.reading, ranking)]
+    doubts += [f"{copy.source}: {copy.remark}" for copy in ranking.copies if copy.remark and not copy.unusable]
     doubts += [
-        *(one.limit for one in backups.searched),
-        *_limits(ranking, backups),
+        *(searched.limit for searched in backups.searched),
+        *_describe_limits(ranking, backups),
         *backups.passed_over(ranking.newer),
     ]
     return replace(source, damage="; ".join(filter(None, dict.fromkeys(doubts))), store=given.store)
 
 
-def _limits(ranking: Ranking, backups: Backups) -> Iterator[str]:
+def _describe_limits(ranking: Ranking, backups: Backups) -> Iterator[str]:
     yield from backups.reading.limits()
-    if left := [one.source for one in ranking.copies if one.unusable == disk_copies.TOO_MANY]:
+    if left := [copy.source for copy in ranking.copies if copy.unusable == disk_copies.TOO_MANY]:
         yield f"{disk_copies.TOO_MANY}, and not {some(left, 2)}"
 
 
-def _set_aside(place: Aside, copy: Copy) -> SetAside:
-    why = copy.unusable or ("" if place.unplanned_host else place.withheld)
-    return SetAside(place.disk.name, place.directory, 0 if why else copy.revision, why)
+def _set_aside(directory: Aside, copy: Copy) -> SetAside:
+    why = copy.unusable or ("" if directory.unplanned_host else directory.withheld)
+    return SetAside(directory.disk.name, directory.directory, 0 if why else copy.revision, why)
 
 
-def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Backups) -> Iterator[FoundCopy]:
+def _describe_copies(
+    cluster: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Backups
+) -> Iterator[FoundCopy]:
     in_doubt = {copy.source for copy in backups.reading.in_doubt(ranking)}
-    by_source = {one.copy.source: one for one in offers}
-    planned = {*c.undecided, c.survivor, c.snapshot.url, *(one.url for one in (c.other_source, c.replay) if one)}
+    by_source = {offer.copy.source: offer for offer in offers}
+    planned = {
+        *cluster.undecided,
+        cluster.survivor,
+        cluster.snapshot.url,
+        *(source.url for source in (cluster.other_source, cluster.replay) if source),
+    }
     planned |= {copy.source for copy in ranking.newer}
     for copy in ranking.copies:
         offer = by_source[copy.source]

@@ -48,34 +48,34 @@ WAYS: Mapping[Cure, WayOut] = {
     )
 }
 """In the order in which ways of the same rank are taken."""
-RESTORES = tuple(id_ for id_, way in WAYS.items() if isinstance(way, Restore))
+RESTORES = tuple(cure for cure, way in WAYS.items() if isinstance(way, Restore))
 
 
-def decide(s: Situation) -> list[Way]:
+def decide(situation: Situation) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
-    ways = {id_: _judged(way, s) for id_, way in WAYS.items()}
-    if choice := only_choice(s):
+    ways = {cure: _judge_way(way, situation) for cure, way in WAYS.items()}
+    if choice := only_choice(situation):
         ways[choice.way.id] = choice.way
     fence = ways.pop(Cure.FENCE)  # it only gains time, so another way must follow it
     if all(way.rank > Rank.OTHERWISE for way in ways.values()):
-        ways[Cure.INVESTIGATE] = Investigate().as_last_answer(s)
-    first, *others = sorted([*ways.values(), replace(fence, rank=Rank.OFFER)], key=_order)
+        ways[Cure.INVESTIGATE] = Investigate().as_last_answer(situation)
+    first, *others = sorted([*ways.values(), replace(fence, rank=Rank.OFFER)], key=_sort_key)
     ordered = [replace(first, why_not=""), *others]
-    return ordered if WAYS[first.id].stops_empty_cluster(s, first) else with_fence_first(ordered)
+    return ordered if WAYS[first.id].stops_empty_cluster(situation, first) else with_fence_first(ordered)
 
 
-def _order(way: Way) -> tuple[bool, Rank]:
+def _sort_key(way: Way) -> tuple[bool, Rank]:
     return not way.open, way.rank
 
 
-def _judged(way: WayOut, s: Situation) -> Way:
-    if s.cluster.no_plan and way.needs_members:
-        return way.closed("etcd's members and their data could not be examined")
-    if s.cluster.last_history and way.chooses_data:
-        return way.closed("all members must first get the one history that can be restored")
-    if s.cluster.dispute and way.chooses_data:
-        return way.closed("a person must first choose a side of the split brain")
-    return with_proven_loss(way.judge(s), s)
+def _judge_way(rule: WayOut, situation: Situation) -> Way:
+    if situation.cluster.no_plan and rule.needs_members:
+        return rule.closed("etcd's members and their data could not be examined")
+    if situation.cluster.last_history and rule.chooses_data:
+        return rule.closed("all members must first get the one history that can be restored")
+    if situation.cluster.dispute and rule.chooses_data:
+        return rule.closed("a person must first choose a side of the split brain")
+    return with_proven_loss(rule.judge(situation), situation)
 
 
 def with_fence_first(ways: Sequence[Way]) -> list[Way]:
@@ -89,15 +89,24 @@ def with_fence_first(ways: Sequence[Way]) -> list[Way]:
     return [fence, replace(first, why_not="the empty cluster must stop first"), *others]
 
 
-def restore_is_no_cure(s: Situation) -> bool:
+def restore_is_no_cure(situation: Situation) -> bool:
     """Return True if there are faults, and nothing suggests that they need a restore."""
-    c = s.cluster
-    if c.runs_elsewhere or any(map(hides_data, s.faults)):
+    cluster = situation.cluster
+    if cluster.runs_elsewhere or any(map(hides_data, situation.faults)):
         return True
-    lost = [m for m in c.voting if m.broken or ((m.silent or s.process(m).is_fenced) and not m.serves)]
-    if c.no_plan:  # no disk was read, so only the database files show that there is data
-        lost = [m for m in c.voting if not (m.serves or s.disks(m).database)]
-    is_in_doubt = c.lacks_object or c.cannot_grow or s.is_deadlocked or bool(c.needs_restore or c.unexplained)
-    is_in_doubt |= s.needs_new_member_list or bool(c.last_history)
-    is_in_doubt |= any(Need.TRUST_DATA in one.prevents for one in s.faults)
-    return bool(s.faults) and len(lost) <= c.spare and not is_in_doubt
+    lost = [
+        member
+        for member in cluster.voting
+        if member.broken or ((member.silent or situation.process(member).is_fenced) and not member.serves)
+    ]
+    if cluster.no_plan:  # no disk was read, so only the database files show that there is data
+        lost = [member for member in cluster.voting if not (member.serves or situation.disks(member).database)]
+    is_in_doubt = (
+        cluster.lacks_object
+        or cluster.cannot_grow
+        or situation.is_deadlocked
+        or bool(cluster.needs_restore or cluster.unexplained)
+    )
+    is_in_doubt |= situation.needs_new_member_list or bool(cluster.last_history)
+    is_in_doubt |= any(Need.TRUST_DATA in fault.prevents for fault in situation.faults)
+    return bool(situation.faults) and len(lost) <= cluster.spare and not is_in_doubt

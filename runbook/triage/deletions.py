@@ -28,10 +28,10 @@ BURST = 15
 QUIET_BURST = 60
 """The same if nothing else was written between them: going back before both then loses nothing more."""
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
-_CONFIG = b"/registry" + KUBEADM_CONFIG.encode()
-_BESIDE_CONFIG = re.compile(re.escape(_CONFIG.rpartition(b"/")[0]) + rb"/[a-z0-9.-]{1,253}")
-_PUT = (NAMESPACES.decode(), _CONFIG.decode())
-_DELETED = (NAMESPACES.decode(), f"{_CONFIG.decode().rpartition('/')[0]}/")
+_KUBEADM_CONFIG_KEY = b"/registry" + KUBEADM_CONFIG.encode()
+_KUBE_SYSTEM_CONFIGMAP = re.compile(re.escape(_KUBEADM_CONFIG_KEY.rpartition(b"/")[0]) + rb"/[a-z0-9.-]{1,253}")
+_PUT_PREFIXES = (NAMESPACES.decode(), _KUBEADM_CONFIG_KEY.decode())
+_DELETE_PREFIXES = (NAMESPACES.decode(), f"{_KUBEADM_CONFIG_KEY.decode().rpartition('/')[0]}/")
 """How the keys begin whose puts and deletes :func:`deletions` looks at."""
 
 
@@ -67,101 +67,105 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
                 starts.pop(event.key, None)
             elif event.key not in starts:
                 starts[event.key] = _DeletionStart(event, writes, namespace_match[1].decode(), "")
-        key = _CONFIG if event.key <= _CONFIG < event.end else event.key
-        if is_delete and _BESIDE_CONFIG.fullmatch(key):
-            if not burst_start or _is_wide(event) or event.time - burst_end_time > BURST:
+        key = _KUBEADM_CONFIG_KEY if event.key <= _KUBEADM_CONFIG_KEY < event.end else event.key
+        if is_delete and _KUBE_SYSTEM_CONFIGMAP.fullmatch(key):
+            if not burst_start or _is_wide_range(event) or event.time - burst_end_time > BURST:
                 burst_start = _DeletionStart(event, writes, "kube-system", key.decode())
             burst_end_time = event.time
-            if key == _CONFIG:
+            if key == _KUBEADM_CONFIG_KEY:
                 starts[key] = burst_start
-        elif key == _CONFIG:
+        elif key == _KUBEADM_CONFIG_KEY:
             starts.pop(key, None)
     recent = (
-        Deletion(namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide(event))
+        Deletion(namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide_range(event))
         for event, writes_before, namespace, key in starts.values()
         if (event.time or first_time or since) >= since
     )
     return first_revision, tuple(sorted(recent, key=lambda deletion: deletion.revision))
 
 
-def _is_wide(event: Event) -> bool:
-    within = _CONFIG.rpartition(b"/")[0]
-    return bool(event.end) and not (event.key.startswith(within) and event.end.startswith(within))
+def _is_wide_range(event: Event) -> bool:
+    configmap_prefix = _KUBEADM_CONFIG_KEY.rpartition(b"/")[0]
+    return bool(event.end) and not (event.key.startswith(configmap_prefix) and event.end.startswith(configmap_prefix))
 
 
-def to_undo(found: Sequence[Deletion]) -> Sequence[Deletion]:
+def to_undo(all_deletions: Sequence[Deletion]) -> Sequence[Deletion]:
     """Return the deletion that is a fault, or else the newest, with those that led up to it; oldest first."""
-    end = next((at for at, one in enumerate(found, 1) if one.is_fault), len(found))
-    apart = [at for at, pair in enumerate(itertools.pairwise(found[:end]), 1) if not _together(*pair)]
-    return found[max(apart, default=0) : end]
+    end = next((index for index, deletion in enumerate(all_deletions, 1) if deletion.is_fault), len(all_deletions))
+    burst_starts = [
+        index for index, pair in enumerate(itertools.pairwise(all_deletions[:end]), 1) if not _are_one_accident(*pair)
+    ]
+    return all_deletions[max(burst_starts, default=0) : end]
 
 
-def window_closes(c: Cluster) -> bool:
+def window_closes(cluster: Cluster) -> bool:
     """Return True if the next compaction drops the revisions before a deletion."""
-    return any(deletion.revision > c.compacted for deletion in c.deletions)
+    return any(deletion.revision > cluster.compacted for deletion in cluster.deletions)
 
 
-def keeper(s: Situation) -> str:
+def keeper(situation: Situation) -> str:
     """Return the member whose database a repair should copy first; "" if none needs to, or none can."""
-    c = s.cluster
-    usable = (m for m in c.members if m.data is Data.INTACT or (m.unread and not m.broken))
-    able = [m for m in usable if s.disks(m).room_for_copy and not (m.bare or m.blamed)]
-    return max(able, key=lambda m: m.revision).name if able and window_closes(c) else ""
+    cluster = situation.cluster
+    usable = (
+        member for member in cluster.members if member.data is Data.INTACT or (member.unread and not member.broken)
+    )
+    able = [member for member in usable if situation.disks(member).room_for_copy and not (member.bare or member.blamed)]
+    return max(able, key=lambda member: member.revision).name if able and window_closes(cluster) else ""
 
 
 def described(burst: Sequence[Deletion]) -> str:
     """Return a sentence that says what was deleted, and when."""
-    spaces = [deletion.namespace for deletion in burst if not deletion.key]
-    shown = listed(spaces[:5])
-    if len(spaces) > 5:
-        shown += f" and {len(spaces) - 5} more"
-    noun = "namespaces" if len(spaces) > 1 else "namespace"
-    what = [f"the {noun} {shown}"] if spaces else []
-    if len(spaces) < len(burst):
+    namespaces = [deletion.namespace for deletion in burst if not deletion.key]
+    shown = listed(namespaces[:5])
+    if len(namespaces) > 5:
+        shown += f" and {len(namespaces) - 5} more"
+    noun = "namespaces" if len(namespaces) > 1 else "namespace"
+    what = [f"the {noun} {shown}"] if namespaces else []
+    if len(namespaces) < len(burst):
         what.append("the ConfigMap kubeadm-config")
     when = burst[0].time or f"revision {burst[0].revision}"
     return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
 
 
-def _together(one: Deletion, then: Deletion) -> bool:
-    quiet = one.later == then.later
-    if not (one.time and then.time):
-        return quiet
-    seconds = (datetime.fromisoformat(then.time) - datetime.fromisoformat(one.time)).total_seconds()
-    return seconds <= (QUIET_BURST if quiet else BURST)
+def _are_one_accident(earlier: Deletion, later: Deletion) -> bool:
+    is_quiet = earlier.later == later.later
+    if not (earlier.time and later.time):
+        return is_quiet
+    seconds = (datetime.fromisoformat(later.time) - datetime.fromisoformat(earlier.time)).total_seconds()
+    return seconds <= (QUIET_BURST if is_quiet else BURST)
 
 
-def with_deletions(c: Cluster, disk: Disk, since: float) -> Cluster:
+def with_deletions(cluster: Cluster, disk: Disk, since: float) -> Cluster:
     """Add the deletions after ``since``, or say how far the search has reached. Raises OSError."""
     if disk.skimmed and isinstance(disk, HostDisk):
         try:
-            return _on_host(c, disk, since)
+            return _search_log_on_host(cluster, disk, since)
         except (SourceError, Unreadable) as error:
             if not _read_if_suspect(disk, since):
-                c = replace(c, not_checked=(*c.not_checked, _gap(disk, str(error))))
+                cluster = replace(cluster, not_checked=(*cluster.not_checked, _describe_search_gap(disk, str(error))))
     logged, deleted = deletions(events(disk), since)
-    return replace(c, logged=logged, deletions=deleted)
+    return replace(cluster, logged=logged, deletions=deleted)
 
 
-def _on_host(c: Cluster, disk: HostDisk, since: float) -> Cluster:
-    _, any_time = deletions(log_search.events(disk, _PUT, _DELETED, counted=False), 0)
+def _search_log_on_host(cluster: Cluster, disk: HostDisk, since: float) -> Cluster:
+    _, any_time = deletions(log_search.events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=False), 0)
     if not any_time:
-        return c
-    logged, deleted = deletions(log_search.events(disk, _PUT, _DELETED, counted=True), since)
-    return replace(c, logged=logged, deletions=deleted)
+        return cluster
+    logged, deleted = deletions(log_search.events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=True), since)
+    return replace(cluster, logged=logged, deletions=deleted)
 
 
 def _read_if_suspect(disk: HostDisk, since: float) -> bool:
     """Read the whole log if it seems to have a deletion. Return True if it was read."""
     with contextlib.suppress(Unreadable):
-        if log_search.may_have_deleted(disk, _PUT, since):
+        if log_search.may_have_deleted(disk, _PUT_PREFIXES, since):
             disk.read_log()
             return bool(disk.log)
     return False
 
 
-def _gap(disk: Disk, why: str) -> NotChecked:
+def _describe_search_gap(disk: Disk, why: str) -> NotChecked:
     first = next((event.time for event in events(disk) if event.time), 0)
     reach = rfc3339(first) or f"entry {disk.entries.first}"
-    said = f"deletions before {reach} may be missed, because {disk.name} cannot search its log fully ({why})"
-    return NotChecked("deletions", disk.name, f"{said}; --deep reads all of it")
+    text = f"deletions before {reach} may be missed, because {disk.name} cannot search its log fully ({why})"
+    return NotChecked("deletions", disk.name, f"{text}; --deep reads all of it")

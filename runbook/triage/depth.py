@@ -34,8 +34,8 @@ def weights(disks: Sequence[HostDisk]) -> dict[HostDisk, Weight]:
 
 def read_whole(disks: Mapping[HostDisk, Weight]) -> None:
     """Read the logs, and let the databases be verified. Raises OSError at once if this machine lacks the room."""
-    logs = sum(one.log for one in disks.values())
-    databases = [one.database for one in disks.values()]
+    logs = sum(weight.log for weight in disks.values())
+    databases = [weight.database for weight in disks.values()]
     scratch.require_room(scratch.place(), logs + max(databases, default=0))
     for disk in disks:
         disk.skimmed = False
@@ -45,13 +45,13 @@ def read_whole(disks: Mapping[HostDisk, Weight]) -> None:
 
 
 def read_ends(
-    c: Cluster, disks: Sequence[HostDisk], large: Collection[HostDisk], configured: Mapping[str, bool]
+    cluster: Cluster, disks: Sequence[HostDisk], large: Collection[HostDisk], configured: Mapping[str, bool]
 ) -> bool:
     """Read only the ends of the ``large`` disks' logs. Return True if these are ordinary. Raises OSError.
 
     ``configured`` says for each etcd that answers whether its cluster was set up.
     """
-    serving = {m.name for m in c.members if m.serves}
+    serving = {member.name for member in cluster.members if member.serves}
 
     def read(disk: HostDisk) -> bool:
         if disk not in large:
@@ -66,7 +66,7 @@ def read_ends(
             is_set_up = skimming.was_set_up(disk)
         # After a change of the members, only the whole log shows how many votes a new quorum needs.
         has_membership_change = disk.log and disk.log.changes and disk.log.first_index > 1
-        votes_known = c.quorum or not has_membership_change
+        votes_known = cluster.quorum or not has_membership_change
         return is_intact and is_set_up and votes_known and not (disk.detached or started_empty(disk.candidate()))
 
     return all(in_parallel(disks, read)) and skimming.share_one_history(disks)
@@ -80,53 +80,55 @@ def take_members(disks: Sequence[HostDisk], live: Mapping[str, Sequence[Listed]]
             disk.log = replace(disk.log, members=Members(frozenset(entry.id for entry in listed) - learners, learners))
 
 
-def is_in_doubt(s: Situation) -> bool:
+def is_in_doubt(situation: Situation) -> bool:
     """Return True if data must be chosen, or if something suggests damage in data that was not read."""
-    c = s.cluster
-    if c.dispute or c.disputed or c.unconfigured or "CORRUPT" in c.alarms:
+    cluster = situation.cluster
+    if cluster.dispute or cluster.disputed or cluster.unconfigured or "CORRUPT" in cluster.alarms:
         return True
-    if c.lacks_object and not c.serves_its_data:
+    if cluster.lacks_object and not cluster.serves_its_data:
         return True
-    if c.broken and not (c.serves_its_data and all(m.data in _WITHOUT_DATA for m in c.broken)):
+    if cluster.broken and not (
+        cluster.serves_its_data and all(member.data in _WITHOUT_DATA for member in cluster.broken)
+    ):
         return True
-    unread = [m for m in c.members if m.unread]
-    crashes = [found.cause.id for m in unread if (found := s.crashes(m).get(ETCD))]
-    return any(m.fault for m in unread) or UNKNOWN.id in crashes or DIFFERS_FROM_PEERS in crashes
+    unread = [member for member in cluster.members if member.unread]
+    crashes = [crash.cause.id for member in unread if (crash := situation.crashes(member).get(ETCD))]
+    return any(member.fault for member in unread) or UNKNOWN.id in crashes or DIFFERS_FROM_PEERS in crashes
 
 
-def gives_data_up(s: Situation) -> bool:
+def gives_data_up(situation: Situation) -> bool:
     """Return True if the recommended way sets a member's copy of the cluster's data aside."""
-    first = decide(s)[0].id
+    first = decide(situation)[0].id
     if first is Cure.REPLACE:
-        return any(m.data not in _WITHOUT_DATA for m in to_replace(s))
+        return any(member.data not in _WITHOUT_DATA for member in to_replace(situation))
     return first in RESTORES
 
 
-def starts_a_last_copy(s: Situation) -> bool:
+def starts_a_last_copy(situation: Situation) -> bool:
     """Return True if the recommended way starts etcd on unread data that the quorum cannot do without.
 
     With a member to spare, the hashes show damage after the start, and a replacement mends it.
     """
-    c = s.cluster
-    if c.quorum or sum(not (m.broken or m.silent) for m in c.voting) > c.majority:
+    cluster = situation.cluster
+    if cluster.quorum or sum(not (member.broken or member.silent) for member in cluster.voting) > cluster.majority:
         return False
-    return any(m.unread for m in started_unverified(decide(s)[0], s))
+    return any(member.unread for member in started_unverified(decide(situation)[0], situation))
 
 
-def is_hashed_by_its_repair(s: Situation) -> bool:
+def is_hashed_by_its_repair(situation: Situation) -> bool:
     """Return True if the checks of the recommended plan, or of the one behind a fence, compare the members' hashes."""
-    first = next(way for way in decide(s) if way.id is not Cure.FENCE)
-    return any(repair.needs_quorum for repair in WAYS[first.id].work(s).repairs)
+    first = next(way for way in decide(situation) if way.id is not Cure.FENCE)
+    return any(repair.needs_quorum for repair in WAYS[first.id].work(situation).repairs)
 
 
-def with_gaps(c: Cluster, no_room: OSError | None = None) -> Cluster:
+def with_gaps(cluster: Cluster, no_room: OSError | None = None) -> Cluster:
     """Say which data was not read, and why."""
     why = "it is large, so damage in it may have been missed; --deep reads it"
-    unknown = (m.name for m in c.members if m.unread and m.data is Data.UNKNOWN)
+    unknown = (member.name for member in cluster.members if member.unread and member.data is Data.UNKNOWN)
     gaps = [NotChecked("large-disk", name, f"the data of {name}: {why}") for name in unknown]
     if no_room:
         gaps = [lack_of_room(no_room)]
-    return replace(c, not_checked=(*c.not_checked, *gaps))
+    return replace(cluster, not_checked=(*cluster.not_checked, *gaps))
 
 
 def lack_of_room(error: OSError) -> NotChecked:

@@ -31,7 +31,7 @@ VERIFIED = 9
 TOO_MANY = f"only the {VERIFIED} directories with the highest revisions are verified"
 DISPUTED = "histories compete, so a person must choose"
 _ON_PURPOSE = "somebody has restored the members' data on purpose"
-_RUNS = 10
+_RECENT_RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
 UNPLANNED = "its host has no settings of etcd, so it must be fetched first"
 
@@ -53,60 +53,68 @@ class Aside:
 
 def workspaces(node: Node) -> list[str]:
     """Return the usual workspace, and those that this machine's runs have used on that host."""
-    found = [node.paths.workspace]
+    paths = [node.paths.workspace]
     with contextlib.suppress(OSError, RunbookError):
-        for file in sorted(state_path().glob("runs/*/plan.yaml"), key=lambda file: file.stat().st_mtime)[-_RUNS:]:
+        for file in sorted(state_path().glob("runs/*/plan.yaml"), key=lambda file: file.stat().st_mtime)[
+            -_RECENT_RUNS:
+        ]:
             with contextlib.suppress(OSError, RunbookError):
                 text = file.read_bytes()
                 if b"workspace" in text:
                     plan, _ = planfile.read(text, file)
-                    found += [plan_node.paths.workspace for plan_node in plan.nodes if plan_node.name == node.name]
-    return list(dict.fromkeys(found))
+                    paths += [plan_node.paths.workspace for plan_node in plan.nodes if plan_node.name == node.name]
+    return list(dict.fromkeys(paths))
 
 
-def of_members(c: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> Iterator[Offer]:
+def of_members(cluster: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> Iterator[Offer]:
     """Yield the data that the election has chosen, and each other member's. With a ``prefix``, read the objects."""
 
-    def described(url: str, disk: Disk, log: Disk) -> Copy:
+    def make_copy(url: str, disk: Disk, log: Disk) -> Copy:
         copy = replace(as_copy.at_a_glance(url, Kind.MEMBER, disk, log), presence=Presence.MEMBER)
         return copy if prefix is None else as_copy.with_writes(copy, disk, log, prefix)
 
-    own = {m: disk for m in c.members for disk in disks if disk.name == m.name}
-    elected = c.survivor or (c.other_source.url if c.other_source else "")
-    ours = {m: disk for m, disk in own.items() if elected == f"member://{m.name}"}
-    ours = ours or {m: disk for m, disk in own.items() if not m.has_own_cluster}
-    sound = [disk for m, disk in ours.items() if m.fault not in ("database-damaged", "hash-differs")]
+    disk_by_member = {member: disk for member in cluster.members for disk in disks if disk.name == member.name}
+    elected = cluster.survivor or (cluster.other_source.url if cluster.other_source else "")
+    elected_disks = {member: disk for member, disk in disk_by_member.items() if elected == f"member://{member.name}"}
+    elected_disks = elected_disks or {
+        member: disk for member, disk in disk_by_member.items() if not member.has_own_cluster
+    }
+    sound = [disk for member, disk in elected_disks.items() if member.fault not in ("database-damaged", "hash-differs")]
     if elected and sound:
-        disk = max(sound, key=lambda one: one.applied)
-        log = max(ours.values(), key=lambda one: one.candidate().log_end) if c.survivor else disk
-        copy = replace(described(elected, disk, log), obeyed=_ON_PURPOSE if as_copy.is_just_restored(log) else "")
-        yield Offer(copy, other=c.other_source, disk=log)
-    for m, disk in own.items():
-        url = f"member://{m.name}"
-        if url == elected or m.data is Data.MISSING:
+        disk = max(sound, key=lambda disk: disk.applied)
+        log = max(elected_disks.values(), key=lambda disk: disk.candidate().log_end) if cluster.survivor else disk
+        copy = replace(make_copy(elected, disk, log), obeyed=_ON_PURPOSE if as_copy.is_just_restored(log) else "")
+        yield Offer(copy, other=cluster.other_source, disk=log)
+    for member, disk in disk_by_member.items():
+        url = f"member://{member.name}"
+        if url == elected or member.data is Data.MISSING:
             continue
-        if any(one.read_from == m.name for one in c.rivals):
-            yield Offer(replace(described(url, disk, disk), withheld=DISPUTED))
-        elif m.data is Data.INTACT and not (elected or c.dispute):  # the freshest log does not reach back to it
-            copy = described(url, disk, disk)
-            what = f"the data of {m.name}, which had fallen behind,"
-            yield Offer(copy, other=OtherSource(url, copy.revision, what, f"every change since {m.name} fell behind"))
+        if any(history.read_from == member.name for history in cluster.rivals):
+            yield Offer(replace(make_copy(url, disk, disk), withheld=DISPUTED))
+        elif member.data is Data.INTACT and not (
+            elected or cluster.dispute
+        ):  # the freshest log does not reach back to it
+            copy = make_copy(url, disk, disk)
+            what = f"the data of {member.name}, which had fallen behind,"
+            yield Offer(
+                copy, other=OtherSource(url, copy.revision, what, f"every change since {member.name} fell behind")
+            )
         else:
-            if m.data is Data.INTACT:
+            if member.data is Data.INTACT:
                 why = f"it is a part of {elected or 'a competing history'}"
             else:
-                why = m.why or f"its data is {m.data}"
-            yield Offer(replace(as_copy.at_a_glance(url, Kind.MEMBER, disk), state=_state(m), unusable=why))
+                why = member.why or f"its data is {member.data}"
+            yield Offer(replace(as_copy.at_a_glance(url, Kind.MEMBER, disk), state=_copy_state(member), unusable=why))
 
 
-def _state(m: Member) -> State:
-    if m.data in (Data.DAMAGED, Data.CORRUPT):
+def _copy_state(member: Member) -> State:
+    if member.data in (Data.DAMAGED, Data.CORRUPT):
         return State.DAMAGED
-    return State.UNREAD if m.data is Data.UNKNOWN else State.VERIFIED
+    return State.UNREAD if member.data is Data.UNKNOWN else State.VERIFIED
 
 
 def of_set_aside(
-    found: Sequence[Aside],
+    set_asides: Sequence[Aside],
     wanted: Wanted,
     records: Records,
     survivor: Disk | None,
@@ -117,28 +125,37 @@ def of_set_aside(
 
     Raises OSError for this machine's disk.
     """
-    in_parallel([one.disk for one in found], Disk.read_position)
+    in_parallel([set_aside.disk for set_aside in set_asides], Disk.read_position)
     offers: dict[Aside, Offer] = {}
     verified = 0
-    for one in sorted(found, key=lambda one: (bool(one.withheld), -one.disk.revision)):
-        copy = as_copy.at_a_glance(one.url, Kind.SET_ASIDE, one.disk)
-        left_behind = records.left_behind(one.directory)
-        others = [offer.copy for other, offer in offers.items() if other.directory != one.directory]
-        if known is not None and not left_behind and (later := _continuing(copy, [*known, *others])):
+    for set_aside in sorted(set_asides, key=lambda set_aside: (bool(set_aside.withheld), -set_aside.disk.revision)):
+        copy = as_copy.at_a_glance(set_aside.url, Kind.SET_ASIDE, set_aside.disk)
+        left_behind = records.left_behind(set_aside.directory)
+        others = [offer.copy for other, offer in offers.items() if other.directory != set_aside.directory]
+        if known is not None and not left_behind and (later := _find_continuing_copy(copy, [*known, *others])):
             copy = replace(copy, state=State.UNREAD, unusable=f"by its position, {later.source} continues it")
         elif verified == VERIFIED:
             copy = replace(copy, state=State.UNREAD, unusable=TOO_MANY)
         else:
             verified += 1
-            copy = _verified(one, wanted, prefix)
-            copy = replace(copy, withheld=left_behind or _withheld(one, survivor), abandoned=bool(left_behind))
-        offers[one] = Offer(copy, other=_other_source(one, copy), disk=one.disk, unplanned_host=one.unplanned_host)
-    for directory in {one.directory for one in offers}:
-        offers |= _elected({one: offer for one, offer in offers.items() if one.directory == directory}, directory)
+            copy = _verify_directory(set_aside, wanted, prefix)
+            copy = replace(
+                copy, withheld=left_behind or _why_withheld(set_aside, survivor), abandoned=bool(left_behind)
+            )
+        offers[set_aside] = Offer(
+            copy,
+            other=_make_other_source(set_aside, copy),
+            disk=set_aside.disk,
+            unplanned_host=set_aside.unplanned_host,
+        )
+    for directory in {set_aside.directory for set_aside in offers}:
+        offers |= _elect_among_directories(
+            {set_aside: offer for set_aside, offer in offers.items() if set_aside.directory == directory}, directory
+        )
     return offers
 
 
-def _continuing(position: Copy, known: Sequence[Copy]) -> Copy | None:
+def _find_continuing_copy(position: Copy, known: Sequence[Copy]) -> Copy | None:
     """Return a copy that is further in a directory's log. A cluster that has started empty has the old IDs too."""
     for copy in known:
         is_trusted = copy.evidence is Evidence.KUBEADM and not (copy.unusable or copy.withheld or copy.doubt)
@@ -147,8 +164,8 @@ def _continuing(position: Copy, known: Sequence[Copy]) -> Copy | None:
     return None
 
 
-def _verified(place: Aside, wanted: Wanted, prefix: str) -> Copy:
-    state, why = _verdict(place.disk, wanted)
+def _verify_directory(place: Aside, wanted: Wanted, prefix: str) -> Copy:
+    state, why = _judge_disk(place.disk, wanted)
     copy = replace(as_copy.at_a_glance(place.url, Kind.SET_ASIDE, place.disk), state=state, unusable=why)
     if why not in ("", OTHER_CA):
         return copy
@@ -156,18 +173,18 @@ def _verified(place: Aside, wanted: Wanted, prefix: str) -> Copy:
     return as_copy.before_its_restore(copy) if as_copy.has_never_run(place.disk) else copy
 
 
-def marks_of(found: Sequence[Aside], wanted: Wanted) -> Marks | None:
+def marks_of(set_asides: Sequence[Aside], wanted: Wanted) -> Marks | None:
     """Return the marks of a directory that triage may choose, and whose cluster was set up. Raises OSError."""
-    disks = [one.disk for one in found if not one.withheld]
+    disks = [set_aside.disk for set_aside in set_asides if not set_aside.withheld]
     in_parallel(disks, Disk.read_position)
     for disk in sorted(disks, key=lambda disk: -disk.revision)[:VERIFIED]:
-        _, objection = _verdict(disk, wanted)
+        _, objection = _judge_disk(disk, wanted)
         if not objection and disk.marks and disk.marks.set_up:
             return disk.marks
     return None
 
 
-def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
+def _judge_disk(disk: Disk, wanted: Wanted) -> tuple[State, str]:
     """Return its state, and why it cannot restore this cluster; "" if it can."""
     if not disk.applied:
         return State.DAMAGED, disk.why or "it is not a member's database"
@@ -190,40 +207,44 @@ def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
     return State.VERIFIED, wanted.objection_to_disk(disk.marks) if disk.marks else ""
 
 
-def _withheld(one: Aside, survivor: Disk | None) -> str:
+def _why_withheld(set_aside: Aside, survivor: Disk | None) -> str:
     """A restore by hand leaves the unwanted data in member.bak, and a repair sets aside what has diverged."""
-    if one.withheld or not (survivor and survivor.log):
-        return one.withheld
-    related = relation(one.disk.candidate(), survivor.candidate())
+    if set_aside.withheld or not (survivor and survivor.log):
+        return set_aside.withheld
+    related = relation(set_aside.disk.candidate(), survivor.candidate())
     if survivor.log.restored and related is not Relation.SAME:
         return _ON_PURPOSE
     return "its log is of another history than the members'" if related is Relation.DIFFERENT else ""
 
 
-def _other_source(one: Aside, copy: Copy) -> OtherSource:
-    what = f"the data in {one.directory} on {one.disk.name} (revision {copy.revision})"
-    if one.directory.endswith(".old/member") and "/." in one.directory:
+def _make_other_source(set_aside: Aside, copy: Copy) -> OtherSource:
+    what = f"the data in {set_aside.directory} on {set_aside.disk.name} (revision {copy.revision})"
+    if set_aside.directory.endswith(".old/member") and "/." in set_aside.directory:
         what += ", which an earlier run has replaced,"
-    loses = "every change since that data was set aside" if one.disk.log else NO_LOG_LOSES.format(copy.revision)
-    return OtherSource(copy.source, copy.revision, what, loses, bool(one.disk.log), members_in(one.disk.position))
+    loses = "every change since that data was set aside" if set_aside.disk.log else NO_LOG_LOSES.format(copy.revision)
+    return OtherSource(
+        copy.source, copy.revision, what, loses, bool(set_aside.disk.log), members_in(set_aside.disk.position)
+    )
 
 
-def _elected(alike: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
+def _elect_among_directories(same_name_offers: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
     """Join the hosts' directories of one name, if they have one history. Only the election knows what was committed."""
-    if len(alike) < 2 or any(one.copy.unusable or one.copy.withheld for one in alike.values()):
+    if len(same_name_offers) < 2 or any(
+        offer.copy.unusable or offer.copy.withheld for offer in same_name_offers.values()
+    ):
         return {}
     try:
-        chosen = undisputed([one.disk.candidate() for one in alike])
+        chosen = undisputed([set_aside.disk.candidate() for set_aside in same_name_offers])
     except Refused:
         return {}
     url = f"member://{FRESHEST}?dir={quote(directory)}"
     joined = {}
-    for one, offer in alike.items():
-        if one.disk.name == chosen.winner:
+    for set_aside, offer in same_name_offers.items():
+        if set_aside.disk.name == chosen.winner:
             copy = replace(offer.copy, source=url)
-            joined[one] = replace(offer, copy=copy, other=_other_source(one, copy))
-        elif chosen.standing[one.disk.name] is Standing.SAME:
-            joined[one] = replace(offer, copy=replace(offer.copy, withheld=f"it is a part of {url}"))
+            joined[set_aside] = replace(offer, copy=copy, other=_make_other_source(set_aside, copy))
+        elif chosen.standing[set_aside.disk.name] is Standing.SAME:
+            joined[set_aside] = replace(offer, copy=replace(offer.copy, withheld=f"it is a part of {url}"))
     return joined
 
 

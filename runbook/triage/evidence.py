@@ -17,13 +17,18 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Way
 
 LABEL = 9
-_NAMED = 10
+_MAX_NAMES = 10
 _DAY = 24 * 3600
 
 
-def table(s: Situation) -> list[str]:
+def table(situation: Situation) -> list[str]:
     """Return a row for each control plane."""
-    return columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *(_row(s, m) for m in s.hosts)])
+    return columns(
+        [
+            ("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"),
+            *(_row(situation, member) for member in situation.hosts),
+        ]
+    )
 
 
 def _row(situation: Situation, member: Member) -> tuple[str, ...]:
@@ -60,24 +65,28 @@ def _describe_api_state(host: HostFacts) -> str:
     return "ready" if host.api.ready else "not ready"
 
 
-def set_aside(c: Cluster) -> list[str]:
+def set_aside(cluster: Cluster) -> list[str]:
     """Return sentences on the data that somebody has renamed or copied."""
-    said = []
-    for data in c.set_aside:
+    sentences = []
+    for data in cluster.set_aside:
         state = f"verified, revision {data.revision}" if data.revision else data.why
         remark = f" ({state})" if state else ""
-        said.append((data.member, f"{data.member}: data was set aside in {data.directory}{remark}"))
-    return merged(said)
+        sentences.append((data.member, f"{data.member}: data was set aside in {data.directory}{remark}"))
+    return merged(sentences)
 
 
-def copies(c: Cluster, screen: Screen) -> Iterator[str]:
+def copies(cluster: Cluster, screen: Screen) -> Iterator[str]:
     """Yield the ranking, and the places of the search."""
-    if c.copies:
+    if cluster.copies:
         yield from ("", "Copies, the best first:")
-    for one in c.copies:
-        more = f", and {one.count - 1} more" if one.count > 1 else ""
-        yield from screen.wrapped(printable(f"{one}{more}: {one.state}; {one.reason}"), "  ", "    ")
-    places = [f"{one.place} ({one.saw})" if one.saw else one.place for one in c.searched if not one.limit]
+    for copy in cluster.copies:
+        more = f", and {copy.count - 1} more" if copy.count > 1 else ""
+        yield from screen.wrapped(printable(f"{copy}{more}: {copy.state}; {copy.reason}"), "  ", "    ")
+    places = [
+        f"{searched.place} ({searched.saw})" if searched.saw else searched.place
+        for searched in cluster.searched
+        if not searched.limit
+    ]
     if places:
         yield from screen.wrapped(printable(f"Searched: {listed(places)}"), "", "  ")
 
@@ -89,59 +98,59 @@ def commands(steps: Iterable[NextStep], screen: Screen, indent: str) -> list[str
 
 
 def explanation(
-    s: Situation, others: Sequence[Way], histories: Sequence[Choice], facts_file: str, screen: Screen
+    situation: Situation, others: Sequence[Way], histories: Sequence[Choice], facts_file: str, screen: Screen
 ) -> Iterator[str]:
     """Yield all that was seen, and the ways that are not recommended."""
-    yield from table(s)
-    for detail in _details(s, facts_file):
+    yield from table(situation)
+    for detail in _details(situation, facts_file):
         yield from screen.wrapped(printable(detail), "", "  ")
-    yield from _problems(s.analysis, screen)
+    yield from _format_problems(situation.analysis, screen)
     yield from ("", "Ruled out:")
     for closed in grouped((way for way in others if not way.open), lambda way: way.why):
         titles = listed(WAYS[way.id].title for way in closed)
         yield from screen.wrapped(f"{titles}: {printable(closed[0].why)}", "  ", "    ")
     for way in reversed([way for way in others if way.open]):
-        yield from ("", f"Also possible: {WAYS[way.id].title}", *_of_way(way, screen))
-    for one in histories:
-        yield from _history(s.cluster, one, screen)
+        yield from ("", f"Also possible: {WAYS[way.id].title}", *_format_way(way, screen))
+    for choice in histories:
+        yield from _format_history(situation.cluster, choice, screen)
 
 
-def _details(s: Situation, facts_file: str) -> Iterator[str]:
-    c = s.cluster
-    yield from merged((m.name, f"{m.name}: {m.why}") for m in s.hosts if m.why)
-    yield from set_aside(c)
-    if hashed := [m for m in c.members if m.hash is not None]:
-        if len({m.hash for m in hashed}) == 1:
-            said = f"equal on {listed(m.name for m in hashed)}"
+def _details(situation: Situation, facts_file: str) -> Iterator[str]:
+    cluster = situation.cluster
+    yield from merged((member.name, f"{member.name}: {member.why}") for member in situation.hosts if member.why)
+    yield from set_aside(cluster)
+    if hashed := [member for member in cluster.members if member.hash is not None]:
+        if len({member.hash for member in hashed}) == 1:
+            text = f"equal on {listed(member.name for member in hashed)}"
         else:
-            said = listed(f"{m.name} {m.hash}" for m in hashed)
-        yield f"hashes at revision {c.compared}: {said}"
-    if workers := [one.name for one in s.facts.hosts if s.facts.is_worker(one.name)]:
+            text = listed(f"{member.name} {member.hash}" for member in hashed)
+        yield f"hashes at revision {cluster.compared}: {text}"
+    if workers := [host.name for host in situation.facts.hosts if situation.facts.is_worker(host.name)]:
         yield f"examined as workers: {listed(workers)}"
     if facts_file:
         yield f"the facts are in {facts_file}"
 
 
-def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
+def _format_problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
     """Yield what the verdict leaves out of each finding, and then what was not checked."""
     for finding in findings(analysis.roots):
         first = finding[0]
         yield from ("", *screen.wrapped(f"{first.severity.title()}: {first.cause.title} [{first.id}]", "", "  "))
-        seen = merged((one.host, one.evidence) for one in finding)
+        seen = merged((problem.host, problem.evidence) for problem in finding)
         if len(seen) > 1:
             for text in seen:
                 yield from screen.labelled("  Seen:", text, LABEL + 2)
-        for text in merged((one.host, one.evidence) for root in finding for one in analysis.below(root)):
+        for text in merged((effect.host, effect.evidence) for root in finding for effect in analysis.below(root)):
             yield from screen.labelled("  Effect:", text, LABEL + 2)
         if not first.is_fault:  # no way has these commands
-            yield from commands((step for one in finding for step in one.steps), screen, "    ")
+            yield from commands((step for problem in finding for step in problem.steps), screen, "    ")
     if analysis.not_checked:
         yield from ("", "Not checked:")
     for text in merged((gap.host, gap.why) for gap in analysis.not_checked):
         yield from screen.wrapped(text, "  ", "    ")
 
 
-def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
+def _format_history(cluster: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
     if choice.way.source:
         title = "restore it"
     elif choice.way.open:
@@ -149,38 +158,44 @@ def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
     else:
         title = "no plan"
     yield from ("", *screen.wrapped(f"If the data of {printable(listed(choice.history.hosts))} is right: {title}"))
-    for label, text in _history_lines(c, choice.history).items():
+    for label, text in _history_lines(cluster, choice.history).items():
         yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
-    yield from _of_way(choice.way, screen)
+    yield from _format_way(choice.way, screen)
 
 
-def _of_way(way: Way, screen: Screen) -> Iterator[str]:
-    facts = {"Why:": way.why, "Why not:": way.why_not, "Lost:": way.loses, "Outage:": way.outage, "Plan:": way.plan}
-    for name, text in facts.items():
-        yield from screen.labelled(f"  {name}", printable(text), LABEL + 2)
+def _format_way(way: Way, screen: Screen) -> Iterator[str]:
+    text_by_label = {
+        "Why:": way.why,
+        "Why not:": way.why_not,
+        "Lost:": way.loses,
+        "Outage:": way.outage,
+        "Plan:": way.plan,
+    }
+    for label, text in text_by_label.items():
+        yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
     yield from commands(way.steps, screen, "    ")
 
 
-def serves(c: Cluster, history: History) -> bool:
+def serves(cluster: Cluster, history: History) -> bool:
     """Return True if the history has a quorum."""
-    return any(m.serves and m.name in history.hosts for m in c.members)
+    return any(member.serves and member.name in history.hosts for member in cluster.members)
 
 
-def _history_lines(c: Cluster, history: History) -> dict[str, str]:
+def _history_lines(cluster: Cluster, history: History) -> dict[str, str]:
     """Return the lines about one history, by their labels."""
-    state = "it has a quorum, and serves" if serves(c, history) else "it does not serve"
+    state = "it has a quorum, and serves" if serves(cluster, history) else "it does not serve"
     if history.unread:
         return {"State:": f"{state}; its objects are unknown: {history.unread}"}
-    lines = {"State:": f"{state}; revision {history.revision}", "Age:": _age(history)}
+    lines = {"State:": f"{state}; revision {history.revision}", "Age:": _describe_age(history)}
     if history.last_write:
         lines["Age:"] += f", at {history.last_write}"
     if history.newest_object:
         lines["Age:"] += f"; its newest object was created at {history.newest_object}"
     if history.only:
-        lines["Only:"] = _some(history.only, "that no other side has")
+        lines["Only:"] = _describe_objects(history.only, "that no other side has")
     if history.different and history.different.count:
-        lines["Differs:"] = _some(history.different, "with another content in the others")
-    if unread := [name for one in c.rivals if one.unread for name in one.hosts]:
+        lines["Differs:"] = _describe_objects(history.different, "with another content in the others")
+    if unread := [name for rival in cluster.rivals if rival.unread for name in rival.hosts]:
         lines["Unknown:"] = f"it was not compared with the data of {listed(unread)}"
     return lines
 
@@ -188,10 +203,10 @@ def _history_lines(c: Cluster, history: History) -> dict[str, str]:
 def summary(history: History) -> str:
     """Return one line for the verdict."""
     only = f"has {plural(history.only.count, 'object')} that the others lack" if history.only else "not compared"
-    return f"{listed(history.hosts)}: {_age(history)}; {only}"
+    return f"{listed(history.hosts)}: {_describe_age(history)}; {only}"
 
 
-def _age(history: History) -> str:
+def _describe_age(history: History) -> str:
     seconds = history.age_seconds
     if seconds is None:
         return "its age is unknown"
@@ -199,9 +214,9 @@ def _age(history: History) -> str:
     return f"last written about {age} ago"
 
 
-def _some(objects: Objects, which: str) -> str:
-    said = f"{plural(objects.count, 'object')} {which}"
-    if objects.count > _NAMED:
-        kinds = listed(f"{kind} {count}" for kind, count in objects.kinds[:_NAMED])
-        return f"{said} ({kinds}), such as {listed(objects.names[:_NAMED])}; --output json names more"
-    return f"{said}: {listed(objects.names)}" if objects.count else said
+def _describe_objects(objects: Objects, qualifier: str) -> str:
+    text = f"{plural(objects.count, 'object')} {qualifier}"
+    if objects.count > _MAX_NAMES:
+        kinds = listed(f"{kind} {count}" for kind, count in objects.kinds[:_MAX_NAMES])
+        return f"{text} ({kinds}), such as {listed(objects.names[:_MAX_NAMES])}; --output json names more"
+    return f"{text}: {listed(objects.names)}" if objects.count else text

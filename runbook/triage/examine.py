@@ -52,64 +52,71 @@ class Options:
 
 def refuse_locked(seen: Sequence[HostFacts]) -> None:
     """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
-    locked = [(s, s.setup.holder) for s in seen if s.setup.holder]
+    locked = [(host, host.setup.holder) for host in seen if host.setup.holder]
     if locked:
         _, holder = locked[0]
-        hosts = [s for s, other in locked if other.run == holder.run]
+        hosts = [host for host, other in locked if other.run == holder.run]
         raise HostLocked(
-            f"an unfinished run has locked {listed(s.setup.name or s.name for s in hosts)}: "
+            f"an unfinished run has locked {listed(host.setup.name or host.name for host in hosts)}: "
             f"{describe_lock_holder(holder)}",
             reference="run-locked",
             true="no host is changed, and no plan was written",
             means="that run may have stopped the cluster: resume it or roll it back before you repair anything",
-            next=foreign_lock.advice_for_holder(holder, [target(s, len(seen)) for s in hosts]),
+            next=foreign_lock.advice_for_holder(holder, [target(host, len(seen)) for host in hosts]),
         )
 
 
 def examine(draft: Draft, seen: Sequence[HostFacts], options: Options, tell: Tell) -> Facts:
     """Return the facts of the plan's hosts. Any other host that was named is looked at as a worker."""
     plan = draft.plan()
-    heard = membership.heard(plan, draft, seen)
-    hosts_of = {node.name: s for node, s in heard.items()}
-    apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
-    visits = _visits(plan, heard | apart, seen)
-    nodes = [visit.target for visit in visits if visit.target.host in heard]
+    answering = membership.heard(plan, draft, seen)
+    facts_by_member = {node.name: host for node, host in answering.items()}
+    api_only_hosts = {
+        node: host for node, host in membership.clients(plan, seen).items() if host not in answering.values()
+    }
+    visits = _visits(plan, answering | api_only_hosts, seen)
+    nodes = [visit.target for visit in visits if visit.target.host in answering]
     with (
         contextlib.closing(connect([visit.target for visit in visits], READ_ONLY_CLAIM)) as hosts,
-        contextlib.ExitStack() as held,
+        contextlib.ExitStack() as stack,
     ):
         facts = _collected(hosts, visits, tell)
-        configured = next((s.kubeadm.get("kubernetesVersion", "") for s in seen if s.kubeadm), "")
-        facts = replace(facts, kubeadm_version=printable(configured).removeprefix("v"))
+        kubeadm_version = next((host.kubeadm.get("kubernetesVersion", "") for host in seen if host.kubeadm), "")
+        facts = replace(facts, kubeadm_version=printable(kubeadm_version).removeprefix("v"))
         cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
         cluster = replace(
             cluster,
-            members=tuple(replace(m, has_database=_has_database(facts.host(m.name))) for m in cluster.members),
-            clients=(*cluster.clients, *(Member(node, why=s.silent) for node, s in apart.items() if s.silent)),
-            silent_hosts=tuple(s.place.host for s in seen if s.silent),
-            failed_logins=tuple((s.place.host, advice) for s in seen if (advice := failed_logins.advice(s))),
+            members=tuple(
+                replace(member, has_database=_has_database(facts.host(member.name))) for member in cluster.members
+            ),
+            clients=(
+                *cluster.clients,
+                *(Member(node, why=host.silent) for node, host in api_only_hosts.items() if host.silent),
+            ),
+            silent_hosts=tuple(host.place.host for host in seen if host.silent),
+            failed_logins=tuple((host.place.host, advice) for host in seen if (advice := failed_logins.advice(host))),
             snapshot=draft.source,
             stacked=plan.is_stacked,
             setup=setup_of(plan),
         )
-        search = Search(draft.source, seen, hosts, visits, facts, held)
-        visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, options.since, tell, facts, search)
+        search = Search(draft.source, seen, hosts, visits, facts, stack)
+        visit = Visit(plan, draft, seen, hosts, nodes, facts_by_member, options.since, tell, facts, search)
         visit = replace(visit, deep=options.deep, monitor=options.monitor)
         try:
             cluster = with_disks(replace(cluster, voters=0), visit)
             if cluster.searched or cluster.deletions or not cluster.serves_its_data:
                 cluster = replace(cluster, found=newest_backups(search.with_backups))
-            upload_rate = 0 if options.monitor else _line(facts, cluster, hosts, nodes)
+            upload_rate = 0 if options.monitor else _measure_upload_rate(facts, cluster, hosts, nodes)
             return replace(facts, etcd=cluster, line=upload_rate)
         except OSError as error:
             failure = Refused(f"the answer depends on the members' data, but {error}", reference="no-room-in-tmpdir")
             facts = replace(facts, not_checked=(*facts.not_checked, depth.lack_of_room(error)))
         except Refused as error:
             failure = error
-    return _without_data(facts, seen, failure)
+    return _facts_without_data(facts, seen, failure)
 
 
-def _line(facts: Facts, cluster: Cluster, hosts: SshHosts, nodes: Sequence[Target]) -> int:
+def _measure_upload_rate(facts: Facts, cluster: Cluster, hosts: SshHosts, nodes: Sequence[Target]) -> int:
     """Measure the line with 2 MiB, if the cluster is down until much data has crossed it."""
     if cluster.viable or max(facts.largest_database, cluster.snapshot.size) <= SMALL_SNAPSHOT_BYTES:
         return 0
@@ -120,18 +127,21 @@ def _line(facts: Facts, cluster: Cluster, hosts: SshHosts, nodes: Sequence[Targe
 
 def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell: Tell) -> Facts:
     """Return the facts of hosts whose settings make no plan, such as an only control plane with a broken etcd.yaml."""
-    names = [s.setup.name or s.hostname.lower() for s in seen]
+    names = [host.setup.name or host.hostname.lower() for host in seen]
     nodes = {}
-    for s, name in zip(seen, names, strict=True):
-        if s.setup.member or s.setup.api or s.setup.has_etcd_manifest or s.setup.kubeconfig:
-            services = _infer_services(s)
-            node = replace(target(s, len(seen)).node, peer_urls=s.setup.peer_urls, services=services)
+    for host, name in zip(seen, names, strict=True):
+        if host.setup.member or host.setup.api or host.setup.has_etcd_manifest or host.setup.kubeconfig:
+            services = _infer_services(host)
+            node = replace(target(host, len(seen)).node, peer_urls=host.setup.peer_urls, services=services)
             is_unique = name and names.count(name) == 1
-            nodes[replace(node, name=name if is_unique else s.name)] = s
-    visits = [_visit(Plan("triage", tuple(nodes), runs_as=s.setup.runs_as), node, s) for node, s in nodes.items()]
-    visits += _visits(Plan("triage", tuple(nodes)), {}, [s for s in seen if s not in nodes.values()])
+            nodes[replace(node, name=name if is_unique else host.name)] = host
+    visits = [
+        _make_visit(Plan("triage", tuple(nodes), runs_as=host.setup.runs_as), node, host)
+        for node, host in nodes.items()
+    ]
+    visits += _visits(Plan("triage", tuple(nodes)), {}, [host for host in seen if host not in nodes.values()])
     with contextlib.closing(connect([visit.target for visit in visits], READ_ONLY_CLAIM)) as hosts:
-        return _without_data(_collected(hosts, visits, tell), seen, refusal)
+        return _facts_without_data(_collected(hosts, visits, tell), seen, refusal)
 
 
 def _infer_services(host: HostFacts) -> tuple[str, ...]:
@@ -144,46 +154,56 @@ def _infer_services(host: HostFacts) -> tuple[str, ...]:
     return API_AND_CONTROLLERS if host.api_only else COMPONENTS
 
 
-def _without_data(facts: Facts, seen: Sequence[HostFacts], refusal: RunbookError) -> Facts:
+def _facts_without_data(facts: Facts, seen: Sequence[HostFacts], refusal: RunbookError) -> Facts:
     _, remedy = references()[refusal.reference]
     advice = Advice(refusal.reference, printable(refusal.message), remedy)
     if again := next((step for step in refusal.next if step.verb == "triage"), None):
         advice = replace(advice, command=again.command, does=again.note)
-    silent = (NotChecked("host", s.name, f"the host {s.name}: {s.silent}") for s in seen if s.silent)
+    silent = (NotChecked("host", host.name, f"the host {host.name}: {host.silent}") for host in seen if host.silent)
     return replace(facts, etcd=replace(cluster_of(facts), no_plan=advice), not_checked=(*facts.not_checked, *silent))
 
 
 def _visits(plan: Plan, nodes: Mapping[Node, HostFacts], seen: Sequence[HostFacts]) -> list[collecting.Visit]:
-    others = {s.place.host: s for s in seen if s not in nodes.values() and not s.silent}
-    workers = [(Worker(host, s.place.ssh), s) for host, s in others.items() if all(host != node.name for node in nodes)]
+    others = {
+        host_facts.place.host: host_facts
+        for host_facts in seen
+        if host_facts not in nodes.values() and not host_facts.silent
+    }
+    workers = [
+        (Worker(address, host_facts.place.ssh), host_facts)
+        for address, host_facts in others.items()
+        if all(address != node.name for node in nodes)
+    ]
     return [
-        *(_visit(plan, node, s) for node, s in nodes.items() if not s.silent),
-        *(_visit(plan, w, s) for w, s in workers),
+        *(_make_visit(plan, node, host_facts) for node, host_facts in nodes.items() if not host_facts.silent),
+        *(_make_visit(plan, worker, host_facts) for worker, host_facts in workers),
     ]
 
 
-def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visit:
+def _make_visit(plan: Plan, place: Node | Worker, host: HostFacts) -> collecting.Visit:
     """Return a visit that uses the host's own tools: triage uploads none."""
-    other_target = Target(replace(plan, tools=target(seen).plan.tools), RunInputs(run="triage"), place)
-    known = HostFacts(place, seen.machine, setup=seen.setup)
+    other_target = Target(replace(plan, tools=target(host).plan.tools), RunInputs(run="triage"), place)
+    known = HostFacts(place, host.machine, setup=host.setup)
     answered = {}
-    if seen.setup.is_recent:
-        answered = dict(seen.setup.answered)
-        if is_serving_voter(seen) and seen.roster.members:
-            known = replace(known, member=seen.member, roster=seen.roster, registered=seen.registered)
-    gaps = tuple(replace(gap, host=place.name) for gap in dict.fromkeys(seen.unseen))
-    return collecting.Visit(other_target, seen.setup.config, Facts((known,), gaps), answered)
+    if host.setup.is_recent:
+        answered = dict(host.setup.answered)
+        if is_serving_voter(host) and host.roster.members:
+            known = replace(known, member=host.member, roster=host.roster, registered=host.registered)
+    gaps = tuple(replace(gap, host=place.name) for gap in dict.fromkeys(host.unseen))
+    return collecting.Visit(other_target, host.setup.config, Facts((known,), gaps), answered)
 
 
 def _collected(hosts: Hosts, visits: Sequence[collecting.Visit], tell: Tell) -> Facts:
     """Run all collectors, which begin with what each visit knows."""
     machine = replace(MACHINE, is_needed=lambda visit: not visit.own.machine)
-    wanted = [machine, *(one for one in collectors() if one is not MACHINE), LATE_ROSTER]
+    wanted = [machine, *(collector for collector in collectors() if collector is not MACHINE), LATE_ROSTER]
     facts = collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits)))
-    again = {one.field for one in wanted}
-    early = (gap for visit in visits for gap in visit.known.not_checked)
-    still = (gap for gap in early if gap.id not in again or not getattr(facts.host(gap.host), gap.id))
-    return replace(facts, not_checked=(*still, *facts.not_checked))
+    collected_fields = {collector.field for collector in wanted}
+    earlier_gaps = (gap for visit in visits for gap in visit.known.not_checked)
+    remaining_gaps = (
+        gap for gap in earlier_gaps if gap.id not in collected_fields or not getattr(facts.host(gap.host), gap.id)
+    )
+    return replace(facts, not_checked=(*remaining_gaps, *facts.not_checked))
 
 
 def _has_database(host: HostFacts | None) -> bool:

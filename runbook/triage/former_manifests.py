@@ -42,51 +42,58 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.revert_manifests import blames_manifest, failing, to_revert, version_before_upgrade
 
-_BUNDLES = 6
+_MAX_BUNDLES = 6
 """How many of a store's newest bundles are read. Each has one host's files, and the newest may have the fault."""
 
 
 class FormerManifests:
     """Holds the texts from a bundle between the search and the plan, because the facts must not have them."""
 
-    def __init__(self, asked: Request, seen: Sequence[HostFacts], snapshot: str) -> None:
-        self._asked = asked
+    def __init__(self, request: Request, seen: Sequence[HostFacts], snapshot: str) -> None:
+        self._asked = request
         self._seen = seen
         self._snapshot = snapshot
         self._texts: dict[FormerManifest, str] = {}
         self._unread: list[str] = []
 
-    def added_to(self, s: Situation, draft: Draft, tell: Tell) -> Situation:
+    def added_to(self, situation: Situation, draft: Draft, tell: Tell) -> Situation:
         """Return the situation with what the search has found. A healthy cluster costs no question."""
-        suspects = [host for host in s.facts.hosts if failing(s, host)]
-        version = "" if suspects else version_before_upgrade(s)
+        suspects = [host for host in situation.facts.hosts if failing(situation, host)]
+        version = "" if suspects else version_before_upgrade(situation)
         if version:
-            suspects = [host for host in s.facts.hosts if host.services and host.services.upgrade_backup]
-        plan = Plan("triage", tuple(m.node for m in s.hosts), runs_as=draft.runs_as)
+            suspects = [host for host in situation.facts.hosts if host.services and host.services.upgrade_backup]
+        plan = Plan("triage", tuple(member.node for member in situation.hosts), runs_as=draft.runs_as)
         targets = {
             host.name: Target(plan, RunInputs(run="triage"), host.place)
             for host in suspects
             if isinstance(host.place, Node) and host.services and not host.services.fenced
         }
         if not targets:
-            return s
-        statuses = [one.member.status for one in s.facts.hosts if one.member and one.member.status]
+            return situation
+        statuses = [host.member.status for host in situation.facts.hosts if host.member and host.member.status]
         tell("former manifests")
         with contextlib.closing(connect(list(targets.values()), READ_ONLY_CLAIM)) as hosts:
             all_facts = []
-            for host_facts in s.facts.hosts:
+            for host_facts in situation.facts.hosts:
                 if host_facts.name in targets:
                     connected = Host.among(hosts, targets[host_facts.name], statuses)
-                    all_facts.append(replace(host_facts, former=self._on(connected, s, host_facts, version)))
+                    all_facts.append(
+                        replace(host_facts, former=self._search_host(connected, situation, host_facts, version))
+                    )
                 else:
                     all_facts.append(host_facts)
-        return replace(s, facts=replace(s.facts, hosts=tuple(all_facts)))
+        return replace(situation, facts=replace(situation.facts, hosts=tuple(all_facts)))
 
-    def _on(self, host: Host, s: Situation, facts: HostFacts, version: str) -> Former:
+    def _search_host(self, host: Host, situation: Situation, facts: HostFacts, version: str) -> Former:
         node = host.target.node
-        words = {one.service: one.details.get("line", "") if blames_manifest(one) else "" for one in failing(s, facts)}
+        log_lines = {
+            problem.service: problem.details.get("line", "") if blames_manifest(problem) else ""
+            for problem in failing(situation, facts)
+        }
         try:
-            search = Search(host, [*host.copies(workspaces(node)), *self._bundled.get(node.name, ())], words)
+            search = Search(
+                host, [*host.copies(workspaces(node)), *self._bundled_manifests.get(node.name, ())], log_lines
+            )
             chosen = search.chosen(version)
             other_data = "".join(rules.other_data(host, change) for change in chosen)
         except ParseError as error:
@@ -98,15 +105,15 @@ class FormerManifests:
             )
             texts[manifest] = copy.text
         self._texts |= texts
-        refused = (*(redact(f"{one.saw}: {one.do}") for one in search.refused[:2]), *self._unread)
-        return Former(_described(node, config_after(host, list(chosen))), tuple(texts), refused, other_data)
+        refused = (*(redact(f"{refusal.saw}: {refusal.do}") for refusal in search.refused[:2]), *self._unread)
+        return Former(_apply_former_config(node, config_after(host, list(chosen))), tuple(texts), refused, other_data)
 
     @cached_property
-    def _bundled(self) -> dict[str, list[Copy]]:
+    def _bundled_manifests(self) -> dict[str, list[Copy]]:
         """The manifests in the bundles that ``--snapshot`` leads to, by their hosts."""
-        found: dict[str, list[Copy]] = {}
+        by_host: dict[str, list[Copy]] = {}
         if not self._snapshot or self._snapshot.startswith("member://"):
-            return found
+            return by_host
         try:
             reference = stored_snapshot.reference_of(snapshot_part(self._snapshot))
             now = datetime.now(UTC)
@@ -114,50 +121,57 @@ class FormerManifests:
                 listed = catalogue.read(store, now)
                 sidecars = [item.sidecar for item in listed.items if item.good and item.sidecar and item.sidecar.bundle]
                 if not sidecars:
-                    return found
+                    return by_host
                 named = find(store, reference, now, own_only=True, listed=listed).sidecar
                 if not named:
-                    return found
-                ours = [one for one in sidecars if one.cluster == named.cluster and one.taken <= named.taken]
-                for sidecar in sorted(ours, key=lambda one: now - one.taken)[:_BUNDLES]:
+                    return by_host
+                candidates = [
+                    sidecar for sidecar in sidecars if sidecar.cluster == named.cluster and sidecar.taken <= named.taken
+                ]
+                for sidecar in sorted(candidates, key=lambda sidecar: now - sidecar.taken)[:_MAX_BUNDLES]:
                     bundle = bundles.read(store, bundles.nearest(store, sidecar), age_keys.of_environment())
-                    ago = int((now - sidecar.taken).total_seconds())
-                    own = (Copy(bundle.name, file.text, ago, ago, is_on_host=False) for file in bundle.pods.values())
-                    found.setdefault(bundle.host, []).extend(own)
+                    age_seconds = int((now - sidecar.taken).total_seconds())
+                    manifests = (
+                        Copy(bundle.name, file.text, age_seconds, age_seconds, is_on_host=False)
+                        for file in bundle.pods.values()
+                    )
+                    by_host.setdefault(bundle.host, []).extend(manifests)
         except UNAVAILABLE as error:
             self._unread.append(redact(f"a bundle was not read ({age_keys.IDENTITY} names its key): {error}"))
-        return found
+        return by_host
 
     def with_plan(self, way: Way, writer: Writer) -> Way:
         """Give the way its plan."""
-        found = to_revert(writer.situation)
-        writer = _with_nodes(writer, {host.name: own.node for host, own in found}, self._asked.tools)
+        to_change = to_revert(writer.situation)
+        writer = _with_nodes(writer, {host.name: former.node for host, former in to_change}, self._asked.tools)
         try:
-            entries = [entry for _, own in found for entry in self._entries(own, writer.out)]
+            entries = [entry for _, former in to_change for entry in self._make_repairs(former, writer.out)]
         except (OSError, RunbookError) as error:
             return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
         return writer.with_run(way, entries, way.id, "shows the difference, and asks before it changes anything")
 
-    def _entries(self, own: Former, out: Path | None) -> Iterator[RevertManifests]:
+    def _make_repairs(self, former: Former, out: Path | None) -> Iterator[RevertManifests]:
         """Yield an entry for each source. A manifest from a bundle becomes a private file beside the plan."""
         sources: dict[tuple[str, str], list[str]] = {}
-        for one in own.chosen:
-            directory, name = posixpath.split(one.path)
-            source = directory if name == f"{one.component}.yaml" else one.path
+        for manifest in former.chosen:
+            directory, name = posixpath.split(manifest.path)
+            source = directory if name == f"{manifest.component}.yaml" else manifest.path
             sha256 = ""
-            if not one.is_on_host:
-                content = self._texts[one].encode()
+            if not manifest.is_on_host:
+                content = self._texts[manifest].encode()
                 sha256 = hashlib.sha256(content).hexdigest()
-                file = (out or own_directory()).resolve() / f"{one.component}-{sha256[:12]}.manifest"
+                file = (out or own_directory()).resolve() / f"{manifest.component}-{sha256[:12]}.manifest"
                 replace_file(file, content)
                 source = file.as_uri()
-            sources.setdefault((source, sha256), []).append(one.component)
+            sources.setdefault((source, sha256), []).append(manifest.component)
         for (source, sha256), names in sources.items():
-            chosen = own.node.paths.data_dir if own.other_data and ETCD in names else ""
-            yield RevertManifests(own.node.name, source=source, components=tuple(names), data_dir=chosen, sha256=sha256)
+            data_dir = former.node.paths.data_dir if former.other_data and ETCD in names else ""
+            yield RevertManifests(
+                former.node.name, source=source, components=tuple(names), data_dir=data_dir, sha256=sha256
+            )
 
 
-def _described(node: Node, config: HostConfig) -> Node:
+def _apply_former_config(node: Node, config: HostConfig) -> Node:
     """Return the node as its former manifests have it. What is known of it is from the faulty ones."""
     if config.api and config.api.listens:
         node = replace(node, api_server=config.api.listens)
@@ -170,14 +184,14 @@ def _described(node: Node, config: HostConfig) -> Node:
 
 def _with_nodes(writer: Writer, nodes: dict[str, Node], tools: str) -> Writer:
     """Return a writer that describes these hosts so. The present manifests may have made no plan at all."""
-    s = writer.situation
+    situation = writer.situation
     draft = writer.draft
-    members = tuple(replace(m, node=nodes.get(m.name, m.node)) for m in s.cluster.members)
+    members = tuple(replace(member, node=nodes.get(member.name, member.node)) for member in situation.cluster.members)
     draft = replace(
         draft,
         nodes=[node for node in draft.nodes if node.name not in nodes],
         api_hosts=[nodes.get(node.name, node) for node in draft.api_hosts],
         upload=draft.upload or tools,
     )
-    cluster = replace(s.cluster, members=tuple(m for m in members if m.node.peer_urls))
-    return replace(writer, situation=replace(s, cluster=cluster), draft=draft)
+    cluster = replace(situation.cluster, members=tuple(member for member in members if member.node.peer_urls))
+    return replace(writer, situation=replace(situation, cluster=cluster), draft=draft)

@@ -28,7 +28,7 @@ def grouped(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list
 
 def findings(problems: Iterable[Problem]) -> Sequence[Finding]:
     """Return one finding for each cause."""
-    return grouped(problems, lambda one: (one.id, one.severity))
+    return grouped(problems, lambda problem: (problem.id, problem.severity))
 
 
 def merged(sentences: Iterable[tuple[str, str]]) -> list[str]:
@@ -42,10 +42,10 @@ def merged(sentences: Iterable[tuple[str, str]]) -> list[str]:
         if host:
             form = re.sub(rf"(^|\b(?:on|of|from|to|bring) ){re.escape(host)}(?=[,;:)]?(?: |$))", rf"\1{_HOSTS}", form)
         hosts_by_form.setdefault(form, []).append(host)
-    return [_filled(form, hosts) for form, hosts in hosts_by_form.items()]
+    return [_fill_in_hosts(form, hosts) for form, hosts in hosts_by_form.items()]
 
 
-def _filled(form: str, hosts: Sequence[str]) -> str:
+def _fill_in_hosts(form: str, hosts: Sequence[str]) -> str:
     *others, last = hosts
     if not others:
         return form.replace(_HOSTS, last)
@@ -59,32 +59,38 @@ def evidence_of(finding: Finding, *, all_figures: bool = True) -> list[str]:
 
     Without ``all_figures`` that holds for our own sentences too, unless they describe a fault of etcd or its data.
     """
-    finding = [alike[0] for alike in grouped(finding, _statement)]
+    finding = [similar[0] for similar in grouped(finding, _statement_key)]
     if all_figures or (finding[0].is_fault and finding[0].cause.layer is Layer.ETCD):
-        return [text for alike in grouped(finding, _without_quoted_figures) for text in _one_of(alike, "likewise")]
+        return [
+            text
+            for similar in grouped(finding, _without_quoted_figures)
+            for text in _describe_similar(similar, "likewise")
+        ]
     groups = grouped(finding, _without_figures)
-    return [text for alike in groups for text in _one_of(alike, "with other figures also")]
+    return [text for similar in groups for text in _describe_similar(similar, "with other figures also")]
 
 
-def _statement(problem: Problem) -> Hashable:
+def _statement_key(problem: Problem) -> Hashable:
     """Problems that say the same of one subject are one, in whichever pod's words."""
     if not problem.subject:
         return problem
     return problem.host, problem.subject, problem.evidence.replace(problem.quote, "")
 
 
-def _one_of(alike: Sequence[Problem], how: str) -> list[str]:
-    sentences = merged((one.host, one.evidence) for one in alike)
-    hosts = [one.host for one in alike]
+def _describe_similar(similar: Sequence[Problem], how: str) -> list[str]:
+    sentences = merged((problem.host, problem.evidence) for problem in similar)
+    hosts = [problem.host for problem in similar]
     if len(sentences) == 1 or not all(hosts) or len(set(hosts)) < len(hosts):
         return sentences
-    worst = min(alike, key=lambda one: one.margin)
+    worst = min(similar, key=lambda problem: problem.margin)
     return [printable(f"{worst.evidence} ({how} on {listed(host for host in hosts if host != worst.host)})")]
 
 
-def _without_quoted_figures(one: Problem) -> tuple[str, str]:
-    return one.service, one.evidence.replace(one.quote, _FIGURE.sub("", one.quote)).replace(one.host, "")
+def _without_quoted_figures(problem: Problem) -> tuple[str, str]:
+    return problem.service, problem.evidence.replace(problem.quote, _FIGURE.sub("", problem.quote)).replace(
+        problem.host, ""
+    )
 
 
-def _without_figures(one: Problem) -> tuple[str, str]:
-    return one.service, _FIGURE.sub("", one.evidence).replace(one.host, "")
+def _without_figures(problem: Problem) -> tuple[str, str]:
+    return problem.service, _FIGURE.sub("", problem.evidence).replace(problem.host, "")

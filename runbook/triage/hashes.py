@@ -24,25 +24,33 @@ def of_revisions(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
     sides = divergence.sides(points)
     if not sides:
         return cluster
-    voters = {m.name for m in cluster.voting}
-    right = next((side for side in sides if len(voters.intersection(side)) >= cluster.majority), None)
-    if not right:
+    voters = {member.name for member in cluster.voting}
+    majority_side = next((side for side in sides if len(voters.intersection(side)) >= cluster.majority), None)
+    if not majority_side:
         return disputed(cluster, sides, divergence.described(points))
-    wrong = {name for side in sides if side != right for name in side}
+    outvoted = {name for side in sides if side != majority_side for name in side}
 
-    def outvoted(m: Member) -> Member:
-        return _outvoted(m, divergence.described({name: points[name] for name in (m.name, right[0])}))
+    def outvote(member: Member) -> Member:
+        return _mark_outvoted(
+            member, divergence.described({name: points[name] for name in (member.name, majority_side[0])})
+        )
 
-    return replace(cluster, members=tuple(outvoted(m) if m.name in wrong else m for m in cluster.members))
+    return replace(
+        cluster, members=tuple(outvote(member) if member.name in outvoted else member for member in cluster.members)
+    )
 
 
 def of_statuses(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
     """Like :func:`of_revisions`, for a difference that no disk has shown. So no objects can be compared."""
     sides = divergence.sides(points)
     voted = of_revisions(cluster, points)
-    minority = [Holdings(m.name, points[m.name]) for m in voted.broken if m.name in points]
-    majority = [Holdings(m.name, points[m.name]) for m in voted.members if m.name in points and not m.broken]
-    if voted.dispute or not all(own.outweighs(other) for own in majority for other in minority):
+    minority = [Holdings(member.name, points[member.name]) for member in voted.broken if member.name in points]
+    majority = [
+        Holdings(member.name, points[member.name])
+        for member in voted.members
+        if member.name in points and not member.broken
+    ]
+    if voted.dispute or not all(holdings.outweighs(other) for holdings in majority for other in minority):
         rivals = tuple(History(side, unread="not all disks were read; name every host with --host") for side in sides)
         return replace(disputed(cluster, sides, divergence.described(points)), rivals=rivals)
     for other in minority:
@@ -52,8 +60,8 @@ def of_statuses(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
 
 def disputed(cluster: Cluster, sides: Sides, evidence: str) -> Cluster:
     """Leave it to a person to choose between members of one log."""
-    apart = {name for side in sides for name in side}
-    members = tuple(_unconfirmed(m) if m.name in apart else m for m in cluster.members)
+    disputing = {name for side in sides for name in side}
+    members = tuple(_mark_unconfirmed(member) if member.name in disputing else member for member in cluster.members)
     why = f"the members share one log, but their data differs: {evidence}"
     return replace(cluster, members=members, dispute=why, histories=tuple(sides), survivor="", complete=False)
 
@@ -63,70 +71,83 @@ def giving_up(cluster: Cluster, name: str, loses: str) -> Cluster:
     return replace(cluster, passed_over=cluster.passed_over.joined(PassedOver((name,), loses))) if loses else cluster
 
 
-def _outvoted(m: Member, why: str) -> Member:
-    return replace(m, data=Data.CORRUPT, absent=m.silent, fault="hash-differs", why=why)
+def _mark_outvoted(member: Member, why: str) -> Member:
+    return replace(member, data=Data.CORRUPT, absent=member.silent, fault="hash-differs", why=why)
 
 
-def _unconfirmed(m: Member, why: str = "") -> Member:
-    if m.data is not Data.INTACT:
-        return m
-    return replace(m, data=Data.UNKNOWN, unverified=True, fault=NOT_COMPARED, why=why)
+def _mark_unconfirmed(member: Member, why: str = "") -> Member:
+    if member.data is not Data.INTACT:
+        return member
+    return replace(member, data=Data.UNKNOWN, unverified=True, fault=NOT_COMPARED, why=why)
 
 
-def of_disks(cluster: Cluster, prints: Mapping[str, Fingerprint]) -> Cluster:
+def of_disks(cluster: Cluster, fingerprints: Mapping[str, Fingerprint]) -> Cluster:
     """Compare verified databases, also those of stopped members, at the first revision that shows a difference.
 
     A member that was down has only older revisions. If the others have compacted these, its data stays unknown.
     """
-    horizon = max((one.horizon for one in prints.values()), default=0)
-    left_out = {name for name, one in prints.items() if not one.horizon == horizon <= one.revision}
-    if cluster.viable and len(prints) > 1:  # otherwise, no member is started on its own data
+    horizon = max((fingerprint.horizon for fingerprint in fingerprints.values()), default=0)
+    left_out = {
+        name for name, fingerprint in fingerprints.items() if not fingerprint.horizon == horizon <= fingerprint.revision
+    }
+    if cluster.viable and len(fingerprints) > 1:  # otherwise, no member is started on its own data
         why = f"its data cannot be compared with the others', because of the compaction at revision {horizon}"
-        members = tuple(_unconfirmed(m, why) if m.name in left_out else m for m in cluster.members)
+        members = tuple(
+            _mark_unconfirmed(member, why) if member.name in left_out else member for member in cluster.members
+        )
         cluster = replace(cluster, members=members)
-    prints = {name: one for name, one in prints.items() if name not in left_out}
+    fingerprints = {name: fingerprint for name, fingerprint in fingerprints.items() if name not in left_out}
     rounds = [
-        (revision, {name: _hash(one, revision) for name, one in prints.items() if one.revision >= revision})
-        for revision in sorted({one.revision for one in prints.values()})
+        (
+            revision,
+            {
+                name: _hash_at_revision(fingerprint, revision)
+                for name, fingerprint in fingerprints.items()
+                if fingerprint.revision >= revision
+            },
+        )
+        for revision in sorted({fingerprint.revision for fingerprint in fingerprints.values()})
     ]
-    differing = [(revision, found) for revision, found in rounds if len(set(found.values())) > 1]
-    if len(prints) < 2:
+    differing = [
+        (revision, hash_by_member) for revision, hash_by_member in rounds if len(set(hash_by_member.values())) > 1
+    ]
+    if len(fingerprints) < 2:
         return cluster
     deciding_revision, hash_by_member = (differing or rounds)[0]
-    return _judged(cluster, deciding_revision, hash_by_member)
+    return _count_votes(cluster, deciding_revision, hash_by_member)
 
 
-def _hash(one: Fingerprint, revision: int) -> int:
-    later = one.revision - revision
-    return zlib.crc32(one.revisions[: len(one.revisions) - later].tobytes(), one.settled)
+def _hash_at_revision(fingerprint: Fingerprint, revision: int) -> int:
+    later = fingerprint.revision - revision
+    return zlib.crc32(fingerprint.revisions[: len(fingerprint.revisions) - later].tobytes(), fingerprint.settled)
 
 
 def of_etcd(cluster: Cluster, answers: Sequence[HashKV], revision: int) -> Cluster:
     """Compare the answers to ``endpoint hashkv``. A hash depends on the last compaction, so that must be the same."""
     compacted = max((answer.compact_revision for answer in answers), default=0)
     by_id = {answer.member_id: answer.hash for answer in answers if answer.compact_revision == compacted}
-    found = {m.name: by_id[m.id] for m in cluster.members if m.id in by_id}
-    return of_members(cluster, found, revision)
+    hash_by_member = {member.name: by_id[member.id] for member in cluster.members if member.id in by_id}
+    return of_members(cluster, hash_by_member, revision)
 
 
-def of_members(cluster: Cluster, found: Mapping[str, int], revision: int) -> Cluster:
+def of_members(cluster: Cluster, hash_by_member: Mapping[str, int], revision: int) -> Cluster:
     """Compare etcd's own hashes, by the members' names. One that equals a majority's verifies an unread disk."""
-    return _judged(cluster, revision, found) if len(found) > 1 else cluster
+    return _count_votes(cluster, revision, hash_by_member) if len(hash_by_member) > 1 else cluster
 
 
-def _judged(cluster: Cluster, revision: int, found: Mapping[str, int]) -> Cluster:
-    votes = Counter(found[m.name] for m in cluster.voting if m.name in found)
-    right = next((one for one, count in votes.items() if count >= cluster.majority), None)
+def _count_votes(cluster: Cluster, revision: int, hash_by_member: Mapping[str, int]) -> Cluster:
+    votes = Counter(hash_by_member[member.name] for member in cluster.voting if member.name in hash_by_member)
+    majority_hash = next((hash_value for hash_value, count in votes.items() if count >= cluster.majority), None)
     members = []
-    for m in (replace(m, hash=found.get(m.name)) for m in cluster.members):
-        if m.hash is None:
-            members.append(m)
-        elif right is None:
-            members.append(_unconfirmed(m) if len(set(found.values())) > 1 else m)
-        elif m.hash != right:
-            members.append(_outvoted(m, f"its data differs from the majority's at revision {revision}"))
-        elif not m.broken and (m.unread or m.fault == NOT_COMPARED):
-            members.append(replace(m, data=Data.INTACT, unverified=False, fault="", why=""))
+    for member in (replace(member, hash=hash_by_member.get(member.name)) for member in cluster.members):
+        if member.hash is None:
+            members.append(member)
+        elif majority_hash is None:
+            members.append(_mark_unconfirmed(member) if len(set(hash_by_member.values())) > 1 else member)
+        elif member.hash != majority_hash:
+            members.append(_mark_outvoted(member, f"its data differs from the majority's at revision {revision}"))
+        elif not member.broken and (member.unread or member.fault == NOT_COMPARED):
+            members.append(replace(member, data=Data.INTACT, unverified=False, fault="", why=""))
         else:
-            members.append(m)
+            members.append(member)
     return replace(cluster, members=tuple(members), compared=revision)

@@ -23,12 +23,12 @@ from runbook.triage import young_log
 
 NAMED = 1000
 """The most objects of one list whose names are kept."""
-_CLOCKS_DIFFER = 24 * 3600
+_CLOCK_TOLERANCE = 24 * 3600
 """Seconds. A time further in the future says nothing about the data's age."""
 
 
 @dataclass(frozen=True)
-class _Read:
+class _HistoryContent:
     """``keys`` has a hash of each key's value, the newest write first."""
 
     history: History
@@ -40,16 +40,16 @@ class _Read:
         return {key: value for key, value in self.keys.items() if not key.startswith(ROUTINE)}
 
 
-def compared(c: Cluster, disks: Sequence[Disk], prefix: str) -> list[History]:
+def compared(cluster: Cluster, disks: Sequence[Disk], prefix: str) -> list[History]:
     """Describe each of the cluster's histories. The logs were read. Raises OSError for this machine's disk."""
     by_name = {disk.name: disk for disk in disks}
-    damaged = {m.name for m in c.members if m.fault == "database-damaged"}
-    read = [_read([by_name[name] for name in hosts], damaged, prefix) for hosts in c.histories if hosts]
-    usable = [one for one in read if not one.history.unread]
-    return [_beside(one, [other for other in usable if other is not one]) for one in read]
+    damaged = {member.name for member in cluster.members if member.fault == "database-damaged"}
+    contents = [_read([by_name[name] for name in hosts], damaged, prefix) for hosts in cluster.histories if hosts]
+    usable = [content for content in contents if not content.history.unread]
+    return [_compare_with_others(content, [other for other in usable if other is not content]) for content in contents]
 
 
-def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
+def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _HistoryContent:
     """Read the first usable database with its log, as a restore from that member would."""
     history = History(tuple(disk.name for disk in disks))
     faults = []
@@ -60,56 +60,62 @@ def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
         try:
             with as_copy.replayed(disk, disk) as keyspace:
                 longer = tuple(other.name for other in disks if other.candidate().end > disk.candidate().end)
-                found = replace(history, read_from=disk.name, longer_logs=longer)
-                return _of_keyspace(replace(found, log_lacks_writes=young_log.lacks_writes(disk)), keyspace, prefix)
+                readable = replace(history, read_from=disk.name, longer_logs=longer)
+                return _read_keyspace(
+                    replace(readable, log_lacks_writes=young_log.lacks_writes(disk)), keyspace, prefix
+                )
         except Refused as error:
             faults.append(f"on {disk.name}, {error.message}")
         except (Unreadable, SourceError) as error:
             faults.append(f"on {disk.name}, {error}")
-    return _Read(replace(history, unread="; ".join(faults)))
+    return _HistoryContent(replace(history, unread="; ".join(faults)))
 
 
-def _of_keyspace(history: History, keyspace: Keyspace, prefix: str) -> _Read:
-    own = f"{prefix.rstrip('/')}/".encode()
-    usual = f"{ETCD_PREFIX}/".encode()
+def _read_keyspace(history: History, keyspace: Keyspace, prefix: str) -> _HistoryContent:
+    cluster_prefix = f"{prefix.rstrip('/')}/".encode()
+    usual_prefix = f"{ETCD_PREFIX}/".encode()
     keys = {}
     now = int(time.time())
     written = created = 0
     for change, _ in keyspace.compacted(keyspace.revision, keyspace.revision):
         if change.deletes or not change.stored:
             continue
-        key = usual + change.key.removeprefix(own) if change.key.startswith(own) else change.key
+        key = (
+            usual_prefix + change.key.removeprefix(cluster_prefix)
+            if change.key.startswith(cluster_prefix)
+            else change.key
+        )
         value = change.parsed().value
         if not key.startswith(RESTLESS):
             keys[key] = hash(value)
-        at = lease_time(key, value) or origin(value)[1]
-        if at <= now + _CLOCKS_DIFFER:
-            written = max(written, at)
+        timestamp = lease_time(key, value) or origin(value)[1]
+        if timestamp <= now + _CLOCK_TOLERANCE:
+            written = max(written, timestamp)
             if not key.startswith(ROUTINE):
-                created = max(created, at)
+                created = max(created, timestamp)
     history = replace(history, revision=keyspace.revision, newest_object=rfc3339(created))
     if written:
         history = replace(history, last_write=rfc3339(written), age_seconds=max(0, now - written))
-    return _Read(history, keys)
+    return _HistoryContent(history, keys)
 
 
-def _beside(own: _Read, others: Sequence[_Read]) -> History:
-    if own.history.unread or not others:
-        return own.history
+def _compare_with_others(content: _HistoryContent, others: Sequence[_HistoryContent]) -> History:
+    if content.history.unread or not others:
+        return content.history
     # A database that no log vouches for stands alone, although it may be a second copy of this history.
-    others = [other for other in others if other.objects != own.objects] or others
+    others = [other for other in others if other.objects != content.objects] or others
     only = []
     changed = []
-    for key, value in own.keys.items():
-        theirs = [other.keys[key] for other in others if key in other.keys]
-        if not theirs:
+    for key, value in content.keys.items():
+        other_values = [other.keys[key] for other in others if key in other.keys]
+        if not other_values:
             only.append(key)
-        elif value not in theirs and not key.startswith(ROUTINE):
+        elif value not in other_values and not key.startswith(ROUTINE):
             changed.append(key)
-    return replace(own.history, only=_objects(only), different=_objects(changed))
+    return replace(content.history, only=_summarize_objects(only), different=_summarize_objects(changed))
 
 
-def _objects(keys: Sequence[bytes]) -> Objects:
+def _summarize_objects(keys: Sequence[bytes]) -> Objects:
     """Rare kinds come first, so that pods do not hide a namespace."""
     kinds = Counter(map(kind_of, keys))
     first = sorted(keys, key=lambda key: kinds[kind_of(key)])[:NAMED]

@@ -33,15 +33,15 @@ def with_last_history(cluster: Cluster, disks: Sequence[Disk]) -> Cluster:
     if not all(name in members and _is_lost(members[name], by_name[name], source) for name in others):
         return cluster
     url = f"member://{source.name}"
-    keys = list(dict.fromkeys(key for name in others for key in _keys_written_apart(by_name[name], source)))
+    keys = list(dict.fromkeys(key for name in others for key in _find_diverging_keys(by_name[name], source)))
     has_backup = any(copy.snapshot and copy.kind is not Kind.MEMBER for copy in cluster.copies)
     if cluster.newer_than(url) or (keys and has_backup):  # that copy may bring another history back, with a log
         return cluster
-    others_had = "; ".join(_describe(by_name[name]) for name in others)
+    others_had = "; ".join(_describe_lost_disk(by_name[name]) for name in others)
     if keys:
         objects = some(account.names(keys[:3]), 3, total=len(keys))
         others_had += f", with writes that {source.name} may lack, to {objects}"
-    copies = sorted((_after_choice(copy, url) for copy in cluster.copies), key=lambda copy: not copy.chosen)
+    copies = sorted((_update_after_choice(copy, url) for copy in cluster.copies), key=lambda copy: not copy.chosen)
     return replace(cluster, last_history=LastHistory(history.hosts, others_had), copies=tuple(copies))
 
 
@@ -62,7 +62,7 @@ def _is_lost(member: Member, disk: Disk, source: Disk) -> bool:
     return other.log_end <= kept.end or relation(other, kept) is Relation.DIFFERENT
 
 
-def _keys_written_apart(disk: Disk, source: Disk) -> list[bytes]:
+def _find_diverging_keys(disk: Disk, source: Disk) -> list[bytes]:
     """Return the keys in the requests that follow the last one which the source's log has too, the newest first."""
     keys = []
     for index in range(disk.entries.last, disk.entries.first - 1, -1):
@@ -74,12 +74,12 @@ def _keys_written_apart(disk: Disk, source: Disk) -> list[bytes]:
     return [key for key in keys if not key.startswith(RESTLESS)]
 
 
-def _describe(disk: Disk) -> str:
+def _describe_lost_disk(disk: Disk) -> str:
     log = f"its log ends at entry {disk.log.last_index}" if disk.log else "no log"
     return f"{disk.name} has no usable database, and {log}"
 
 
-def _after_choice(copy: FoundCopy, url: str) -> FoundCopy:
+def _update_after_choice(copy: FoundCopy, url: str) -> FoundCopy:
     if copy.source == url:
         return replace(copy, chosen=True, reason="it is of the only history that can be restored")
     return replace(copy, reason=f"it has no write that {url} lacks") if copy.reason == DISPUTED else copy

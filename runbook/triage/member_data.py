@@ -28,7 +28,7 @@ NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running 
 
 
 @dataclass(frozen=True)
-class _States:
+class _DiskStates:
     """The first stage: each disk's verdict, the election among the logs, and the members with their states."""
 
     disks: Sequence[Disk]
@@ -69,13 +69,13 @@ def judge(
     marks of the cluster's snapshot, if they were read.
     """
     snapshot = snapshot or Marks(revision=cluster.snapshot.revision or 0)
-    states = _states(cluster, disks, configured, snapshot)
+    states = _verify_and_elect(cluster, disks, configured, snapshot)
     cluster = replace(cluster, members=states.members, survivor="")
     if not states.election:
         return cluster
     if states.election.dispute:
         return _with_dispute(cluster, states.election, states.candidates)
-    vote = _vote(cluster, states, states.election)
+    vote = _compare_databases(cluster, states, states.election)
     if vote.cluster.dispute:
         return vote.cluster
     cluster = with_deletions(vote.cluster, vote.winner, since)
@@ -83,13 +83,15 @@ def judge(
     return _with_source(_with_history(cluster, states, vote), disks, vote)
 
 
-def _states(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: Marks) -> _States:
+def _verify_and_elect(
+    cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: Marks
+) -> _DiskStates:
     # The verification needs the winner's compaction, and the final election needs the verified databases.
-    by_logs = _elected(_candidates(cluster, disks, configured), snapshot)
-    horizon = _horizon(disks, by_logs)
+    by_logs = _hold_election(_make_candidates(cluster, disks, configured), snapshot)
+    horizon = _find_last_compaction(disks, by_logs)
     verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
-    candidates = _candidates(cluster, disks, configured)
-    election = _elected(candidates, snapshot)
+    candidates = _make_candidates(cluster, disks, configured)
+    election = _hold_election(candidates, snapshot)
     field = field_of(candidates, snapshot)
     empty = set(field.emptied)
     if not election:  # a database that cannot be read may be older than its log, and the last copy
@@ -97,40 +99,42 @@ def _states(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bo
     if any(candidate.marks and candidate.marks.set_up for candidate in candidates):
         empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
     members = []
-    for m, disk in zip(cluster.members, disks, strict=True):
+    for member, disk in zip(cluster.members, disks, strict=True):
         has_a_side = election and election.dispute and disk.log
-        of_its_side = elect(candidates, disk.name, snapshot) if has_a_side else election
-        members.append(_judged_member(m, disk, verdicts[disk], of_its_side, is_empty=disk.name in empty))
-    return _States(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
+        side_election = elect(candidates, disk.name, snapshot) if has_a_side else election
+        members.append(_judge_member(member, disk, verdicts[disk], side_election, is_empty=disk.name in empty))
+    return _DiskStates(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
 
 
-def _judged_member(m: Member, disk: Disk, verdict: Verdict, election: Election | None, *, is_empty: bool) -> Member:
-    data = Data.EMPTY if is_empty else _state(m, disk, election, verdict)
-    judged = _with_exit(_with_disk(m, disk, data, verdict, election))
+def _judge_member(member: Member, disk: Disk, verdict: Verdict, election: Election | None, *, is_empty: bool) -> Member:
+    data = Data.EMPTY if is_empty else _judge_data(member, disk, election, verdict)
+    judged = _with_exit(_with_disk(member, disk, data, verdict, election))
     if data is Data.DAMAGED and disk.is_blank():
-        return _emptied(judged)
+        return _mark_emptied(judged)
     if judged.id and disk.copied_from:
         return _copied(judged, disk.copied_from)
     if data is Data.REMOVED and disk.candidate().is_unknown_to_its_database:
-        return _mismatched(judged)
+        return _mark_mismatched(judged)
     return judged
 
 
-def _vote(cluster: Cluster, states: _States, election: Election) -> _Vote:
+def _compare_databases(cluster: Cluster, states: _DiskStates, election: Election) -> _Vote:
     """Compare the databases of the elected history."""
     disks = states.disks
     winner = next(disk for disk in disks if disk.name == election.winner)
-    prints = {}
-    for m, disk in zip(states.members, disks, strict=True):
-        if m.data is Data.INTACT and (fingerprint := states.verdicts[disk].fingerprint):
-            prints[disk.name] = fingerprint
-    same = [disk for disk in disks if election.standing[disk.name] is Standing.SAME]
-    compared = _voted_on(replace(cluster, voters=len(election.voters), compacted=states.horizon), same, winner, prints)
+    fingerprints = {}
+    for member, disk in zip(states.members, disks, strict=True):
+        if member.data is Data.INTACT and (fingerprint := states.verdicts[disk].fingerprint):
+            fingerprints[disk.name] = fingerprint
+    with_same_log = [disk for disk in disks if election.standing[disk.name] is Standing.SAME]
+    compared = _outvote_members(
+        replace(cluster, voters=len(election.voters), compacted=states.horizon), with_same_log, winner, fingerprints
+    )
     if compared.dispute:
         return _Vote(compared, election, winner)
-    outvoted = {m.name for m in compared.members if m.data is Data.CORRUPT}
-    ours = (disk for disk in disks if _is_ours(disk, election) and disk.name not in outvoted)
-    databases = [disk for disk in ours if _continues(disk, states.verdicts[disk], winner)]
+    outvoted = {member.name for member in compared.members if member.data is Data.CORRUPT}
+    eligible = (disk for disk in disks if _is_of_elected_history(disk, election) and disk.name not in outvoted)
+    databases = [disk for disk in eligible if _can_apply_log(disk, states.verdicts[disk], winner)]
     try:
         best = Shortlist(disks, databases, election).best_of_verified() if databases else None
     except Disputed as dispute:
@@ -140,10 +144,10 @@ def _vote(cluster: Cluster, states: _States, election: Election) -> _Vote:
 
 
 def _is_unconfigured(
-    cluster: Cluster, states: _States, winner: Disk, configured: Mapping[str, bool], snapshot: Marks
+    cluster: Cluster, states: _DiskStates, winner: Disk, configured: Mapping[str, bool], snapshot: Marks
 ) -> bool:
     """Return True if the serving members lack the object of the cluster's setup, and nothing explains that."""
-    answers = [configured[m.name] for m in states.members if m.serves and m.name in configured]
+    answers = [configured[member.name] for member in states.members if member.serves and member.name in configured]
     if not answers or any(answers) or any(deletion.key for deletion in cluster.deletions):
         return False
     is_the_snapshots = winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid
@@ -152,17 +156,17 @@ def _is_unconfigured(
     return not (cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up)  # etcd was asked only for a Deployment
 
 
-def _with_history(cluster: Cluster, states: _States, vote: _Vote) -> Cluster:
+def _with_history(cluster: Cluster, states: _DiskStates, vote: _Vote) -> Cluster:
     """Add what the elected log says of the members and of itself."""
-    keeping = {m.name for m in states.members if not (m.broken or m.learner)}
+    keeping = {member.name for member in states.members if not (member.broken or member.learner)}
     voters = [len(voters_at_start(candidate)) for candidate in states.candidates if candidate.name in keeping]
     return replace(
         cluster,
         voters_at_start=min(voters, default=0),
-        roster=_roster(vote.winner, states.disks, vote.election),
+        roster=_build_member_list(vote.winner, states.disks, vote.election),
         began_empty=vote.winner.name in states.suspected,
         log_lacks_writes=vote.winner.name in keeping and young_log.lacks_writes(vote.winner),
-        complete=vote.election.complete and not any(m.unread for m in states.members),
+        complete=vote.election.complete and not any(member.unread for member in states.members),
     )
 
 
@@ -191,52 +195,58 @@ def members_in(position: Position) -> tuple[Written, ...]:
     return tuple(Written(peer.name, tuple(sorted(peer.peer_urls)), ()) for peer in position.members.values())
 
 
-def _candidates(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool]) -> list[Candidate]:
+def _make_candidates(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool]) -> list[Candidate]:
     """Add what each running etcd has said, if it runs on that disk."""
     return [
         disk.candidate()
         if disk.detached
-        else replace(disk.candidate(), serves=m.serves, shows_setup=configured.get(m.name))
-        for m, disk in zip(cluster.members, disks, strict=True)
+        else replace(disk.candidate(), serves=member.serves, shows_setup=configured.get(member.name))
+        for member, disk in zip(cluster.members, disks, strict=True)
     ]
 
 
-def _elected(candidates: Sequence[Candidate], snapshot: Marks) -> Election | None:
+def _hold_election(candidates: Sequence[Candidate], snapshot: Marks) -> Election | None:
     """Return None if no disk has more than an empty cluster."""
     try:
-        chosen = elect(candidates, FRESHEST, snapshot)
+        election = elect(candidates, FRESHEST, snapshot)
     except Refused:
         return None
-    return None if chosen.empty else chosen
+    return None if election.empty else election
 
 
-def _horizon(disks: Sequence[Disk], chosen: Election | None) -> int:
+def _find_last_compaction(disks: Sequence[Disk], election: Election | None) -> int:
     """Return the cluster's last compaction."""
-    apart = dissent.minority([disk for disk in disks if chosen and chosen.standing[disk.name] is Standing.SAME])
-    return max((disk.compacted for disk in disks if _is_ours(disk, chosen) and disk.name not in apart), default=0)
+    dissenting = dissent.minority(
+        [disk for disk in disks if election and election.standing[disk.name] is Standing.SAME]
+    )
+    return max(
+        (disk.compacted for disk in disks if _is_of_elected_history(disk, election) and disk.name not in dissenting),
+        default=0,
+    )
 
 
-def _with_dispute(cluster: Cluster, chosen: Election, candidates: Sequence[Candidate]) -> Cluster:
+def _with_dispute(cluster: Cluster, election: Election, candidates: Sequence[Candidate]) -> Cluster:
     """Show each member's figures, by which a person can choose."""
     members = tuple(
-        m if m.silent else replace(m, why=one.described()) for m, one in zip(cluster.members, candidates, strict=True)
+        member if member.silent else replace(member, why=candidate.described())
+        for member, candidate in zip(cluster.members, candidates, strict=True)
     )
-    return replace(cluster, members=members, dispute=chosen.dispute, histories=chosen.histories)
+    return replace(cluster, members=members, dispute=election.dispute, histories=election.histories)
 
 
-def _is_ours(disk: Disk, chosen: Election | None) -> bool:
-    return bool(chosen and chosen.standing.get(disk.name, Standing.EMPTY) not in APART)
+def _is_of_elected_history(disk: Disk, election: Election | None) -> bool:
+    return bool(election and election.standing.get(disk.name, Standing.EMPTY) not in APART)
 
 
-def _state(member: Member, disk: Disk, chosen: Election | None, verdict: Verdict | None = None) -> Data:
+def _judge_data(member: Member, disk: Disk, election: Election | None, verdict: Verdict | None = None) -> Data:
     # A member that serves changes its files while they are read. A failed read proves no damage there.
     if disk.silent or (member.serves and member.has_database and not disk.log):
         return Data.UNKNOWN
-    if not disk.log or not chosen:
+    if not disk.log or not election:
         return Data.DAMAGED if member.has_database or disk.revision else Data.MISSING
-    if not _is_ours(disk, chosen):
+    if not _is_of_elected_history(disk, election):
         return Data.FOREIGN
-    if chosen.voters and disk.log.node_id not in chosen.voters | chosen.learners:
+    if election.voters and disk.log.node_id not in election.voters | election.learners:
         return Data.REMOVED
     state = (verdict or disk.verify()).state
     if state is State.UNKNOWN:
@@ -244,123 +254,137 @@ def _state(member: Member, disk: Disk, chosen: Election | None, verdict: Verdict
     return Data.INTACT if state is State.VERIFIED else Data.DAMAGED
 
 
-def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, chosen: Election | None) -> Member:
-    apart = data in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
-    number = disk.log.node_id if disk.log and not apart else 0
+def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, election: Election | None) -> Member:
+    is_outside_cluster = data in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
+    member_id = disk.log.node_id if disk.log and not is_outside_cluster else 0
     if data is Data.FOREIGN:
         why = disk.candidate().described()
-    elif apart:
+    elif is_outside_cluster:
         why = ""
     else:
         why = verdict.why or disk.why
     return replace(
         member,
         data=data,
-        id=number,
+        id=member_id,
         has_workloads=bool(disk.marks and disk.marks.workloads),
-        learner=bool(chosen and number in chosen.learners),
+        learner=bool(election and member_id in election.learners),
         unread=disk.skimmed and data is Data.UNKNOWN and not disk.silent,
         unverified=data is Data.UNKNOWN and not disk.silent,
         why="" if data is Data.INTACT else why,
         fault=verdict.fault if data in (Data.DAMAGED, Data.UNKNOWN) else "",
         revision=member.revision or disk.revision,
-        serves=member.serves and not apart,
+        serves=member.serves and not is_outside_cluster,
     )
 
 
-def _emptied(m: Member) -> Member:
+def _mark_emptied(member: Member) -> Member:
     """On an emptied disk, etcd creates a database before it finds out that it cannot start."""
-    return replace(m, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
+    return replace(member, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
 
 
-def _mismatched(m: Member) -> Member:
+def _mark_mismatched(member: Member) -> Member:
     why = "its log and its database name different members, as after a restore with etcdctl 3.4"
-    return replace(m, data=Data.DAMAGED, fault="members-mismatch", why=why)
+    return replace(member, data=Data.DAMAGED, fault="members-mismatch", why=why)
 
 
-def _copied(m: Member, source: str) -> Member:
+def _copied(member: Member, source: str) -> Member:
     why = f"its data is that of the member at {printable(source)}"
-    return replace(m, data=Data.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False)
+    return replace(member, data=Data.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False)
 
 
-def _with_exit(m: Member) -> Member:
+def _with_exit(member: Member) -> Member:
     """Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged."""
-    ended = m.refusal
-    if not ended or m.broken or m.silent:
-        return m
-    if m.data is Data.INTACT and ended.may_be_outdated:
-        return m
-    return replace(m, data=BY_REFUSAL[ended.cause], why=ended.line, fault=f"exit-{ended.cause}", unverified=False)
+    refusal = member.refusal
+    if not refusal or member.broken or member.silent:
+        return member
+    if member.data is Data.INTACT and refusal.may_be_outdated:
+        return member
+    return replace(
+        member, data=BY_REFUSAL[refusal.cause], why=refusal.line, fault=f"exit-{refusal.cause}", unverified=False
+    )
 
 
-def _continues(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
+def _can_apply_log(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
     """Return True if the winner's log can be applied to this database."""
-    begins = winner.log.first_index if winner.log and not winner.skimmed else 0
-    return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= begins
+    first_index = winner.log.first_index if winner.log and not winner.skimmed else 0
+    return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= first_index
 
 
-def _member_to_name(disks: Sequence[Disk], chosen: Election, databases: Sequence[Disk]) -> str:
+def _member_to_name(disks: Sequence[Disk], election: Election, databases: Sequence[Disk]) -> str:
     """Name a member unless the disks alone elect its history, because etcd may have stopped by the restore."""
     with contextlib.suppress(Refused):
-        if chosen.standing.get(undisputed([disk.candidate() for disk in disks]).winner) is Standing.SAME:
+        if election.standing.get(undisputed([disk.candidate() for disk in disks]).winner) is Standing.SAME:
             return FRESHEST
-    return max(databases, key=lambda disk: (disk.name == chosen.winner, disk.applied)).name
+    return max(databases, key=lambda disk: (disk.name == election.winner, disk.applied)).name
 
 
-def _roster(winner: Disk, disks: Sequence[Disk], chosen: Election) -> tuple[Listed, ...]:
+def _build_member_list(winner: Disk, disks: Sequence[Disk], election: Election) -> tuple[Listed, ...]:
     """The election knows who is a member. Names and addresses are in the databases, the newest ones in the log."""
     changes = winner.log.changes if winner.log else ()
     urls = {change.node: change.peer_urls for change in changes if change.peer_urls}
-    called: dict[int, str] = {}
-    for disk in sorted((disk for disk in disks if _is_ours(disk, chosen)), key=lambda disk: disk.applied):
-        urls |= {number: peer.peer_urls for number, peer in disk.position.members.items()}
-        called |= {number: peer.name for number, peer in disk.position.members.items() if peer.name}
-    numbers = sorted(chosen.voters | chosen.learners)
-    if not called or not urls.keys() >= set(numbers):
+    names: dict[int, str] = {}
+    for disk in sorted(
+        (disk for disk in disks if _is_of_elected_history(disk, election)), key=lambda disk: disk.applied
+    ):
+        urls |= {member_id: peer.peer_urls for member_id, peer in disk.position.members.items()}
+        names |= {member_id: peer.name for member_id, peer in disk.position.members.items() if peer.name}
+    member_ids = sorted(election.voters | election.learners)
+    if not names or not urls.keys() >= set(member_ids):
         return ()
-    return tuple(Listed(n, called.get(n, ""), tuple(sorted(urls[n])), n in chosen.learners) for n in numbers)
+    return tuple(
+        Listed(member_id, names.get(member_id, ""), tuple(sorted(urls[member_id])), member_id in election.learners)
+        for member_id in member_ids
+    )
 
 
-def _voted_on(c: Cluster, disks: Sequence[Disk], winner: Disk, prints: Mapping[str, Fingerprint]) -> Cluster:
+def _outvote_members(
+    cluster: Cluster, disks: Sequence[Disk], winner: Disk, fingerprints: Mapping[str, Fingerprint]
+) -> Cluster:
     """Mark the members that are outvoted, or raise a dispute. Raises OSError for this machine's disk.
 
-    ``disks`` are proven to have the log of ``winner``. ``prints`` are those of all verified databases.
+    ``disks`` are proven to have the log of ``winner``. ``fingerprints`` are those of all verified databases.
     """
-    usable = {m.name for m in c.members if not (m.broken or m.silent)}
+    usable = {member.name for member in cluster.members if not (member.broken or member.silent)}
     by_name = {disk.name: disk for disk in disks if disk.name in usable}
     points = {name: dissent.point_of(disk) for name, disk in by_name.items()}
-    index = max((one.applied for one in points.values()), default=0)
-    prints = dict(prints)
-    for name in _lagging(points, prints, c.compacted):
-        if later := dissent.fingerprint_at(by_name[name], winner.entries, index, c.compacted):
-            prints[name] = later
+    index = max((point.applied for point in points.values()), default=0)
+    fingerprints = dict(fingerprints)
+    for name in _find_lagging(points, fingerprints, cluster.compacted):
+        if later := dissent.fingerprint_at(by_name[name], winner.entries, index, cluster.compacted):
+            fingerprints[name] = later
             points[name] = Point(later.applied, later.revision)
-    voted = hashes.of_revisions(c, points)
+    voted = hashes.of_revisions(cluster, points)
     if voted.dispute:
         return voted
-    outvoted = {m.name for m in voted.broken}
-    voted = hashes.of_disks(voted, {name: one for name, one in prints.items() if name not in outvoted})
-    return voted if any(disk.skimmed for disk in disks) else _weighed(c, voted, by_name, winner)
+    outvoted = {member.name for member in voted.broken}
+    voted = hashes.of_disks(
+        voted, {name: fingerprint for name, fingerprint in fingerprints.items() if name not in outvoted}
+    )
+    return voted if any(disk.skimmed for disk in disks) else _reconsider_vote(cluster, voted, by_name, winner)
 
 
-def _lagging(points: Mapping[str, Point], prints: Mapping[str, Fingerprint], horizon: int) -> list[str]:
+def _find_lagging(points: Mapping[str, Point], fingerprints: Mapping[str, Fingerprint], horizon: int) -> list[str]:
     """Return the verified members that must catch up before they can be compared, or can take a side."""
-    apart = {name for side in divergence.sides(points) for name in side}
-    undecided = (name for name in points if name in prints and name not in apart)
-    return [name for name in undecided if apart or prints[name].revision < horizon]
+    on_a_side = {name for side in divergence.sides(points) for name in side}
+    undecided = (name for name in points if name in fingerprints and name not in on_a_side)
+    return [name for name in undecided if on_a_side or fingerprints[name].revision < horizon]
 
 
-def _weighed(before: Cluster, voted: Cluster, disks: Mapping[str, Disk], winner: Disk) -> Cluster:
+def _reconsider_vote(before: Cluster, voted: Cluster, disks: Mapping[str, Disk], winner: Disk) -> Cluster:
     """Take the vote back if it would give up the better data."""
-    minority = [m.name for m in voted.members if m.data is Data.CORRUPT and m.name in disks]
+    minority = [member.name for member in voted.members if member.data is Data.CORRUPT and member.name in disks]
     majority = sorted((name for name in disks if name not in minority), key=lambda name: -disks[name].applied)
     if not majority:
         return voted
     for name in minority:
-        own, theirs = dissent.compared(disks[majority[0]], disks[name], winner.entries)
-        lacking = dissent.described(own, theirs)
-        if not own.outweighs(theirs):
-            return hashes.disputed(before, [*((one,) for one in minority), tuple(sorted(majority))], lacking)
-        members = tuple(replace(m, why=f"{m.why}; {lacking}") if m.name == name else m for m in voted.members)
-        voted = hashes.giving_up(replace(voted, members=members), name, own.lacks(theirs))
+        majority_data, minority_data = dissent.compared(disks[majority[0]], disks[name], winner.entries)
+        lacking = dissent.described(majority_data, minority_data)
+        if not majority_data.outweighs(minority_data):
+            return hashes.disputed(before, [*((outvoted,) for outvoted in minority), tuple(sorted(majority))], lacking)
+        members = tuple(
+            replace(member, why=f"{member.why}; {lacking}") if member.name == name else member
+            for member in voted.members
+        )
+        voted = hashes.giving_up(replace(voted, members=members), name, majority_data.lacks(minority_data))
     return voted

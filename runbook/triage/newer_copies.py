@@ -26,37 +26,39 @@ class Newer:
     @property
     def warning(self) -> tuple[str, str]:
         """ID and text for programs."""
-        id_ = "set-aside-newer" if self.copy.kind is Kind.SET_ASIDE else "snapshot-newer"
-        return id_, f"newer writes may be in {self.copy}: {self.copy.reason}"
+        warning_id = "set-aside-newer" if self.copy.kind is Kind.SET_ASIDE else "snapshot-newer"
+        return warning_id, f"newer writes may be in {self.copy}: {self.copy.reason}"
 
 
-def newer(c: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
+def newer(cluster: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
     """Yield them, the best first. ``ways`` begins with the recommended one."""
     first = next(way for way in ways if way.id is not Cure.FENCE)
-    for copy in _lacked(c, first):
-        way = way_of(c, copy, ways)
-        if not way and not ruled_out(c):
+    for copy in _find_newer_copies(cluster, first):
+        way = way_of(cluster, copy, ways)
+        if not way and not ruled_out(cluster):
             rule = FromSnapshot() if copy.kind is Kind.BACKUP else Survivor()
             loses = "every change since that copy"
-            way = rule.restoring(c, Rank.OFFER, "it may have newer writes", copy.source, loses, after(copy.revision))
+            way = rule.restoring(
+                cluster, Rank.OFFER, "it may have newer writes", copy.source, loses, after(copy.revision)
+            )
             way = replace(way, why_not=copy.reason)
-        yield Newer(copy, way, c.is_stranger(copy, first.source or c.survivor))
+        yield Newer(copy, way, cluster.is_stranger(copy, first.source or cluster.survivor))
 
 
-def way_of(c: Cluster, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:
+def way_of(cluster: Cluster, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:
     """Return the way that restores all of a copy."""
     restores = (way for way in ways if way.open and way.id in (Cure.SURVIVOR, Cure.SNAPSHOT))
-    return next((way for way in restores if c.copy_of(way.source) == copy), None)
+    return next((way for way in restores if cluster.copy_of(way.source) == copy), None)
 
 
-def _lacked(c: Cluster, first: Way) -> list[FoundCopy]:
-    if c.undecided:
-        ends = [one for one in c.copies if one.source in c.undecided]
-        return ends + [one for one in c.copies if all(one.source in end.lacks for end in ends)]
-    if c.copy_of(first.source):
-        return c.newer_than(first.source)
-    if c.copy_of(c.survivor):
-        return c.newer_than(c.survivor)
-    rivals = [one for one in c.copies if one.snapshot and (one.kind is Kind.MEMBER or one.chosen)]
-    others = (one for one in c.copies if one.snapshot and one not in rivals)
-    return [one for one in others if all(one.source in rival.lacks for rival in rivals)]
+def _find_newer_copies(cluster: Cluster, first: Way) -> list[FoundCopy]:
+    if cluster.undecided:
+        ends = [copy for copy in cluster.copies if copy.source in cluster.undecided]
+        return ends + [copy for copy in cluster.copies if all(copy.source in end.lacks for end in ends)]
+    if cluster.copy_of(first.source):
+        return cluster.newer_than(first.source)
+    if cluster.copy_of(cluster.survivor):
+        return cluster.newer_than(cluster.survivor)
+    rivals = [copy for copy in cluster.copies if copy.snapshot and (copy.kind is Kind.MEMBER or copy.chosen)]
+    others = (copy for copy in cluster.copies if copy.snapshot and copy not in rivals)
+    return [copy for copy in others if all(copy.source in rival.lacks for rival in rivals)]

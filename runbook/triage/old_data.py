@@ -40,12 +40,12 @@ def _has_given_up(member: Copy, copy: Copy) -> bool:
     return has_replaced(member, copy) or bool(member.raft.restored_at and not lineage.fit_one_log(member, copy))
 
 
-def against_a_start(c: Cluster, member: Copy, ranking: Ranking) -> str:
+def against_a_start(cluster: Cluster, member: Copy, ranking: Ranking) -> str:
     """Return why the cluster needs a restore, and not only a start; "" if it may start on the members' data."""
-    if c.quorum or not c.viable:
+    if cluster.quorum or not cluster.viable:
         return ""
     # A majority has every acknowledged write. Fewer members may only have fallen behind a silent one.
-    if sum(not (m.silent or m.broken) for m in c.voting) < c.majority:
+    if sum(not (member.silent or member.broken) for member in cluster.voting) < cluster.majority:
         return ""
     if ranking.chosen and ranking.chosen != member:
         return f"the members' data has gone back in time: {ranking.chosen.source} continues it"

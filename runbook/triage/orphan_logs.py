@@ -28,23 +28,25 @@ from runbook.triage.given_snapshot import plain_file
 from runbook.triage.member_data import members_in
 from runbook.triage.ways.restoring import with_option
 
-_TRIES = 5
+_MAX_TRIES = 5
 """How many copies are opened for that. Each has a position within the log."""
 
 
 def of_members(cluster: Cluster, disks: Sequence[Disk]) -> list[Disk]:
     """Return the disks with a log of the cluster, the longest first."""
-    left_out = {m.name for m in cluster.members if m.data in (Data.EMPTY, Data.FOREIGN) or m.bare}
+    left_out = {member.name for member in cluster.members if member.data in (Data.EMPTY, Data.FOREIGN) or member.bare}
     logs = [disk for disk in disks if disk.log and disk.name not in left_out]
     return sorted(logs, key=lambda disk: disk.candidate().log_end, reverse=True)
 
 
 def applied(logs: Sequence[Disk], bases: Sequence[Offer], disks: Sequence[Disk], prefix: str) -> Offer | None:
     """Return the first of the ``bases`` that a log continues, with that log; None if none adds a write to it."""
-    within_reach = [base for base in bases if _as_file(base) and any(_may_reach(log, base.copy) for log in logs)]
-    for base in within_reach[:_TRIES]:
+    within_reach = [
+        base for base in bases if _as_snapshot_source(base) and any(_may_reach(log, base.copy) for log in logs)
+    ]
+    for base in within_reach[:_MAX_TRIES]:
         with contextlib.suppress(Refused, NotBolt, SourceError, Unreadable):
-            if offer := _continued(base, logs, disks, prefix):
+            if offer := _continue_with_log(base, logs, disks, prefix):
                 return offer if offer.copy.revision > base.copy.revision else None
     return None
 
@@ -54,9 +56,9 @@ def unused(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
     ahead = []
     for disk in logs:
         if chosen and disk.log and chosen.presence is not Presence.MEMBER and not as_copy.is_just_restored(disk):
-            last = max((event.revision for event in events(disk, uncertain=True)), default=0)
+            last_revision = max((event.revision for event in events(disk, uncertain=True)), default=0)
             is_of_its_log = _knows_member(chosen, disk) and chosen.is_restored >= disk.log.restored
-            goes_further = chosen.raft.index < disk.log.last_index and not 0 < last <= chosen.revision
+            goes_further = chosen.raft.index < disk.log.last_index and not 0 < last_revision <= chosen.revision
             if not is_of_its_log or goes_further:
                 ahead.append(disk.name)
     if ahead:
@@ -74,7 +76,7 @@ def _may_reach(disk: Disk, copy: Copy) -> bool:
     return _knows_member(copy, disk) and (not index or disk.entries.first - 1 <= index <= disk.entries.last)
 
 
-def _as_file(base: Offer) -> Source | None:
+def _as_snapshot_source(base: Offer) -> Source | None:
     """A directory's database is a snapshot without a checksum. A shipped log has its base as a copy of its own."""
     if base.copy.kind is Kind.SET_ASIDE and (disk := base.disk):
         url = f"host://{disk.name}{disk.database_path}"
@@ -82,16 +84,16 @@ def _as_file(base: Offer) -> Source | None:
     return None if base.other else base.snapshot
 
 
-def _continued(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> Offer | None:
-    snapshot = _as_file(base)
+def _continue_with_log(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> Offer | None:
+    snapshot = _as_snapshot_source(base)
     if not snapshot:
         return None
-    with contextlib.ExitStack() as held:
-        file = held.enter_context(scratch.room(0)) if base.disk else plain_file(snapshot, disks, held)
+    with contextlib.ExitStack() as stack:
+        file = stack.enter_context(scratch.room(0)) if base.disk else plain_file(snapshot, disks, stack)
         if file and base.disk:
             base.disk.copy_database(file)
         for disk in logs:
-            copy = _replayed(base.copy, file, disk, prefix) if file else _estimated(base.copy, disk)
+            copy = _replay_log(base.copy, file, disk, prefix) if file else _estimate_replay(base.copy, disk)
             if copy:
                 url = with_option(snapshot.url, f"until={copy.revision}")
                 origin = "the database that was set aside" if base.disk else "the snapshot"
@@ -103,7 +105,7 @@ def _continued(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix:
     return None
 
 
-def _replayed(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | None:
+def _replay_log(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | None:
     """Build the snapshot as a run would. After a restore by hand, a log of another history has the same IDs."""
     with contextlib.suppress(Refused), scratch.room(0) as out, scratch.room(0) as spool, readable():
         keyspace = Keyspace(opened(file), spool)
@@ -115,7 +117,7 @@ def _replayed(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | No
     return None
 
 
-def _estimated(copy: Copy, disk: Disk) -> Copy | None:
+def _estimate_replay(copy: Copy, disk: Disk) -> Copy | None:
     """For a snapshot that cannot be read yet, go by the revisions that the log's requests show."""
     first = last = 0
     for event in events(disk, uncertain=True):

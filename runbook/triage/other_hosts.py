@@ -46,7 +46,7 @@ def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
     """Yield every mention of a control plane or a member, the best sources first."""
     for host in seen:
         for member in host.roster.members:
-            addresses = _hosts(*member.peer_urls, *member.client_urls)
+            addresses = _hosts_of_urls(*member.peer_urls, *member.client_urls)
             yield Lead(member.name, addresses, f"etcd's member list on {host.name}", is_current=True)
     # A live list of several members outdates the files. A list of one may be that of a wiped host.
     files_count = not any(len(host.roster.members) > 1 for host in seen)
@@ -60,10 +60,10 @@ def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
 def _find_leads_in_settings(seen: Sequence[HostFacts]) -> Iterator[Lead]:
     for host in seen:
         for name, urls in host.setup.initial_cluster.items():
-            yield Lead(name, _hosts(*urls), f"etcd's settings on {host.name}", is_current=True)
+            yield Lead(name, _hosts_of_urls(*urls), f"etcd's settings on {host.name}", is_current=True)
         for url in host.foreign:
             if host_of(url) not in balancers(seen):
-                yield Lead("", _hosts(url), f"--etcd-servers on {host.name}", is_current=True)
+                yield Lead("", _hosts_of_urls(url), f"--etcd-servers on {host.name}", is_current=True)
 
 
 def _find_leads_in_kubernetes(seen: Sequence[HostFacts]) -> Iterator[Lead]:
@@ -78,12 +78,14 @@ def _find_leads_in_kubernetes(seen: Sequence[HostFacts]) -> Iterator[Lead]:
 def _find_leads_in_databases(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
     for host in seen:
         for member in host.roster.written:
-            yield Lead(member.name, _hosts(*member.peer_urls, *member.client_urls), f"etcd's data on {host.name}")
+            yield Lead(
+                member.name, _hosts_of_urls(*member.peer_urls, *member.client_urls), f"etcd's data on {host.name}"
+            )
     for member in snapshot.members:
-        yield Lead(member.name, _hosts(*member.peer_urls, *member.client_urls), "the snapshot")
+        yield Lead(member.name, _hosts_of_urls(*member.peer_urls, *member.client_urls), "the snapshot")
 
 
-def _hosts(*urls: str) -> tuple[str, ...]:
+def _hosts_of_urls(*urls: str) -> tuple[str, ...]:
     return tuple(map(host_of, urls))
 
 
@@ -94,99 +96,113 @@ class Finder:
         self._discover = discover
         self._agrees = agrees
         self._visited: list[Lead] = []
-        self._left: list[Lead] = []
+        self._not_visited: list[Lead] = []
 
-    def ask_hosts(self, asked: Request) -> tuple[Request, tuple[HostFacts, ...], Source]:
+    def ask_hosts(self, request: Request) -> tuple[Request, tuple[HostFacts, ...], Source]:
         """Ask the named hosts and those that they lead to. Also return the request that names them all."""
-        seen, snapshot = ask_hosts(asked)
-        while not any(s.setup.holder for s in seen):
-            wider = self.widened(asked, seen, leads(seen, snapshot))
+        seen, snapshot = ask_hosts(request)
+        while not any(host.setup.holder for host in seen):
+            wider = self.widened(request, seen, leads(seen, snapshot))
             if not wider:
                 break
             try:
                 seen, snapshot = ask_hosts(wider)
-                asked = wider
+                request = wider
             except UsageError:  # two addresses lead to one machine, as that of a load balancer does
-                for word in wider.hosts[len(asked.hosts) :]:
+                for host_argument in wider.hosts[len(request.hosts) :]:
                     with contextlib.suppress(UsageError):
-                        one_more = replace(wider, hosts=(*asked.hosts, word))
+                        one_more = replace(wider, hosts=(*request.hosts, host_argument))
                         seen, snapshot = ask_hosts(one_more)
-                        asked = one_more
-        return asked, seen, snapshot
+                        request = one_more
+        return request, seen, snapshot
 
-    def widened(self, asked: Request, seen: Sequence[HostFacts], found: Iterable[Lead]) -> Request | None:
+    def widened(self, request: Request, seen: Sequence[HostFacts], host_leads: Iterable[Lead]) -> Request | None:
         """Return the request with the new hosts that may be visited; None if there are none."""
-        heard = [(word, s) for word, s in zip(asked.hosts, seen, strict=True) if not s.silent]
-        found = list(found)
+        answering = [
+            (host_argument, host) for host_argument, host in zip(request.hosts, seen, strict=True) if not host.silent
+        ]
+        host_leads = list(host_leads)
         if self._discover:  # a better source may name a host that was left out
-            found += self._left
-            self._left = []
-        new = self._new(found, seen) if heard else []
+            host_leads += self._not_visited
+            self._not_visited = []
+        new = self._select_new(host_leads, seen) if answering else []
         if not (new and (self._discover or self._agrees)):
-            self._left += new
+            self._not_visited += new
             return None
-        word, like = min(heard, key=lambda pair: pair[1].place.ssh.is_local)
-        words = {lead: _same_login(lead, word, like) for lead in new}
+        host_argument, model_host = min(answering, key=lambda pair: pair[1].place.ssh.is_local)
+        host_arguments = {lead: _format_with_same_login(lead, host_argument, model_host) for lead in new}
         chosen = [lead for lead in new if lead.is_current]
         if self._agrees and not self._discover:
-            chosen = new if self._agrees(_question(words)) else []
+            chosen = new if self._agrees(_format_prompt(host_arguments)) else []
         self._visited += chosen
-        self._left += [lead for lead in new if lead not in chosen]
-        ssh = asked.ssh
-        if len({(s.place.ssh.identity_file, s.place.ssh.jump) for s in seen}) == 1:  # an inventory may have set them
-            ssh = replace(ssh, identity_file=like.place.ssh.identity_file, jump=like.place.ssh.jump)
+        self._not_visited += [lead for lead in new if lead not in chosen]
+        ssh = request.ssh
+        if (
+            len({(host.place.ssh.identity_file, host.place.ssh.jump) for host in seen}) == 1
+        ):  # an inventory may have set them
+            ssh = replace(ssh, identity_file=model_host.place.ssh.identity_file, jump=model_host.place.ssh.jump)
         if not chosen:
             return None
-        return replace(asked, hosts=(*asked.hosts, *(words[lead] for lead in chosen)), ssh=ssh)
+        return replace(request, hosts=(*request.hosts, *(host_arguments[lead] for lead in chosen)), ssh=ssh)
 
-    def _new(self, found: Sequence[Lead], seen: Sequence[HostFacts]) -> list[Lead]:
+    def _select_new(self, host_leads: Sequence[Lead], seen: Sequence[HostFacts]) -> list[Lead]:
         """Return each machine once, and none that was named or offered."""
-        known = {name for s in seen for name in (s.setup.name, *s.called, *_hosts(*s.setup.peer_urls))}
-        known |= {name for lead in (*self._visited, *self._left) for name in (lead.name, *lead.places)}
-        known |= {address for s in seen if s.silent for address in login_addresses(s.place.host, s.place.ssh)}
+        known = {
+            name for host in seen for name in (host.setup.name, *host.called, *_hosts_of_urls(*host.setup.peer_urls))
+        }
+        known |= {name for lead in (*self._visited, *self._not_visited) for name in (lead.name, *lead.places)}
+        known |= {
+            address for host in seen if host.silent for address in login_addresses(host.place.host, host.place.ssh)
+        }
         new = []
-        for lead in found:
-            places = tuple(p for p in lead.places if p and not (host_fault(p) or this_machine.is_loopback(p)))
-            names = {lead.name, *places} - {""}
-            if places and not names & known:
-                new.append(replace(lead, places=places))
+        for lead in host_leads:
+            addresses = tuple(
+                address
+                for address in lead.places
+                if address and not (host_fault(address) or this_machine.is_loopback(address))
+            )
+            names = {lead.name, *addresses} - {""}
+            if addresses and not names & known:
+                new.append(replace(lead, places=addresses))
             known |= names
         return new[: max(0, MAX_NODES - len(seen))]
 
     def notes(self) -> Iterator[tuple[str, str]]:
         """Yield the report's sentences on where the other hosts were found, each with its ID."""
         if self._visited:
-            yield "hosts-discovered", f"triage also visited {_by_source(self._visited)}"
-        if self._left:
-            covered = all(lead.is_current for lead in self._left)
+            yield "hosts-discovered", f"triage also visited {_describe_by_source(self._visited)}"
+        if self._not_visited:
+            covered = all(lead.is_current for lead in self._not_visited)
             how = "add --discover" if covered else "if they belong to this cluster, name them with --host"
-            yield "hosts-not-visited", f"triage did not log in to {_by_source(self._left)}; {how}"
+            yield "hosts-not-visited", f"triage did not log in to {_describe_by_source(self._not_visited)}; {how}"
 
 
-def _by_source(found: Sequence[Lead]) -> str:
-    groups = grouped((lead.shown, lead.source) for lead in found)
+def _describe_by_source(host_leads: Sequence[Lead]) -> str:
+    groups = grouped((lead.shown, lead.source) for lead in host_leads)
     return "; ".join(f"{listed(hosts)}, known from {source}" for hosts, source in groups)
 
 
-def _same_login(lead: Lead, word: str, like: HostFacts) -> str:
-    """Return the host as a word, with the login of the host that was named by ``word``.
+def _format_with_same_login(lead: Lead, host_argument: str, model_host: HostFacts) -> str:
+    """Return the host as a word, with the login of the host that was named by ``host_argument``.
 
     The SSH configuration or known_hosts may know the host only by its name. Another cluster may use the same name, so
     it counts only if it leads to the same address.
     """
-    login = like.place.ssh.for_others()
+    login = model_host.place.ssh.for_others()
     host = lead.places[0]
     is_known = lead.name and not host_fault(lead.name) and worker_logins.has_key(lead.name, login)
     if is_known and login_addresses(lead.name, login) & {*lead.places}:
         host = lead.name
-    own = with_ssh_config(host, replace(login, port=0), keep_user="@" in word)
-    port = login.port if own.port == 22 and not this_machine.is_loopback(like.place.host) else 22
-    return format_destination(host, own.user, 0 if port == 22 else port)
+    configured = with_ssh_config(host, replace(login, port=0), keep_user="@" in host_argument)
+    port = login.port if configured.port == 22 and not this_machine.is_loopback(model_host.place.host) else 22
+    return format_destination(host, configured.user, 0 if port == 22 else port)
 
 
-def _question(words: dict[Lead, str]) -> str:
-    rows = [(word, printable(lead.name), f"from {lead.source}") for lead, word in words.items()]
+def _format_prompt(host_arguments: dict[Lead, str]) -> str:
+    rows = [
+        (host_argument, printable(lead.name), f"from {lead.source}") for lead, host_argument in host_arguments.items()
+    ]
     lines = ["Triage has learned of other hosts:", *(f"  {row}" for row in columns(rows))]
-    if not all(lead.is_current for lead in words):
+    if not all(lead.is_current for lead in host_arguments):
         lines.append(COPY)
     return "\n".join([*lines, "Log in and read them too? Nothing is changed there."])

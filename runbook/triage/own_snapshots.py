@@ -34,7 +34,7 @@ from runbook.triage.ways.restoring import with_option
 
 SMALL = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
-_NEWEST = 100
+_NEWEST_SIDECARS = 100
 """So many metadata files are read. Among older ones, only the last restore is sought."""
 _OTHER_CA = "its metadata file names another CA than the hosts have"
 
@@ -52,19 +52,19 @@ class OwnStore:
     def offers(self, known: Sequence[Copy]) -> Iterator[Offer]:
         """Yield its copies. A large one that a ``known`` copy continues stays unread. Raises StoreTrouble."""
         now = datetime.now(UTC)
-        listed = catalogue.read_newest(self.store, now, at_least=_NEWEST)
+        listed = catalogue.read_newest(self.store, now, at_least=_NEWEST_SIDECARS)
         name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
         good = selection.usable(self.store, listed, None, now, name)
         newest = good[0]
         selection.refuse_gap(self.store, listed, newest, None)
         if newest.stored.size <= SMALL:
             known = ()
-        series = SnapshotSeries(good, partial(self._snapshot, cluster=name, known=known))
+        series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
         ends = series.ends()
         is_alone = not in_store.Shelf.of(self.store).backups  # otherwise ?latest may mean another tool's file
         first = series.offer(newest)
         if self.given and first.snapshot and is_alone:
-            series.offers[newest.name] = self._as_given(first.copy, first.snapshot, newest)
+            series.offers[newest.name] = self._offer_as_given(first.copy, first.snapshot, newest)
         yield from series.offers.values()
         for last in ends:
             # Every log that may continue the snapshot is offered. The ranking says whether it does.
@@ -72,26 +72,28 @@ class OwnStore:
                 self.store, name, "", listed=series.up_to(last, listed), continues=lambda *_: True
             )
             if base.segments:
-                own = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
+                base_offer = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
                 is_latest = is_alone and last is newest
-                if own.snapshot:
-                    yield from self._log(base, series.offer(last), known, is_latest)
+                if base_offer.snapshot:
+                    yield from self._offer_shipped_log(base, series.offer(last), known, is_latest)
                 else:
-                    yield own
-        suspects = _of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
+                    yield base_offer
+        suspects = _find_last_of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
         yield from map(series.judge, suspects)
-        yield from self._passed_over([item for item in listed.items if item.sidecar not in suspects], series)
-        yield from self._unread(listed, newest.cluster)
+        yield from self._offer_passed_over([item for item in listed.items if item.sidecar not in suspects], series)
+        yield from self._offer_unread(listed, newest.cluster)
 
-    def _unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[Offer]:
+    def _offer_unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[Offer]:
         """Yield one entry for the snapshots whose metadata files were not read."""
         names = {entry.name for entry in self.store.entries() if is_name(entry.name)}
         names -= {item.name for item in listed.items}
-        if own := [name for name in names if cluster_of(name) == cluster]:
-            why = f"by its name, it is older than the store's newest {_NEWEST} snapshots"
-            yield Offer(Copy(f"{self.store.url}/{max(own)}", state=State.UNREAD, unusable=why, count=len(own)))
+        if unread_names := [name for name in names if cluster_of(name) == cluster]:
+            why = f"by its name, it is older than the store's newest {_NEWEST_SIDECARS} snapshots"
+            yield Offer(
+                Copy(f"{self.store.url}/{max(unread_names)}", state=State.UNREAD, unusable=why, count=len(unread_names))
+            )
 
-    def _passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
+    def _offer_passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
         """Yield each snapshot that is not good, and one entry for the good ones that were not needed."""
         for item in items:
             if item.good:
@@ -107,20 +109,20 @@ class OwnStore:
     def _url(self, sidecar: Sidecar) -> str:
         return file_of(self.store, sidecar).url()
 
-    def _snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
+    def _offer_snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
         """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""
         url = self._url(sidecar)
         copy = of_sidecar(url, sidecar)
         source = stored_snapshot.of_sidecar(url, sidecar)
         objection = self.wanted.other_uid(copy.uid)
         is_certain = bool(copy.uid and self.wanted.uids)
-        if not (objection or _is_overtaken(copy, known)) and (found := self._read(sidecar)):
-            copy = found.copy
-            if found.opened:
-                seen = stored_snapshot.source_of(found.opened)
-                source = replace(source, members=seen.members, damage=seen.damage)
-                is_certain = self.wanted.is_certain(found.opened.content)
-                objection = self.wanted.objection(found.opened.content)
+        if not (objection or _is_overtaken(copy, known)) and (read_file := self._read(sidecar)):
+            copy = read_file.copy
+            if read_file.opened:
+                opened_source = stored_snapshot.source_of(read_file.opened)
+                source = replace(source, members=opened_source.members, damage=opened_source.damage)
+                is_certain = self.wanted.is_certain(read_file.opened.content)
+                objection = self.wanted.objection(read_file.opened.content)
         doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
         copy = on_hosts(copy, self.wanted)
         if sidecar.suspect:
@@ -133,21 +135,23 @@ class OwnStore:
         else:
             copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
         copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
-        owner = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
-        doubts = [source.damage, *(warning.saw for warning in owner)]
+        owner_warnings = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
+        doubts = [source.damage, *(warning.saw for warning in owner_warnings)]
         source = replace(source, cluster=cluster, damage="; ".join(filter(None, doubts)))
         return Offer(copy, source if copy.unusable in ("", OTHER_CA) else None)
 
-    def _as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
+    def _offer_as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
         """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
         url = f"{self.store.url}?{LATEST}"
         held_copy.also_known_as(source.url, url)
         hints = stored_snapshot.of_sidecar(url, newest, is_latest=True).hints
         return Offer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
 
-    def _log(self, base: restoring.Base, newest: Offer, known: Sequence[Copy], is_latest: bool) -> Iterator[Offer]:
+    def _offer_shipped_log(
+        self, base: restoring.Base, newest: Offer, known: Sequence[Copy], is_latest: bool
+    ) -> Iterator[Offer]:
         """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
-        end = self._end(base, known)
+        end = self._find_log_end(base, known)
         is_latest = is_latest and lineage.continues_its_log(end.copy, newest.copy)
         url = f"{self.store.url}?latest" if is_latest else f"{self.store.url}?latest&name={base.sidecar.name}"
         loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
@@ -164,15 +168,15 @@ class OwnStore:
         what = f"the shipped log continues the snapshot up to revision {copy.revision}"
         yield Offer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
 
-    def _end(self, base: restoring.Base, known: Sequence[Copy]) -> End:
+    def _find_log_end(self, base: restoring.Base, known: Sequence[Copy]) -> End:
         with contextlib.suppress(Unsealable, StoreTrouble):
             last = segment.newest_header(self.store, base.segments)
             if last and _is_overtaken(base.copy_at(last), known):
                 return End(base.copy_at(last), last.at)
-        return end_of(base, self._read(base.sidecar), _identities(base.sidecar))
+        return end_of(base, self._read(base.sidecar), _load_age_identities(base.sidecar))
 
     def _read(self, sidecar: Sidecar) -> Read | None:
-        return read_snapshot(self.store, sidecar, _identities(sidecar))
+        return read_snapshot(self.store, sidecar, _load_age_identities(sidecar))
 
 
 def _state_of_unusable(item: catalogue.Item) -> State:
@@ -181,7 +185,7 @@ def _state_of_unusable(item: catalogue.Item) -> State:
     return State.DAMAGED if item.sidecar and item.why else State.UNREAD
 
 
-def _identities(sidecar: Sidecar) -> Sequence[Any]:
+def _load_age_identities(sidecar: Sidecar) -> Sequence[Any]:
     with contextlib.suppress(age_keys.NoKey, OSError):
         return age_keys.of_environment() if sidecar.stored.recipients else ()
     return ()
@@ -196,7 +200,7 @@ def _may_be_newer(item: catalogue.Item, newest: Sidecar) -> bool:
     return item.sidecar.suspect not in (EMPTY, NOT_KUBERNETES) and item.sidecar.order > newest.order
 
 
-def _of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:
+def _find_last_of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:
     """Return the last suspect snapshot of each other cluster. The hosts may have been built anew under the schedule."""
     sidecars = [item.sidecar for item in items if item.sidecar and item.suspect and item.sidecar.suspect == OTHER]
     sidecars.sort(key=lambda sidecar: sidecar.order, reverse=True)

@@ -37,11 +37,11 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import Investigate
 
-_BRIEF = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
+_BRIEF_CHECKS = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 """For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""
 _ALSO_OF_HOSTS = (Peers, ApiServersListed, Encryption)
 """These read the snapshot, but can block without it."""
-_IN_DOUBT = (
+_ADVICE_IN_DOUBT = (
     "replace and restore nothing until that is explained; if this triage lacked a control plane or --deep, add it; "
     "otherwise compare etcd's log and `etcdctl endpoint status` on all members"
 )
@@ -64,34 +64,36 @@ class PlanChecks:
         """
         plan, _ = planfile.read(text.encode(), file, repairs=True)
         is_remote = isinstance(plan, RestorePlan) and bool(plan.snapshot.node or plan.snapshot.needs_supply)
-        checks = procedure_for_plan(plan).first_checks.only(lambda check: self._runs(check, plan, is_remote=is_remote))
-        heard = {host.place.host for host in self.facts.hosts}
-        absent = tuple(node.name for node in plan.nodes if node.host not in heard)
+        checks = procedure_for_plan(plan).first_checks.only(
+            lambda check: self._should_run(check, plan, is_remote=is_remote)
+        )
+        answering = {host.place.host for host in self.facts.hosts}
+        absent = tuple(node.name for node in plan.nodes if node.host not in answering)
         size = snapshot_size or self.facts.largest_database
         inputs = replace(inputs_from_plan(plan), absent=absent, expected_size=size, without_snapshot=is_remote)
-        targets = [Target(plan, inputs, node) for node in plan.nodes if node.host in heard]
+        targets = [Target(plan, inputs, node) for node in plan.nodes if node.host in answering]
         if not (targets and checks.checks):
             return []
         self.tell(f"the checks of {file.name}")
         with contextlib.closing(connect(targets, READ_ONLY_CLAIM)) as hosts:
             findings = inspect(checks, plan, inputs, hosts, targets, RealClock(), known=self.facts)
             findings = drop_follow_on_findings(findings)
-        blocking = [self._blocker(one) for one in findings if one.is_blocking]
+        blocking = [self._make_blocker(finding) for finding in findings if finding.is_blocking]
         self.found.extend(blocking)
         return blocking
 
-    def _runs(self, check: Check, plan: Plan, *, is_remote: bool) -> bool:
+    def _should_run(self, check: Check, plan: Plan, *, is_remote: bool) -> bool:
         needs_snapshot = check.fetches_snapshot and not isinstance(check, _ALSO_OF_HOSTS)
         if check.severity is Severity.WARNS or check.needs_download or (needs_snapshot and is_remote):
             return False
         if isinstance(check, Bump) and plan.restore.cluster.bump_may_grow:
             return False  # such a bump is never too small, so the disks need not be read again
-        return check.applies(plan) and (type(check) in _BRIEF or not self.is_brief)
+        return check.applies(plan) and (type(check) in _BRIEF_CHECKS or not self.is_brief)
 
-    def _blocker(self, found: Finding) -> Blocker:
-        advice = found.for_triage or TriageAdvice(found.do, found.do)
-        risk = found.if_ignored if found.is_ignorable else None
-        return Blocker(self.way, found.reference, found.host, found.saw, advice.instead, advice.commands, risk)
+    def _make_blocker(self, finding: Finding) -> Blocker:
+        advice = finding.for_triage or TriageAdvice(finding.do, finding.do)
+        risk = finding.if_ignored if finding.is_ignorable else None
+        return Blocker(self.way, finding.reference, finding.host, finding.saw, advice.instead, advice.commands, risk)
 
 
 def has_guard(blockers: Sequence[Blocker]) -> bool:
@@ -99,18 +101,20 @@ def has_guard(blockers: Sequence[Blocker]) -> bool:
     return any(blocker.if_ignored is None for blocker in blockers)
 
 
-def with_blockers(way: Way, s: Situation, name: str) -> Way:
+def with_blockers(way: Way, situation: Situation, name: str) -> Way:
     """Put the work that the checks ask for before the way's steps, or close it. ``name`` is that of its plan."""
-    found = tuple(dict.fromkeys(one for one in s.facts.blockers or () if one.way == name))
-    if doubts := merged((one.host, str(one)) for one in found if not (one.do or one.if_ignored)):
-        return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=found)
-    return replace(way, steps=(*_work(found), *way.steps), blocked_by=found)
+    blockers = tuple(dict.fromkeys(blocker for blocker in situation.facts.blockers or () if blocker.way == name))
+    if doubts := merged((blocker.host, str(blocker)) for blocker in blockers if not (blocker.do or blocker.if_ignored)):
+        return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=blockers)
+    return replace(way, steps=(*_steps_to_unblock(blockers), *way.steps), blocked_by=blockers)
 
 
-def _work(found: Sequence[Blocker]) -> list[NextStep]:
-    commands = dict.fromkeys(command for one in found for command in one.commands)
-    remedies = merged((one.host, f"{one}: {one.do}" if one.do else str(one)) for one in found)
-    return [*map(by_hand, remedies), *map(NextStep, commands), *_hints_to_ignore(found)]
+def _steps_to_unblock(blockers: Sequence[Blocker]) -> list[NextStep]:
+    commands = dict.fromkeys(command for blocker in blockers for command in blocker.commands)
+    remedies = merged(
+        (blocker.host, f"{blocker}: {blocker.do}" if blocker.do else str(blocker)) for blocker in blockers
+    )
+    return [*map(by_hand, remedies), *map(NextStep, commands), *_hints_to_ignore(blockers)]
 
 
 def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
@@ -124,13 +128,15 @@ def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
     ]
 
 
-def after_checks(ways: Sequence[Way], s: Situation) -> list[Way]:
+def after_checks(ways: Sequence[Way], situation: Situation) -> list[Way]:
     """Return the ways in their final order. A refusal never promotes the next one, which may lose more."""
-    first, *others = (with_blockers(way, s, way.id) for way in ways)
+    first, *others = (with_blockers(way, situation, way.id) for way in ways)
     ordered = [first, *others]
     if not first.open:
         why = f"the facts suggest to {WAYS[first.id].title}, but {first.why}"
-        instead = replace(Investigate().as_last_answer(s), why=why, why_not="", remark=why, steps=(by_hand(_IN_DOUBT),))
+        instead = replace(
+            Investigate().as_last_answer(situation), why=why, why_not="", remark=why, steps=(by_hand(_ADVICE_IN_DOUBT),)
+        )
         ordered = [instead, *(way for way in ordered if way.id is not Cure.INVESTIGATE)]
     ordered.sort(key=lambda way: not way.open)
     return with_fence_first(ordered) if first.blocked_by else ordered

@@ -21,7 +21,7 @@ def glance(backup: Backup) -> Copy | None:
     if backup.entry.name.endswith(PACKED_SUFFIXES):
         return None
     with contextlib.suppress(NotBolt, Unreadable, OSError):
-        position = _position(backup)
+        position = _read_position(backup)
         if not position:
             return None
         raft = raft_of(position)
@@ -30,7 +30,7 @@ def glance(backup: Backup) -> Copy | None:
     return None
 
 
-def _position(backup: Backup) -> Position | None:
+def _read_position(backup: Backup) -> Position | None:
     store = backup.store
     if isinstance(store, Files):
         with (store.path / backup.entry.name).open("rb") as file:

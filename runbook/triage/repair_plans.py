@@ -62,16 +62,18 @@ class Writer:
         try:
             file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
             file = free_name(file)
-            text = render(repairs, self.situation.cluster, self.draft, way.why, now, _keeps_nodes_down(self.situation))
-            if self.checks and has_guard(found := self.checks.blockers(text, file)):
-                return _refused(replace(way, blocked_by=tuple(found)), text, file)
+            text = render(
+                repairs, self.situation.cluster, self.draft, way.why, now, _causes_keeping_nodes_down(self.situation)
+            )
+            if self.checks and has_guard(blockers := self.checks.blockers(text, file)):
+                return _save_refused_plan(replace(way, blocked_by=tuple(blockers)), text, file)
             write(file, text, False, str)
-            approved = self.digest(file)
+            digest = self.digest(file)
         except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
             failed = by_hand(f"no plan could be written ({reason(error)}): name a directory with -o")
             return replace(way, steps=(*way.steps, failed))
         run = NextStep(f"runbook run {shlex.quote(str(file))}", note)
-        return replace(way, plan=str(file), digest=approved, steps=(*way.steps, run))
+        return replace(way, plan=str(file), digest=digest, steps=(*way.steps, run))
 
     def save_facts(self, *, keeps_older: bool) -> Path:
         """Write the facts beside the plans. Raises OSError and RunbookError."""
@@ -81,7 +83,7 @@ class Writer:
         return file
 
 
-def _refused(way: Way, text: str, file: Path) -> Way:
+def _save_refused_plan(way: Way, text: str, file: Path) -> Way:
     """Keep the text under another name. A check may ask for a change in it, and no `init` writes a repair."""
     file = free_name(file.with_suffix(".refused"))
     write(file, text, False, str)
@@ -93,21 +95,29 @@ def reason(error: OSError | RunbookError) -> str:
     return error.message if isinstance(error, RunbookError) else error.strerror or str(error)
 
 
-def _keeps_nodes_down(s: Situation) -> str:
+def _causes_keeping_nodes_down(situation: Situation) -> str:
     """Return the IDs of the causes outside the hosts for which a repair would wait for its Node in vain."""
-    outside = (one for one in s.analysis.roots if not one.host and one.cause.layer >= Layer.CLIENT)
-    return listed(one.id for one in outside if NODE_NOT_READY.id in one.consequences or one.cause is NETWORK_NOT_READY)
+    outside = (
+        problem for problem in situation.analysis.roots if not problem.host and problem.cause.layer >= Layer.CLIENT
+    )
+    return listed(
+        problem.id
+        for problem in outside
+        if NODE_NOT_READY.id in problem.consequences or problem.cause is NETWORK_NOT_READY
+    )
 
 
-def keeping_history(s: Situation, repairs: Sequence[Repair]) -> Sequence[Repair]:
+def keeping_history(situation: Situation, repairs: Sequence[Repair]) -> Sequence[Repair]:
     """Return the repairs so that they first save what undoes a recent deletion: an API server that runs compacts.
 
     A fence starts nothing, and the other entries begin with a snapshot anyway.
     """
-    first = next((one for one in repairs if not one.fences_host), None)
+    first = next((repair for repair in repairs if not repair.fences_host), None)
     return [
-        replace(one, keep_history=keeper(s)) if one is first and "keepHistory" in one.options else one
-        for one in repairs
+        replace(repair, keep_history=keeper(situation))
+        if repair is first and "keepHistory" in repair.options
+        else repair
+        for repair in repairs
     ]
 
 
@@ -118,16 +128,20 @@ def own_directory() -> Path:
 
 
 def render(
-    repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, at: datetime, nodes_down: str = ""
+    repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, written_at: datetime, nodes_down: str = ""
 ) -> str:
     """Return the plan's text. The first node is the one through which the repair talks to etcd."""
     known = {node.name: node for node in draft.nodes}
-    members = sorted(_needed(repairs, cluster), key=lambda m: m not in cluster.sound)
-    silent = {m.node.host for m in (*cluster.members, *cluster.clients) if m.silent}
+    members = sorted(_needed(repairs, cluster), key=lambda member: member not in cluster.sound)
+    silent = {member.node.host for member in (*cluster.members, *cluster.clients) if member.silent}
     api_hosts = [node for node in draft.api_hosts if node.host not in silent]  # a repair need not stop an API server
-    own = replace(draft, nodes=[known.get(m.name, m.node) for m in members], api_hosts=api_hosts, said={})
-    comment = f"Repairs etcd. Written by `runbook triage` {__version__}, {at:%Y-%m-%d %H:%M} UTC, because {why}."
-    return repair_writer.render(repairs, own, comment, stacked=cluster.stacked, nodes_down=nodes_down)
+    repair_draft = replace(
+        draft, nodes=[known.get(member.name, member.node) for member in members], api_hosts=api_hosts, said={}
+    )
+    comment = (
+        f"Repairs etcd. Written by `runbook triage` {__version__}, {written_at:%Y-%m-%d %H:%M} UTC, because {why}."
+    )
+    return repair_writer.render(repairs, repair_draft, comment, stacked=cluster.stacked, nodes_down=nodes_down)
 
 
 def _needed(repairs: Sequence[Repair], cluster: Cluster) -> list[Member]:

@@ -33,8 +33,8 @@ from runbook.triage.way import Way
 FAULT = 9
 ONLY_RISKS = 10
 """The exit codes for monitoring."""
-_PUBLIC = ("name", "data", "why", "revision", "answers", "serves")
-_EVIDENCE = ("fault", "learner", "started", "hash", "verified_by")
+_MEMBER_KEYS = ("name", "data", "why", "revision", "answers", "serves")
+_EVIDENCE_KEYS = ("fault", "learner", "started", "hash", "verified_by")
 
 
 @dataclass(frozen=True)
@@ -59,33 +59,39 @@ class Report:
 
     def document(self, exit_code: int = 0) -> dict[str, Any]:
         """Return the report for programs; see ``schemas/triage.schema.json``."""
-        s = self.situation
-        c = self.situation.cluster
-        warnings = (*self.warnings, *(one.warning for one in self.newer), *of_problems(s))
+        situation = self.situation
+        cluster = self.situation.cluster
+        warnings = (*self.warnings, *(option.warning for option in self.newer), *of_problems(situation))
         return {
             "recommended": self.ways[0].id,
-            "do_not_restore": restore_is_no_cure(s),
-            "problems": [_problem_document(s.analysis, one) for one in s.analysis.problems],
-            "not_checked": [asdict(one) for one in s.analysis.not_checked],
-            "quorum": c.quorum,
-            "alarms": c.alarms,
-            "members": [_document(s, m) for m in c.members],
-            **({"api_hosts": [_of_client(s, m) for m in c.clients]} if c.clients else {}),
-            "unnamed_hosts": to_name(c),
-            "compared_revision": c.compared,
-            "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
-            "copies": [self._copy_document(one) for one in c.copies],
-            "searched": [asdict(one) for one in c.searched],
-            "histories": [_history_document(c, one.history) | _way_document(one.way) for one in self.histories],
-            "deletions": [asdict(deletion) for deletion in c.deletions],
+            "do_not_restore": restore_is_no_cure(situation),
+            "problems": [_problem_document(situation.analysis, problem) for problem in situation.analysis.problems],
+            "not_checked": [asdict(gap) for gap in situation.analysis.not_checked],
+            "quorum": cluster.quorum,
+            "alarms": cluster.alarms,
+            "members": [_member_document(situation, member) for member in cluster.members],
+            **(
+                {"api_hosts": [_api_host_document(situation, member) for member in cluster.clients]}
+                if cluster.clients
+                else {}
+            ),
+            "unnamed_hosts": to_name(cluster),
+            "compared_revision": cluster.compared,
+            "set_aside": [asdict(data) | {"url": data.url} for data in cluster.set_aside],
+            "copies": [self._copy_document(copy) for copy in cluster.copies],
+            "searched": [asdict(searched) for searched in cluster.searched],
+            "histories": [
+                _history_document(cluster, choice.history) | _way_document(choice.way) for choice in self.histories
+            ],
+            "deletions": [asdict(deletion) for deletion in cluster.deletions],
             "ways": [_way_document(way) for way in self.ways],
-            "warnings": [{"id": id_, "text": text} for id_, text in warnings],
+            "warnings": [{"id": warning_id, "text": text} for warning_id, text in warnings],
             "facts": self.facts_file,
             "exit_code": exit_code,
         }
 
     def _copy_document(self, copy: FoundCopy) -> dict[str, Any]:
-        newer = {one.copy: one.way for one in self.newer}
+        newer = {option.copy: option.way for option in self.newer}
         all_ways = (*self.ways, *(choice.way for choice in self.histories))
         way = newer.get(copy) or way_of(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
@@ -103,11 +109,13 @@ class Report:
         return visible("\n".join(answer.explained(self.facts_file) if explain else answer.fitted()))
 
 
-def _problem_document(analysis: Analysis, one: Problem) -> dict[str, Any]:
-    return {key: getattr(one, key) for key in ("id", "host", "severity", "evidence", "remedy", "service")} | {
-        "title": one.cause.title,
-        "follows_from": [{"id": root.id, "host": root.host} for root in analysis.roots if one in analysis.below(root)],
-        "steps": [vars(step) | {"command": invocation.typed(step.command)} for step in one.steps],
+def _problem_document(analysis: Analysis, problem: Problem) -> dict[str, Any]:
+    return {key: getattr(problem, key) for key in ("id", "host", "severity", "evidence", "remedy", "service")} | {
+        "title": problem.cause.title,
+        "follows_from": [
+            {"id": root.id, "host": root.host} for root in analysis.roots if problem in analysis.below(root)
+        ],
+        "steps": [vars(step) | {"command": invocation.typed(step.command)} for step in problem.steps],
     }
 
 
@@ -115,44 +123,49 @@ def _way_document(way: Way) -> dict[str, Any]:
     """A program has no terminal on which to answer the question of a repair, which is the way's first `run`."""
     steps = [vars(step) for step in way.steps]
     if way.digest:
-        at = next(at for at, step in enumerate(way.steps) if step.verb == "run")
-        steps[at] = steps[at] | {"command": f"{steps[at]['command']} --approve {way.digest}"}
-    public = {key: value for key, value in vars(way).items() if key not in ("rank", "remark")}
-    public["blocked_by"] = [
-        {"id": one.id, "host": one.host, "saw": one.saw, "ignorable": bool(one.if_ignored)} for one in way.blocked_by
+        index = next(index for index, step in enumerate(way.steps) if step.verb == "run")
+        steps[index] = steps[index] | {"command": f"{steps[index]['command']} --approve {way.digest}"}
+    document = {key: value for key, value in vars(way).items() if key not in ("rank", "remark")}
+    document["blocked_by"] = [
+        {"id": blocker.id, "host": blocker.host, "saw": blocker.saw, "ignorable": bool(blocker.if_ignored)}
+        for blocker in way.blocked_by
     ]
-    return public | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
+    return document | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
 
 
-def _history_document(c: Cluster, history: History) -> dict[str, Any]:
+def _history_document(cluster: Cluster, history: History) -> dict[str, Any]:
     keys = ("hosts", "revision", "last_write", "age_seconds", "newest_object", "unread")
-    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.serves(c, history)}
+    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.serves(cluster, history)}
     for key, objects in (("only", history.only), ("different", history.different)):
         document[key] = objects and (asdict(objects) | {"kinds": dict(objects.kinds)})
     return document
 
 
-def _document(s: Situation, m: Member) -> dict[str, Any]:
-    host = s.facts.host(m.name) or HostFacts(m.node)
+def _member_document(situation: Situation, member: Member) -> dict[str, Any]:
+    host = situation.facts.host(member.name) or HostFacts(member.node)
     services = host.services or Services()
-    exits = [(pod, found.cause.id, found.line) for pod, found in s.crashes(m).items()]
-    exits += [(one.service, one.id, one.evidence) for one in s.on(m) if one.cause is NO_CONTAINER]
+    exits = [(pod, crash.cause.id, crash.line) for pod, crash in situation.crashes(member).items()]
+    exits += [
+        (problem.service, problem.id, problem.evidence)
+        for problem in situation.on(member)
+        if problem.cause is NO_CONTAINER
+    ]
     etcd = services.of(ETCD)
-    return {key: getattr(m, key) for key in (*_PUBLIC, *_EVIDENCE)} | {
-        "host": m.node.host,
+    return {key: getattr(member, key) for key in (*_MEMBER_KEYS, *_EVIDENCE_KEYS)} | {
+        "host": member.node.host,
         "api_ready": bool(host.api and host.api.ready),
-        "stopped": (*s.process(m).stopped_daemons, *services.stopped),
+        "stopped": (*situation.process(member).stopped_daemons, *services.stopped),
         "expired": host.certificates.expired if host.certificates else (),
-        "full": s.disks(m).full,
+        "full": situation.disks(member).full,
         "fenced": services.fenced,
         "clock": host.machine.clock if host.machine else 0,
-        "lost_addresses": lost_addresses(ServiceView(s.facts, host, services, etcd)) if etcd else [],
+        "lost_addresses": lost_addresses(ServiceView(situation.facts, host, services, etcd)) if etcd else [],
         "dangers": services.dangers,
         "no_manifest": services.unconfigured,
         "exits": [{"pod": pod, "cause": cause, "line": redact(line)} for pod, cause, line in exits],
     }
 
 
-def _of_client(s: Situation, m: Member) -> dict[str, Any]:
+def _api_host_document(situation: Situation, member: Member) -> dict[str, Any]:
     keys = ("name", "host", "why", "api_ready", "stopped", "expired", "clock", "no_manifest", "exits")
-    return {key: value for key, value in _document(s, m).items() if key in keys}
+    return {key: value for key, value in _member_document(situation, member).items() if key in keys}

@@ -38,7 +38,7 @@ from runbook.triage.ways import restoring
 from runbook.triage.ways.readdress import once_moved
 
 
-def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str = "") -> Way:
+def with_plan(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str = "") -> Way:
     """Add the steps, and write the plan under a free name.
 
     If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.
@@ -46,73 +46,84 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts
     """
     cluster = writer.situation.cluster
     if not way.source:
-        found = _searched(cluster)
+        search_note = _searched(cluster)
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
         if directories := listed(unusable):
-            found += f"; data that was set aside, but is not usable: {directories}"
-        find = by_hand(f"fetch the newest backup from before the incident, and run triage with --snapshot FILE{found}")
+            search_note += f"; data that was set aside, but is not usable: {directories}"
+        find = by_hand(
+            f"fetch the newest backup from before the incident, and run triage with --snapshot FILE{search_note}"
+        )
         others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
         knows_members = cluster.roster or len(cluster.members) > 1
         return replace(way, steps=(find,) if knows_members else (others, find))
-    key = _key_to_fetch(restoring.source_of(cluster, way), way) or _key_to_fetch(cluster.snapshot, way)
+    key = _step_to_fetch_key(restoring.source_of(cluster, way), way) or _step_to_fetch_key(cluster.snapshot, way)
     if key:  # without it, the other members may be unknown too
         return replace(way, steps=(key,))
     try:
-        return _planned(way, writer, asked, seen, stem)
+        return _plan_restore(way, writer, request, seen, plan_name)
     except RunbookError as error:  # the findings are worth showing without a plan
         return replace(way, steps=(by_hand(f"no plan could be written: {error.message}"),))
 
 
-def with_blocked_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Way | None:
+def with_blocked_plan(
+    way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str
+) -> Way | None:
     """Like :func:`with_plan`, but only if checks refuse the plan, and all of them can be ignored."""
-    s = writer.situation
-    setting = _setting(way, writer, seen)
+    situation = writer.situation
+    setting = _decide_setting(way, writer, seen)
     if not writer.checks or setting.preparation != Work():
         return None
     try:
-        plan = _drafted(way, s.cluster, asked, _hosts(s, asked, seen), setting, stem)
+        plan = _draft_plan(way, situation.cluster, request, _select_hosts(situation, request, seen), setting, plan_name)
         blockers = replace(writer.checks, found=[]).blockers(plan.made.text, plan.file, plan.size)
     except RunbookError:
         return None
     if not blockers or has_guard(blockers):
         return None
     writer.checks.found.extend(blockers)
-    return with_plan(way, replace(writer, checks=None), asked, seen, stem)
+    return with_plan(way, replace(writer, checks=None), request, seen, plan_name)
 
 
 def _searched(cluster: Cluster) -> str:
     """Say where the search has been, and what it saw."""
     if not cluster.searched:
         return f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
-    saw = some([f"{one.place} ({one.saw})" for one in cluster.searched if one.saw], 3)
-    said = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.WHERE}"
+    saw = some([f"{searched.place} ({searched.saw})" for searched in cluster.searched if searched.saw], 3)
+    text = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.WHERE}"
     result = f"only {saw}" if saw else "nothing"
-    return f"{said}, and saw {result}"
+    return f"{text}, and saw {result}"
 
 
-def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Newer:
+def for_newer(newer_copy: Newer, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str) -> Newer:
     """Add the plan for a copy that no other way restores. From a host that no plan can have, a person fetches it."""
-    if not one.way:
-        return one
-    host = next((s for s in seen if s.place.host == one.copy.unplanned_host), None)
+    if not newer_copy.way:
+        return newer_copy
+    host = next((situation for situation in seen if situation.place.host == newer_copy.copy.unplanned_host), None)
     if not host:
-        return replace(one, way=with_plan(one.way, writer, asked, seen, stem))
-    path = unquote(one.copy.source.removeprefix(f"host://{host.label}").replace("?name=", "/"))
-    if not one.copy.snapshot or not path.startswith("/") or "?" in path or is_name(Path(path).name):
+        return replace(newer_copy, way=with_plan(newer_copy.way, writer, request, seen, plan_name))
+    path = unquote(newer_copy.copy.source.removeprefix(f"host://{host.label}").replace("?name=", "/"))
+    if not newer_copy.copy.snapshot or not path.startswith("/") or "?" in path or is_name(Path(path).name):
         move = by_hand("copy its directory to the same place on a member's host, and run triage again")
-        return replace(one, way=replace(one.way, steps=(move,)))
-    file = (writer.out or Path()).absolute() / f"{stem}-{one.copy.snapshot.sha256[:8]}.db"
-    typed = f"(umask 077; {ssh_command(host.place, 'cat', path)} > {shlex.quote(str(file))})"
-    fetch = NextStep(typed, "fetches it; the file has every Secret, so delete it afterwards")
-    here = replace(one.copy, source=file.as_uri(), snapshot=replace(one.copy.snapshot, url=file.as_uri()))
-    s = writer.situation
-    writer = replace(writer, situation=replace(s, cluster=replace(s.cluster, copies=(here, *s.cluster.copies))))
-    way = with_plan(replace(one.way, source=here.source), writer, asked, seen, stem)
-    return replace(one, way=replace(way, steps=(fetch, *way.steps)))
+        return replace(newer_copy, way=replace(newer_copy.way, steps=(move,)))
+    file = (writer.out or Path()).absolute() / f"{plan_name}-{newer_copy.copy.snapshot.sha256[:8]}.db"
+    command = f"(umask 077; {ssh_command(host.place, 'cat', path)} > {shlex.quote(str(file))})"
+    fetch = NextStep(command, "fetches it; the file has every Secret, so delete it afterwards")
+    local_copy = replace(
+        newer_copy.copy, source=file.as_uri(), snapshot=replace(newer_copy.copy.snapshot, url=file.as_uri())
+    )
+    situation = writer.situation
+    writer = replace(
+        writer,
+        situation=replace(
+            situation, cluster=replace(situation.cluster, copies=(local_copy, *situation.cluster.copies))
+        ),
+    )
+    way = with_plan(replace(newer_copy.way, source=local_copy.source), writer, request, seen, plan_name)
+    return replace(newer_copy, way=replace(way, steps=(fetch, *way.steps)))
 
 
 @dataclass(frozen=True)
-class _Setting:
+class _RestoreSetting:
     """Where the plan goes, and what the hosts need first. ``at_once``: no preview is advised before the run."""
 
     out: Path | None
@@ -122,7 +133,7 @@ class _Setting:
 
 
 @dataclass(frozen=True)
-class _Hosts:
+class _RestoreHosts:
     """Who takes part. ``kept`` is by the words of ``--host``, and ``gone`` has the addresses that no plan can have."""
 
     kept: dict[str, HostFacts]
@@ -137,7 +148,7 @@ class _Hosts:
 
 
 @dataclass(frozen=True)
-class _Plan:
+class _DraftedPlan:
     """A plan's text, and the `init` that writes the same."""
 
     file: Path
@@ -152,71 +163,85 @@ class _Plan:
         return replace(self.init, out=file).typed().removesuffix(" --force")
 
 
-def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Way:
-    s = writer.situation
-    stem = stem or way.id
-    setting = _setting(way, writer, seen)
-    again = by_hand(f"then run triage again{'' if setting.out else ' with -o'}, which writes the plan")
-    work_first = (*map(by_hand, setting.preparation.by_hand), again)
-    extracts = setting.out and way.id is Cure.POINT and not s.cluster.lacks_object
+def _plan_restore(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str) -> Way:
+    situation = writer.situation
+    plan_name = plan_name or way.id
+    setting = _decide_setting(way, writer, seen)
+    next_triage = by_hand(f"then run triage again{'' if setting.out else ' with -o'}, which writes the plan")
+    work_first = (*map(by_hand, setting.preparation.by_hand), next_triage)
+    extracts = setting.out and way.id is Cure.POINT and not situation.cluster.lacks_object
     if setting.preparation.by_hand and not extracts:  # the plan's checks would refuse it
         return replace(way, steps=work_first)
-    hosts = _hosts(s, asked, seen)
-    plan = _drafted(way, s.cluster, asked, hosts, setting, stem)
+    hosts = _select_hosts(situation, request, seen)
+    plan = _draft_plan(way, situation.cluster, request, hosts, setting, plan_name)
     is_written = _write_if_fit(plan, writer, setting)
-    way = replace(way, plan=str(plan.file) if is_written else "", steps=tuple(_before_the_run(s, hosts, plan.made)))
+    way = replace(
+        way, plan=str(plan.file) if is_written else "", steps=tuple(_steps_before_run(situation, hosts, plan.made))
+    )
     if extracts:
-        way = _with_extract(way, s.cluster, plan)
+        way = _with_extract(way, situation.cluster, plan)
     if setting.preparation.by_hand:
         return replace(way, plan="", steps=work_first)
     way = writer.with_run(
-        way, setting.preparation.repairs, f"before-{stem}", "puts etcd.yaml right, and starts the kubelets"
+        way, setting.preparation.repairs, f"before-{plan_name}", "puts etcd.yaml right, and starts the kubelets"
     )
     if way.blocked_by:
-        return replace(way, steps=(*way.steps, again))
-    if asked.moved and not is_written:  # `init` would write a plan for the old addresses
+        return replace(way, steps=(*way.steps, next_triage))
+    if request.moved and not is_written:  # `init` would write a plan for the old addresses
         return way
     writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
-    return replace(way, steps=(*way.steps, *writing, *_running(way, s, plan, setting), *_after_the_run(s, hosts)))
+    return replace(
+        way,
+        steps=(
+            *way.steps,
+            *writing,
+            *_steps_to_run(way, situation, plan, setting),
+            *_steps_after_run(situation, hosts),
+        ),
+    )
 
 
-def _setting(way: Way, writer: Writer, seen: Sequence[HostFacts]) -> _Setting:
-    s = writer.situation
+def _decide_setting(way: Way, writer: Writer, seen: Sequence[HostFacts]) -> _RestoreSetting:
+    situation = writer.situation
     out = writer.out
     # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
     at_once = not out and any(host.place.ssh.is_local for host in seen)
-    needs_triage = restoring.source_of(s.cluster, way).is_database  # `init` never vouches for such a file
+    needs_triage = restoring.source_of(situation.cluster, way).is_database  # `init` never vouches for such a file
     if at_once or (needs_triage and not out):
         with contextlib.suppress(OSError, RunbookError):
             out = own_directory()
-    starts = bool(out) and restoring.can_start_kubelets(s)
-    preparation = restoring.preparation(s, starts_kubelets=starts and restoring.may_start_kubelets(s))
-    return _Setting(out, at_once, starts, preparation)
+    starts_kubelets = bool(out) and restoring.can_start_kubelets(situation)
+    preparation = restoring.preparation(
+        situation, starts_kubelets=starts_kubelets and restoring.may_start_kubelets(situation)
+    )
+    return _RestoreSetting(out, at_once, starts_kubelets, preparation)
 
 
-def _hosts(s: Situation, asked: Request, seen: Sequence[HostFacts]) -> _Hosts:
-    silent = [m for m in s.cluster.members if m.silent and m.started]
-    gone = {m.node.host for m in restoring.gone(s)}
-    leaves_silent_out = bool(restoring.left_out(s))
-    awaited = set() if leaves_silent_out else {m.node.host for m in silent}
-    apis = {m.node.host for m in s.cluster.clients}  # a restore must stop each of them
+def _select_hosts(situation: Situation, request: Request, seen: Sequence[HostFacts]) -> _RestoreHosts:
+    silent = [member for member in situation.cluster.members if member.silent and member.started]
+    gone = {member.node.host for member in restoring.gone(situation)}
+    leaves_silent_out = bool(restoring.left_out(situation))
+    awaited = set() if leaves_silent_out else {member.node.host for member in silent}
+    api_hosts = {member.node.host for member in situation.cluster.clients}  # a restore must stop each of them
     kept = {}
-    for word, host in zip(asked.hosts, seen, strict=True):
+    for host_argument, host in zip(request.hosts, seen, strict=True):
         address = host.place.host
-        if host.silent and address not in awaited | apis:
+        if host.silent and address not in awaited | api_hosts:
             continue
         if host.setup.unit and address in gone:
             continue
         is_worker = not (host.setup.api or address in gone)
-        if host.setup.member or address in apis or is_worker:
-            kept[word] = host
-    return _Hosts(kept, silent, gone, leaves_silent_out)
+        if host.setup.member or address in api_hosts or is_worker:
+            kept[host_argument] = host
+    return _RestoreHosts(kept, silent, gone, leaves_silent_out)
 
 
-def _drafted(way: Way, cluster: Cluster, asked: Request, hosts: _Hosts, setting: _Setting, stem: str) -> _Plan:
-    file = free_name((setting.out or Path()) / f"{stem}.yaml")
+def _draft_plan(
+    way: Way, cluster: Cluster, request: Request, hosts: _RestoreHosts, setting: _RestoreSetting, plan_name: str
+) -> _DraftedPlan:
+    file = free_name((setting.out or Path()) / f"{plan_name}.yaml")
     init = replace(
-        asked,
+        request,
         verb="init",
         hosts=tuple(hosts.kept),
         snapshot=way.source,
@@ -224,13 +249,13 @@ def _drafted(way: Way, cluster: Cluster, asked: Request, hosts: _Hosts, setting:
         start_kubelet=setting.starts_kubelets,
         after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data,
     )
-    there = asked.for_plans.added_to(list(hosts.kept.values()))
+    plan_hosts = request.for_plans.added_to(list(hosts.kept.values()))
     source = restoring.source_of(cluster, way)
-    made = plan_from(init, there, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
-    return _Plan(file, init, there, made, source.size)
+    generated = plan_from(init, plan_hosts, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
+    return _DraftedPlan(file, init, plan_hosts, generated, source.size)
 
 
-def _write_if_fit(plan: _Plan, writer: Writer, setting: _Setting) -> bool:
+def _write_if_fit(plan: _DraftedPlan, writer: Writer, setting: _RestoreSetting) -> bool:
     """Run the plan's checks, and write it if it can run now."""
     checks = writer.checks
     if checks and setting.preparation != Work():  # the others would only find what is to be prepared
@@ -243,30 +268,41 @@ def _write_if_fit(plan: _Plan, writer: Writer, setting: _Setting) -> bool:
     return True
 
 
-def _with_extract(way: Way, cluster: Cluster, plan: _Plan) -> Way:
-    lost = to_undo(cluster.deletions)[-1].namespace
-    hosts = plan.file if way.plan else plan.file.with_name(f"{lost}-hosts.yaml")
-    words = ("runbook", "snapshot", "extract", way.source, "--plan", str(hosts), "-n", lost, "-o", f"{lost}.yaml")
-    return replace(way, extract=shlex.join(words), before_extract="" if way.plan else plan.typed(hosts))
+def _with_extract(way: Way, cluster: Cluster, plan: _DraftedPlan) -> Way:
+    namespace = to_undo(cluster.deletions)[-1].namespace
+    hosts_file = plan.file if way.plan else plan.file.with_name(f"{namespace}-hosts.yaml")
+    words = (
+        "runbook",
+        "snapshot",
+        "extract",
+        way.source,
+        "--plan",
+        str(hosts_file),
+        "-n",
+        namespace,
+        "-o",
+        f"{namespace}.yaml",
+    )
+    return replace(way, extract=shlex.join(words), before_extract="" if way.plan else plan.typed(hosts_file))
 
 
-def _before_the_run(s: Situation, hosts: _Hosts, made: Made) -> Iterator[NextStep]:
+def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: Made) -> Iterator[NextStep]:
     silent = names(hosts.silent)
     if hosts.leaves_silent_out:
         yield by_hand(f"keep {silent} powered off until reinstalled: the old etcd must never start again")
-    if hosts.shrinks and not s.cluster.stacked:
+    if hosts.shrinks and not situation.cluster.stacked:
         yield by_hand("remove the members that the plan leaves out from --etcd-servers of each API server")
     if hosts.silent and not hosts.leaves_silent_out:
         yield by_hand(f"bring {silent} back if you can, and run triage again; the run below goes on without it")
-    yield from (by_hand(note) for note in made.draft.notes("upload") if note in made.warnings)
-    if made.draft.workers or made.draft.notes("workers"):  # a note says that they are unknown
-        yield from _shield_workers(s)
+    yield from (by_hand(note) for note in generated.draft.notes("upload") if note in generated.warnings)
+    if generated.draft.workers or generated.draft.notes("workers"):  # a note says that they are unknown
+        yield from _shield_workers(situation)
 
 
-def _running(way: Way, s: Situation, plan: _Plan, setting: _Setting) -> Iterator[NextStep]:
+def _steps_to_run(way: Way, situation: Situation, plan: _DraftedPlan, setting: _RestoreSetting) -> Iterator[NextStep]:
     at_once = setting.at_once
-    if way.id is Cure.POINT and s.cluster.quorum and way.source.startswith("member://"):
-        at_once |= s.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
+    if way.id is Cure.POINT and situation.cluster.quorum and way.source.startswith("member://"):
+        at_once |= situation.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
     name = shlex.quote(str(plan.file))
     if not at_once:
         yield NextStep(preview_command(plan.made.draft, plan.hosts, name), "shows what is lost; changes nothing")
@@ -274,18 +310,20 @@ def _running(way: Way, s: Situation, plan: _Plan, setting: _Setting) -> Iterator
     yield NextStep(run_command(plan.made.draft, plan.hosts, name), asks if at_once else "")
 
 
-def _after_the_run(s: Situation, hosts: _Hosts) -> Iterator[NextStep]:
+def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[NextStep]:
     if not hosts.shrinks:
         return
-    if not s.cluster.stacked:
+    if not situation.cluster.stacked:
         yield by_hand("to grow the cluster again, write a repair plan with `add`")
         return
-    if unfit := hosts.gone - {m.node.host for m in s.cluster.members if s.process(m).was_reset}:
+    if unfit := hosts.gone - {
+        member.node.host for member in situation.cluster.members if situation.process(member).was_reset
+    }:
         yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}")
     yield by_hand("to add members again, run the repair plan that the restore names, or triage again")
 
 
-def _key_to_fetch(snapshot: Source, way: Way) -> NextStep | None:
+def _step_to_fetch_key(snapshot: Source, way: Way) -> NextStep | None:
     """Return the step for a source that this machine cannot decrypt."""
     if not (snapshot.recipients and way.source.startswith(snapshot.url)):
         return None
@@ -295,44 +333,50 @@ def _key_to_fetch(snapshot: Source, way: Way) -> NextStep | None:
     how = f"type `export {age_keys.IDENTITY}=FILE`, and run triage again"
     if invocation.has_sudo():
         how = f"and run triage again with `{age_keys.IDENTITY}=FILE` after sudo"
-    said = f"the snapshot is encrypted for {listed(snapshot.recipients)}, but {why}"
-    return by_hand(f"{said}: fetch the private key, {how}; it then writes the plan")
+    text = f"the snapshot is encrypted for {listed(snapshot.recipients)}, but {why}"
+    return by_hand(f"{text}: fetch the private key, {how}; it then writes the plan")
 
 
-def _shield_workers(s: Situation) -> Iterator[NextStep]:
+def _shield_workers(situation: Situation) -> Iterator[NextStep]:
     """Yield the work that keeps kubelets from an empty cluster which may start. One that runs has its own warning."""
-    may_start = (m for m in restoring.hosts_of(s) if m.data is Data.MISSING and not s.process(m).is_fenced)
+    may_start = (
+        member
+        for member in restoring.hosts_of(situation)
+        if member.data is Data.MISSING and not situation.process(member).is_fenced
+    )
     if wiped := names(list(may_start)):
-        hosts = wiped if s.cluster.stacked else "all API servers"
+        hosts = wiped if situation.cluster.stacked else "all API servers"
         yield by_hand(
             f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
             "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"
         )
 
 
-def for_move(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]) -> Way:
+def for_move(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts]) -> Way:
     """Add the steps, and write the plan. No `runbook init` could write it, so it is written without ``-o`` too."""
     facts = writer.situation.facts
     moved = tuple(moved_hosts(facts))
-    asked = replace(asked, moved=moved)
+    request = replace(request, moved=moved)
     try:
         if way.source:
             writer = replace(writer, situation=once_moved(writer.situation), out=writer.out or own_directory())
-            way = with_plan(way, writer, asked, seen)
+            way = with_plan(way, writer, request, seen)
         else:
-            with_etcd = asked.for_plans.added_to([s for s in seen if s.setup.member or s.silent])
-            draft = plan_from(replace(asked, verb="init", plans=None), with_etcd, Source()).draft
+            with_etcd = request.for_plans.added_to([host for host in seen if host.setup.member or host.silent])
+            draft = plan_from(replace(request, verb="init", plans=None), with_etcd, Source()).draft
             # Workers that use a load balancer's address need no change, and so no login.
-            endpoints = _endpoints(facts)
-            if all(parse_ip_address(host) for host in endpoints) and endpoints.isdisjoint(_old_and_new(moved)):
+            endpoints = _find_api_endpoints(facts)
+            if all(parse_ip_address(host) for host in endpoints) and endpoints.isdisjoint(
+                _old_and_new_addresses(moved)
+            ):
                 draft.workers = []
             way = replace(writer, draft=replace(draft, source=writer.draft.source)).with_plan(way)
     except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
         return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
-    return replace(way, steps=(*_before_move(facts, moved), *way.steps))
+    return replace(way, steps=(*_steps_before_move(facts, moved), *way.steps))
 
 
-def _endpoints(facts: Facts) -> set[str]:
+def _find_api_endpoints(facts: Facts) -> set[str]:
     """Return the hosts of the servers in the admins' kubeconfigs."""
     files = (host.certificates.of(ADMIN) for host in facts.hosts if host.certificates)
     servers = (host_and_port(file.server, 0) for file in files if file)
@@ -340,19 +384,21 @@ def _endpoints(facts: Facts) -> set[str]:
     return hosts or {""}
 
 
-def _old_and_new(moved: Sequence[MovedHost]) -> set[str]:
+def _old_and_new_addresses(moved: Sequence[MovedHost]) -> set[str]:
     """Return the old and the new addresses."""
-    return {one.old for one in moved} | {one.new for one in moved}
+    return {moved_host.old for moved_host in moved} | {moved_host.new for moved_host in moved}
 
 
-def _before_move(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]:
+def _steps_before_move(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]:
     yield by_hand(
-        f"make {listed(one.new for one in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
+        f"make {listed(moved_host.new for moved_host in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
     )
-    for one in moved:
-        if one.others:
-            yield by_hand(f"{one.name} also has {listed(one.others[:4])}; if that is the right one, correct the plan")
+    for moved_host in moved:
+        if moved_host.others:
+            yield by_hand(
+                f"{moved_host.name} also has {listed(moved_host.others[:4])}; if that is the right one, correct the plan"
+            )
     members = facts.etcd.members if facts.etcd else ()
-    direct = {"", *_old_and_new(moved), *(m.node.address for m in members)}
-    if fronts := sorted(_endpoints(facts) - direct):
-        yield by_hand(f"give the load balancer or the DNS name {listed(fronts)} the new addresses")
+    direct = {"", *_old_and_new_addresses(moved), *(member.node.address for member in members)}
+    if load_balancers := sorted(_find_api_endpoints(facts) - direct):
+        yield by_hand(f"give the load balancer or the DNS name {listed(load_balancers)} the new addresses")

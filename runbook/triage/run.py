@@ -39,24 +39,24 @@ _CHECKED_COPIES = 5
 
 
 def run(
-    asked: Request, options: Options, out: Path | None, digest: Digest, tell: Tell = str, finder: Finder | None = None
+    request: Request, options: Options, out: Path | None, digest: Digest, tell: Tell = str, finder: Finder | None = None
 ) -> Report:
     """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked."""
     tell("the first answers of the hosts")
     finder = finder or Finder()
-    asked, first_answers, snapshot = finder.ask_hosts(replace(asked, plans=out))
-    facts, draft, seen = _examined(asked, first_answers, snapshot, options, tell)
+    request, first_answers, snapshot = finder.ask_hosts(replace(request, plans=out))
+    facts, draft, seen = _examined(request, first_answers, snapshot, options, tell)
     situation = Situation.of(facts)
-    if wider_request := finder.widened(asked, seen, unnamed_hosts.leads(situation.cluster)):
+    if wider_request := finder.widened(request, seen, unnamed_hosts.leads(situation.cluster)):
         return run(wider_request, options, out, digest, tell, finder)
-    former_manifests = FormerManifests(asked, seen, snapshot.url)
+    former_manifests = FormerManifests(request, seen, snapshot.url)
     situation = former_manifests.added_to(situation, draft, tell)
-    next_triage = _again(asked, situation.cluster, draft.ssh.user)
+    next_triage = _next_triage(request, situation.cluster, draft.ssh.user)
     if any(map(failed_logins.lacks_users_keys, seen)):
-        next_triage = _without_sudo(asked, seen)
+        next_triage = _next_triage_without_sudo(request, seen)
 
     planner = _Planner(
-        request=asked,
+        request=request,
         seen=seen,
         decided=decide(situation),
         writer=Writer(situation, draft, out, digest),
@@ -133,7 +133,7 @@ class _Planner:
         if not way.open or way.id is Cure.NOTHING:
             return way
         if way.id is Cure.INVESTIGATE:
-            return _investigating(way, self.writer, self.next_triage)
+            return _add_investigation_steps(way, self.writer, self.next_triage)
         writer = self._make_writer(way.id.value, is_shown=is_shown)
         if way.id in RESTORES:
             return restores.with_plan(way, writer, self.request, self.seen)
@@ -223,17 +223,17 @@ def _replay_choice(choice: Choice, live_triage: NextStep) -> Choice:
     return replace(choice, way=replace(choice.way, steps=(live_triage,)))
 
 
-def survey(asked: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostFacts]]:
+def survey(request: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     """Return all facts, the draft of a plan, and the hosts' first answers. Raises Refused and HostLocked."""
     tell("the first answers of the hosts")
-    return _examined(asked, *ask_hosts(asked), options, tell)
+    return _examined(request, *ask_hosts(request), options, tell)
 
 
 def _examined(
-    asked: Request, seen: Sequence[HostFacts], snapshot: Source, options: Options, tell: Tell
+    request: Request, seen: Sequence[HostFacts], snapshot: Source, options: Options, tell: Tell
 ) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     if membership.lacks_nodes(seen):  # one slow answer is no fault
-        seen, snapshot = ask_hosts(asked)
+        seen, snapshot = ask_hosts(request)
     try:
         refuse_locked(seen)
     except HostLocked as error:
@@ -242,14 +242,14 @@ def _examined(
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
     hosts_for_plan = _select_hosts_for_plan(seen)
     try:
-        draft = hosts_from(asked, hosts_for_plan, snapshot)
+        draft = hosts_from(request, hosts_for_plan, snapshot)
     except Refused as error:
-        if all(s.silent for s in seen) or error.reference == "distribution-unsupported":  # nothing can be read
+        if all(host.silent for host in seen) or error.reference == "distribution-unsupported":  # nothing can be read
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
     facts = examine(draft, seen, options, tell)
     cluster = facts.etcd or Cluster()
-    return replace(facts, etcd=replace(cluster, notes=tuple(_notes(cluster, draft, seen)))), draft, seen
+    return replace(facts, etcd=replace(cluster, notes=tuple(_find_warnings(cluster, draft, seen)))), draft, seen
 
 
 def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
@@ -266,7 +266,7 @@ def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
     ]
 
 
-def _notes(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
+def _find_warnings(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
     """Yield the warnings that only the hosts' first answers show."""
     unknown_hosts = _find_unknown_hosts(cluster, seen)
     for host in unknown_hosts:
@@ -293,31 +293,33 @@ def _find_unknown_hosts(cluster: Cluster, seen: Sequence[HostFacts]) -> list[Hos
     return [host for host in seen if host.place.host not in known and (host.silent or not worker_names & host.called)]
 
 
-def _investigating(way: Way, writer: Writer, again: NextStep) -> Way:
+def _add_investigation_steps(way: Way, writer: Writer, next_triage: NextStep) -> Way:
     """Add the steps, but no plan: the loop ends here, because a person comes first."""
-    s = writer.situation
-    if s.cluster.runs_elsewhere:
-        return replace(way, steps=(again,))
-    way = replace(way, steps=tuple(dict.fromkeys(investigation(s))))
-    way = writer.with_run(way, afterwards(s), "after-investigation", "after that: starts the pods without the back-off")
-    return replace(way, plan="", steps=(*way.steps, again))
+    situation = writer.situation
+    if situation.cluster.runs_elsewhere:
+        return replace(way, steps=(next_triage,))
+    way = replace(way, steps=tuple(dict.fromkeys(investigation(situation))))
+    way = writer.with_run(
+        way, afterwards(situation), "after-investigation", "after that: starts the pods without the back-off"
+    )
+    return replace(way, plan="", steps=(*way.steps, next_triage))
 
 
-def _without_sudo(asked: Request, seen: Sequence[HostFacts]) -> NextStep:
+def _next_triage_without_sudo(request: Request, seen: Sequence[HostFacts]) -> NextStep:
     """Return the next triage for the user who has typed sudo. It omits ``-o``, whose files are now root's."""
-    hosts = list(asked.hosts)
-    if any(s.place.ssh.is_local for s in seen):  # the other hosts have got this machine's user, which was root
-        for at, (word, s) in enumerate(zip(asked.hosts, seen, strict=True)):
+    hosts = list(request.hosts)
+    if any(host.place.ssh.is_local for host in seen):  # the other hosts have got this machine's user, which was root
+        for index, (word, host) in enumerate(zip(request.hosts, seen, strict=True)):
             has_default_user = word.startswith("root@") and not isinstance(word, HostArgument)
-            if failed_logins.lacks_users_keys(s) and has_default_user:
-                hosts[at] = invocation.sudo_user() + word.removeprefix("root")
-    return failed_logins.as_user(replace(asked, plans=None).to(hosts))
+            if failed_logins.lacks_users_keys(host) and has_default_user:
+                hosts[index] = invocation.sudo_user() + word.removeprefix("root")
+    return failed_logins.as_user(replace(request, plans=None).to(hosts))
 
 
-def _again(asked: Request, cluster: Cluster, user: str) -> NextStep:
+def _next_triage(request: Request, cluster: Cluster, user: str) -> NextStep:
     """Return the next triage, which also names the hosts that this one has learnt of."""
-    more = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
-    typed = asked.to([*asked.hosts, *more])
-    if not more:
-        return Again(typed, "shows what is left to do")
-    return NextStep(typed, "reads all hosts" if cluster.runs_elsewhere else "shows what is left to do")
+    new_hosts = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
+    command = request.to([*request.hosts, *new_hosts])
+    if not new_hosts:
+        return Again(command, "shows what is left to do")
+    return NextStep(command, "reads all hosts" if cluster.runs_elsewhere else "shows what is left to do")

@@ -15,7 +15,7 @@ from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy, Kind, Presence
 from runbook.sources.copies.search import Hit
 
 _GENERATION = re.compile(r".*?/(?P<run>[^/]+)(/back-(?P<number>\d{1,6}))?")
-_OF_A_RESTORE = re.compile(r".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?)\.old/member")
+_SET_ASIDE_BY_RESTORE = re.compile(r".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?)\.old/member")
 
 
 class _Swap(NamedTuple):
@@ -57,7 +57,7 @@ class Records:
         """Return why a directory is not of the present history; "" if no restore has set it aside for good."""
         if directory.endswith(".discarded/member"):
             return "a rollback has discarded it"
-        name = _OF_A_RESTORE.fullmatch(directory)
+        name = _SET_ASIDE_BY_RESTORE.fullmatch(directory)
         if not name or name["tag"] == self.brought_back:
             return ""
         return "a rollback has discarded it" if name["back"] else "a restore has replaced it"

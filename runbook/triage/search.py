@@ -47,49 +47,51 @@ class Search:
     ) -> Cluster:
         """Judge the members' disks. Whether they have started empty shows in a backup, or in set-aside data."""
 
-        def judged(c: Cluster) -> Cluster:
-            return member_data.judge(c, disks, configured, since, given_snapshot.marks_of_snapshot(c, disks))
+        def judge(cluster: Cluster) -> Cluster:
+            return member_data.judge(
+                cluster, disks, configured, since, given_snapshot.marks_of_snapshot(cluster, disks)
+            )
 
-        c = judged(unjudged)
-        if c.began_empty:
-            unjudged = replace(unjudged, snapshot=self.best_backup(c, disks, on_hosts=True))
-            c = judged(unjudged)
-        if c.began_empty and not c.snapshot.url:
-            backups = self._opened(c, disks)
+        cluster = judge(unjudged)
+        if cluster.began_empty:
+            unjudged = replace(unjudged, snapshot=self.best_backup(cluster, disks, on_hosts=True))
+            cluster = judge(unjudged)
+        if cluster.began_empty and not cluster.snapshot.url:
+            backups = self._open_backups(cluster, disks)
             with self._set_aside(backups) as aside:
                 if marks := disk_copies.marks_of(aside, backups.wanted):
                     return member_data.judge(unjudged, disks, configured, since, marks)
-        return c
+        return cluster
 
-    def best_backup(self, c: Cluster, disks: Sequence[Disk], *, on_hosts: bool) -> Source:
+    def best_backup(self, cluster: Cluster, disks: Sequence[Disk], *, on_hosts: bool) -> Source:
         """Return the best backup in the store that was named, and ``on_hosts``."""
-        backups = self._opened(c, disks)
+        backups = self._open_backups(cluster, disks)
         backups.read_store()
         if on_hosts and not backups.is_named:
             backups.read_hosts()
         return best_copy.best_backup(backups)
 
     def with_copies(
-        self, c: Cluster, disks: Sequence[Disk], prefix: str, since: float, *, deep: bool = False
+        self, cluster: Cluster, disks: Sequence[Disk], prefix: str, since: float, *, deep: bool = False
     ) -> Cluster:
         """Return the facts with all copies. Raises OSError for this machine's disk."""
-        backups = self._opened(c, disks)
+        backups = self._open_backups(cluster, disks)
         with self._set_aside(backups) as aside:
-            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since, deep))
+            return best_copy.chosen(cluster, best_copy.Found(disks, aside, backups, prefix, since, deep))
 
-    def before_deletion(self, c: Cluster, disks: Sequence[Disk]) -> Source | None:
+    def before_deletion(self, cluster: Cluster, disks: Sequence[Disk]) -> Source | None:
         """Return the backup in the named store that undoes the deletions, if the best one is from after them."""
-        return best_copy.before_deletion(c, self._opened(c, disks))
+        return best_copy.before_deletion(cluster, self._open_backups(cluster, disks))
 
     @contextlib.contextmanager
     def _set_aside(self, backups: Backups) -> Iterator[list[Aside]]:
         aside = []
-        with contextlib.ExitStack() as held:
-            for host, (other_target, s) in zip(backups.hosts, self._answering(), strict=True):
-                own = target(s, len(self.seen)) if host.unplanned else other_target
-                own = replace(own, host=replace(own.node, name=host.name))
+        with contextlib.ExitStack() as stack:
+            for host, (visit_target, host_facts) in zip(backups.hosts, self._answering_hosts(), strict=True):
+                disk_target = target(host_facts, len(self.seen)) if host.unplanned else visit_target
+                disk_target = replace(disk_target, host=replace(disk_target.node, name=host.name))
                 for hit in host.data.every("data"):
-                    disk = held.enter_context(contextlib.closing(HostDisk(own, member_dir=hit.path)))
+                    disk = stack.enter_context(contextlib.closing(HostDisk(disk_target, member_dir=hit.path)))
                     aside.append(Aside(disk, hit.path, host.withheld(hit), host.unplanned))
             yield aside
 
@@ -98,44 +100,56 @@ class Search:
         """The hosts that answer, with their CAs and the files in the usual places for backups."""
         return collect(self.hosts, self.visits, (AUTHORITIES, BACKUPS), known=self.facts).hosts
 
-    def _answering(self) -> list[tuple[Target, HostFacts]]:
-        typed = {(s.place.host, s.place.ssh.port): s.place for s in self.seen}
+    def _answering_hosts(self) -> list[tuple[Target, HostFacts]]:
+        place_by_address = {
+            (host_facts.place.host, host_facts.place.ssh.port): host_facts.place for host_facts in self.seen
+        }
         pairs = zip(self.visits, self.with_backups, strict=True)
-        return [(visit.target, replace(s, place=typed[s.place.host, s.place.ssh.port])) for visit, s in pairs]
+        return [
+            (
+                visit.target,
+                replace(host_facts, place=place_by_address[host_facts.place.host, host_facts.place.ssh.port]),
+            )
+            for visit, host_facts in pairs
+        ]
 
-    def _opened(self, c: Cluster, disks: Sequence[Disk]) -> Backups:
+    def _open_backups(self, cluster: Cluster, disks: Sequence[Disk]) -> Backups:
         # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
-        by_kubeadm = c.setup == BY_KUBEADM
+        by_kubeadm = cluster.setup == BY_KUBEADM
         uids = {disk.marks.readable_uid for disk in disks if disk.marks and disk.marks.set_up and by_kubeadm} - {""}
         if not self._backups or self._backups.wanted.uids != uids:
-            hosts, cas = self._ask({m.name for m in c.members if m.bare})
-            fingerprints = fingerprints_of(s for _, s in self._answering())
-            wanted = Wanted([m.node for m in c.members], cas, uids, by_kubeadm, fingerprints)
-            self._backups = Backups(self._named_file(), hosts, functools.cache(self._store_at), wanted)
+            hosts, ca_certificates = self._ask({member.name for member in cluster.members if member.bare})
+            fingerprints = fingerprints_of(host_facts for _, host_facts in self._answering_hosts())
+            wanted = Wanted(
+                [member.node for member in cluster.members], ca_certificates, uids, by_kubeadm, fingerprints
+            )
+            self._backups = Backups(self._read_named_file(), hosts, functools.cache(self._store_at), wanted)
         return self._backups
 
     def _ask(self, bare: set[str]) -> tuple[list[Host], list[str]]:
         """Return what each host has, and the CAs of the members' hosts."""
-        asked = {}
-        for host_target, s in self._answering():
-            workspaces = disk_copies.workspaces(replace(s.node, name=host_target.name))
-            asked[host_target.name] = [search.question("set_aside", s.setup.paths, s.setup.etcd_user, workspaces)]
-            if s.setup.member and isinstance(host_target.host, Node):
-                asked[host_target.name].append(ca_question(host_target))
-        answers = self.hosts.ask(asked)
+        questions = {}
+        for host_target, host_facts in self._answering_hosts():
+            workspaces = disk_copies.workspaces(replace(host_facts.node, name=host_target.name))
+            questions[host_target.name] = [
+                search.question("set_aside", host_facts.setup.paths, host_facts.setup.etcd_user, workspaces)
+            ]
+            if host_facts.setup.member and isinstance(host_target.host, Node):
+                questions[host_target.name].append(ca_question(host_target))
+        answers = self.hosts.ask(questions)
         hosts = []
-        cas = list[str]()
-        for host_target, s in self._answering():
-            data, *ca = answers[host_target.name]
-            unplanned = "" if ca and s.setup.name not in bare else s.place.host
-            hosts.append(Host(s.label, s.backups, search.Listing.of(data), unplanned))
-            cas += [one.out for one in ca]
-        return hosts, cas
+        ca_certificates = list[str]()
+        for host_target, host_facts in self._answering_hosts():
+            data, *ca_results = answers[host_target.name]
+            unplanned = "" if ca_results and host_facts.setup.name not in bare else host_facts.place.host
+            hosts.append(Host(host_facts.label, host_facts.backups, search.Listing.of(data), unplanned))
+            ca_certificates += [result.out for result in ca_results]
+        return hosts, ca_certificates
 
     def _store_at(self, url: str) -> Store:
         return self.held.enter_context(stored_snapshot.store_at(url, self.seen))
 
-    def _named_file(self) -> Source:
+    def _read_named_file(self) -> Source:
         if self.given.store or not self.given.unread:
             return self.given
         try:

@@ -33,7 +33,7 @@ class Situation:
     def of(cls, facts: Facts) -> Situation:
         """Run the analyzers."""
         cluster = facts.etcd or cluster_of(facts)
-        facts = replace(facts, etcd=cluster, hosts=tuple(_unless_retired(host, cluster) for host in facts.hosts))
+        facts = replace(facts, etcd=cluster, hosts=tuple(_reduce_if_retired(host, cluster) for host in facts.hosts))
         return cls(facts, cluster, analyze(facts, analyzers()))
 
     def without(self, roots: Collection[Problem]) -> Situation:
@@ -50,42 +50,46 @@ class Situation:
     @cached_property
     def faults(self) -> list[Problem]:
         """The root causes of all that does not work."""
-        return [one for one in self.analysis.roots if one.is_fault]
+        return [problem for problem in self.analysis.roots if problem.is_fault]
 
-    def on(self, m: Member) -> list[Problem]:
+    def on(self, member: Member) -> list[Problem]:
         """Return the root causes and the risks of one host."""
-        return [one for one in self.analysis.roots if one.host == m.name]
+        return [problem for problem in self.analysis.roots if problem.host == member.name]
 
-    def cured(self, m: Member, by: Cure) -> list[Problem]:
+    def cured(self, member: Member, cure: Cure) -> list[Problem]:
         """Return the root causes on a host that a way cures."""
-        return [one for one in self.on(m) if one.is_fault and by in one.cured_by]
+        return [problem for problem in self.on(member) if problem.is_fault and cure in problem.cured_by]
 
-    def blockers(self, m: Member, needs: Collection[Need]) -> list[Problem]:
+    def blockers(self, member: Member, needs: Collection[Need]) -> list[Problem]:
         """Return what prevents one of the needs on a host, itself or by its consequences, and has no cure."""
-        incurable = (one for one in self.on(m) if not one.cured_by)
-        return [one for one in incurable if not self.analysis.prevented_by(one).isdisjoint(needs)]
+        incurable = (problem for problem in self.on(member) if not problem.cured_by)
+        return [problem for problem in incurable if not self.analysis.prevented_by(problem).isdisjoint(needs)]
 
-    def obstacles(self, m: Member, needs: Collection[Need], cures: Collection[Cure] = ()) -> list[str]:
+    def obstacles(self, member: Member, needs: Collection[Need], cures: Collection[Cure] = ()) -> list[str]:
         """Return the remedies that a host needs before a plan can run there, apart from what that plan ``cures``."""
-        preventing = [one for one in self.on(m) if not one.prevents.isdisjoint(needs)]
+        preventing = [problem for problem in self.on(member) if not problem.prevents.isdisjoint(needs)]
         if Need.START_ETCD in needs:
-            preventing += self.cured(m, Cure.RENEW)
-        left = (one for one in (*self.blockers(m, needs), *preventing) if set(cures).isdisjoint(one.cured_by))
-        return list(dict.fromkeys(one.remedy for one in left))
+            preventing += self.cured(member, Cure.RENEW)
+        left = (
+            problem
+            for problem in (*self.blockers(member, needs), *preventing)
+            if set(cures).isdisjoint(problem.cured_by)
+        )
+        return list(dict.fromkeys(problem.remedy for problem in left))
 
-    def process(self, m: Member) -> Process:
+    def process(self, member: Member) -> Process:
         """Return how a host starts its etcd."""
-        return process_of(self.facts, m.name)
+        return process_of(self.facts, member.name)
 
-    def disks(self, m: Member) -> Disks:
+    def disks(self, member: Member) -> Disks:
         """Return the room on a host."""
-        host = self.facts.host(m.name)
+        host = self.facts.host(member.name)
         return (host.disks if host else None) or Disks()
 
-    def crashes(self, m: Member) -> dict[str, Match]:
+    def crashes(self, member: Member) -> dict[str, Match]:
         """Return why services of a host keep ending, by their names."""
-        views = (view for view in services(self.facts) if view.host.name == m.name)
-        return {view.service.name: found for view in views if (found := exits.failure(view.service, view.works))}
+        views = (view for view in services(self.facts) if view.host.name == member.name)
+        return {view.service.name: crash for view in views if (crash := exits.failure(view.service, view.works))}
 
     @cached_property
     def held_back(self) -> list[Member]:
@@ -93,32 +97,48 @@ class Situation:
 
         kubeadm turns on etcd's initial corruption check. It ends the member that starts, whichever of them is wrong.
         """
-        if not any(m.answers and m.fault in ("hash-differs", "database-damaged") for m in self.cluster.members):
+        if not any(
+            member.answers and member.fault in ("hash-differs", "database-damaged") for member in self.cluster.members
+        ):
             return []
-        down = (m for m in self.cluster.voting if m.data is Data.INTACT and not (m.serves or m.blamed))
-        return [m for m in down if self._would_start(m)]
+        down = (
+            member
+            for member in self.cluster.voting
+            if member.data is Data.INTACT and not (member.serves or member.blamed)
+        )
+        return [member for member in down if self._would_start(member)]
 
     @property
     def is_deadlocked(self) -> bool:
         """Whether a quorum needs members that are held back. Without one, the wrong member cannot be replaced."""
-        c = self.cluster
-        return c.viable and not c.quorum and sum(m.broken or m in self.held_back for m in c.voting) > c.spare
+        cluster = self.cluster
+        return (
+            cluster.viable
+            and not cluster.quorum
+            and sum(member.broken or member in self.held_back for member in cluster.voting) > cluster.spare
+        )
 
     @property
     def needs_new_member_list(self) -> bool:
         """Whether the members have a fault that only a restore of their own data cures."""
         return any(fault.cured_by == (Cure.SURVIVOR,) for fault in self.faults)
 
-    def _would_start(self, m: Member) -> bool:
-        if self.process(m).is_fenced or self.blockers(m, TO_RUN_ETCD):
+    def _would_start(self, member: Member) -> bool:
+        if self.process(member).is_fenced or self.blockers(member, TO_RUN_ETCD):
             return False
-        was_refused = any(one.host == m.name and one.id == DIFFERS_FROM_PEERS for one in self.analysis.problems)
-        fails = any(one.service == ETCD and one.is_fault and not one.cured_by for one in self.on(m))
-        return was_refused or (self.process(m).is_stopped and not fails)
+        was_refused = any(
+            problem.host == member.name and problem.id == DIFFERS_FROM_PEERS for problem in self.analysis.problems
+        )
+        fails = any(
+            problem.service == ETCD and problem.is_fault and not problem.cured_by for problem in self.on(member)
+        )
+        return was_refused or (self.process(member).is_stopped and not fails)
 
 
-def _unless_retired(host: HostFacts, cluster: Cluster) -> HostFacts:
+def _reduce_if_retired(host: HostFacts, cluster: Cluster) -> HostFacts:
     """Return a former control plane with only what it has seen of the cluster. Its services are meant to be gone."""
-    if isinstance(host.place, Worker) or any(m.name == host.name for m in (*cluster.members, *cluster.clients)):
+    if isinstance(host.place, Worker) or any(
+        member.name == host.name for member in (*cluster.members, *cluster.clients)
+    ):
         return host
     return HostFacts(Worker(host.place.host, host.place.ssh), requests=host.requests, nodes=host.nodes)

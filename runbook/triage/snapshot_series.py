@@ -33,7 +33,7 @@ class SnapshotSeries:
     def ends(self) -> list[Sidecar]:
         """Judge and return the last snapshot of each history. For a damaged one, the one before it counts."""
         while intact := self._intact():
-            ends = list(self._ends_of(intact))
+            ends = list(self._find_ends(intact))
             if len(self._intact()) == len(intact):
                 return ends
         return []
@@ -44,13 +44,13 @@ class SnapshotSeries:
         items = (item for item in listed.items if item.name not in later and not self._is_damaged(item.name))
         return replace(listed, items=tuple(items))
 
-    def _ends_of(self, intact: Sequence[Sidecar]) -> Iterator[Sidecar]:
+    def _find_ends(self, intact: Sequence[Sidecar]) -> Iterator[Sidecar]:
         starts = [intact.index(sidecar) for sidecar in selection.ends(intact)]
         for start, stop in itertools.pairwise([*starts, len(intact)]):
             snapshots = intact[start:stop]
             while snapshots:
                 yield snapshots[0]
-                snapshots = snapshots[self._since_the_restore(snapshots) :]
+                snapshots = snapshots[self._count_since_restore(snapshots) :]
 
     def _is_damaged(self, name: str) -> bool:
         return name in self.offers and self.offers[name].copy.state is State.DAMAGED
@@ -58,7 +58,7 @@ class SnapshotSeries:
     def _intact(self) -> list[Sidecar]:
         return [sidecar for sidecar in self.good if not self._is_damaged(sidecar.name)]
 
-    def _since_the_restore(self, snapshots: Sequence[Sidecar]) -> int:
+    def _count_since_restore(self, snapshots: Sequence[Sidecar]) -> int:
         """Count those that are of the first one's log.
 
         Metadata files show no restore without a bump if it has caught up by the next snapshot. Content does.

@@ -21,15 +21,17 @@ Planner = Callable[[Way, Situation, str], Way | None]
 
 
 def with_blocked_restores(
-    s: Situation, ways: Sequence[Way], histories: tuple[Choice, ...], planner: Planner
+    situation: Situation, ways: Sequence[Way], histories: tuple[Choice, ...], planner: Planner
 ) -> tuple[list[Way], tuple[Choice, ...]]:
     """Return the ways and the histories, with the restores that only predictions hold up."""
-    disk_faults = [problem for host in hosts_of(s) for problem in s.on(host) if Need.WRITE_DATA in problem.prevents]
-    obstacles = [*blockers(s), *disk_faults]
-    doubts_data = any(Need.TRUST_DATA in s.analysis.prevented_by(problem) for problem in obstacles)
-    if not obstacles or doubts_data or moved_hosts(s.facts):  # a move has its own restore
+    disk_faults = [
+        problem for host in hosts_of(situation) for problem in situation.on(host) if Need.WRITE_DATA in problem.prevents
+    ]
+    obstacles = [*blockers(situation), *disk_faults]
+    doubts_data = any(Need.TRUST_DATA in situation.analysis.prevented_by(problem) for problem in obstacles)
+    if not obstacles or doubts_data or moved_hosts(situation.facts):  # a move has its own restore
         return list(ways), histories
-    if_fit = s.without(obstacles)
+    if_fit = situation.without(obstacles)
     remedies = dict.fromkeys(by_hand(problem.remedy) for problem in obstacles)
 
     def offer(way: Way, name: str) -> Way | None:
@@ -52,8 +54,8 @@ def with_blocked_restores(
     for choice in choices(if_fit):
         if blocked := offer(choice.way, choice.name):
             by_name[choice.name] = replace(choice, way=blocked)
-    return [first, *sorted(by_id.values(), key=_order)], tuple(by_name.values())
+    return [first, *sorted(by_id.values(), key=_sort_key)], tuple(by_name.values())
 
 
-def _order(way: Way) -> tuple[Rank, int]:
+def _sort_key(way: Way) -> tuple[Rank, int]:
     return way.rank, list(WAYS).index(way.id)

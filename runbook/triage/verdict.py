@@ -29,7 +29,7 @@ from runbook.triage.way import Way
 from runbook.triage.ways.restoring import blockers
 from runbook.triage.ways.salvage import is_all_that_is_left
 
-_NARROW = 80
+_NARROW_COLUMNS = 80
 _ROWS_IF_HEALTHY = 12
 _NOTES = ("hosts-not-visited", "host-ignored", "nodes-unread", "newer-versions", "facts-not-saved")
 """The warnings that do not concern the data. They stand above the verdict, and all others end the screen."""
@@ -88,17 +88,17 @@ class Answer:
 
     def fitted(self) -> list[str]:
         """Return the fullest form that fits, or else one whose verdict does. A pipe gets a narrow terminal's form."""
-        narrow = replace(self.screen, columns=self.screen.columns or _NARROW)
-        forms = [replace(self, screen=narrow, saving=saving) for saving in Saving]
+        narrow = replace(self.screen, columns=self.screen.columns or _NARROW_COLUMNS)
+        forms = [replace(self, screen=narrow, saving=brevity) for brevity in Saving]
         rows = narrow.room if self.s.faults or self.s.cluster.deletions else _ROWS_IF_HEALTHY
-        whole = (form for form in forms[:-1] if narrow.rows(form.lines()) <= rows)
-        partly = (form for form in forms if narrow.rows(form.verdict()) <= narrow.room)
-        chosen = next(whole, None) or next(partly, forms[-2])
+        fitting_whole = (form for form in forms[:-1] if narrow.rows(form.lines()) <= rows)
+        fitting_verdict = (form for form in forms if narrow.rows(form.verdict()) <= narrow.room)
+        chosen = next(fitting_whole, None) or next(fitting_verdict, forms[-2])
         return replace(chosen, screen=self.screen).lines()
 
     def lines(self) -> list[str]:
         """Return the table, what matters less, and the verdict."""
-        lines = [*evidence.table(self.s), *self._details(), *self._gaps(), *self._asides(_NOTES)]
+        lines = [*evidence.table(self.s), *self._details(), *self._format_gaps(), *self._format_notes_and_risks(_NOTES)]
         if self.saving < Saving.LOGS:
             lines.append("")
         return [*lines, *self.verdict()]
@@ -106,46 +106,50 @@ class Answer:
     def explained(self, facts_file: str) -> list[str]:
         """Return all evidence and all options, and then the whole verdict."""
         above = evidence.explanation(self.s, self.ways[1:], self.histories, facts_file, self.screen)
-        notes = list(self._asides((*_NOTES, _IN_THE_TABLE)))
+        notes = list(self._format_notes_and_risks((*_NOTES, _IN_THE_TABLE)))
         return [*above, *evidence.copies(self.s.cluster, self.screen), "", *notes, *self.verdict(options_above=True)]
 
     def verdict(self, *, options_above: bool = False) -> Iterator[str]:
         """Yield the part that begins with ``Verdict:``."""
-        s = self.s
+        situation = self.s
         way = self.ways[0]
-        yield from self._said("Verdict:", f"{self._title()}. No host was changed.")
-        yield from self._said("State:", _lost_quorum(s.cluster))
-        yield from self._findings([*self._pressing_risks(), *s.faults])
+        yield from self._format_labelled("Verdict:", f"{self._title()}. No host was changed.")
+        yield from self._format_labelled("State:", _describe_lost_quorum(situation.cluster))
+        yield from self._format_findings([*self._pressing_risks(), *situation.faults])
         if way.id is not Cure.NOTHING:
-            yield from self._said("Why:", way.remark if s.faults and not options_above else way.why)
-        yield from self._said("Untried:", *(gap.why for gap in s.analysis.not_checked if gap.id == REFUSED_WRITE))
-        yield from self._said("Source:", way.source)
+            yield from self._format_labelled("Why:", way.remark if situation.faults and not options_above else way.why)
+        yield from self._format_labelled(
+            "Untried:", *(gap.why for gap in situation.analysis.not_checked if gap.id == REFUSED_WRITE)
+        )
+        yield from self._format_labelled("Source:", way.source)
         changes_hosts = way.id not in (Cure.NOTHING, Cure.INVESTIGATE)
         if changes_hosts and self.saving < Saving.OUTAGE:
-            yield from self._said("Outage:", way.outage)
-        yield from self._next()
+            yield from self._format_labelled("Outage:", way.outage)
+        yield from self._format_next_steps()
         if changes_hosts:
-            yield from self._said("Lost:", way.loses)
+            yield from self._format_labelled("Lost:", way.loses)
         if not options_above:
-            yield from self._options()
-        yield from self._newer()
-        yield from self._unread()
-        yield from self._deletion()
-        yield from self._said("Warning:", *(text for id_, text in self.warnings if id_ not in (*_NOTES, _IN_THE_TABLE)))
+            yield from self._format_options()
+        yield from self._format_newer_copies()
+        yield from self._format_unread_files()
+        yield from self._format_deletion()
+        yield from self._format_labelled(
+            "Warning:", *(text for warning_id, text in self.warnings if warning_id not in (*_NOTES, _IN_THE_TABLE))
+        )
 
-    def _said(self, label: str, *texts: str) -> Iterator[str]:
+    def _format_labelled(self, label: str, *texts: str) -> Iterator[str]:
         for text in texts:
             yield from self.screen.labelled(label, printable(text), LABEL)
 
     def _title(self) -> str:
         title = WAYS[self.ways[0].id].title
         is_no_cure = restore_is_no_cure(self.s)
-        c = self.s.cluster
-        if self.ways[0].id is Cure.NOTHING and c.unexplained:
+        cluster = self.s.cluster
+        if self.ways[0].id is Cure.NOTHING and cluster.unexplained:
             return f"{title} yet; the cluster works, but a copy has writes that it lacks"
-        if self.ways[0].id is Cure.NOTHING and c.log_lacks_writes:
+        if self.ways[0].id is Cure.NOTHING and cluster.log_lacks_writes:
             return f"{title} now; the cluster works, but no host may join it"
-        if is_no_cure and c.log_lacks_writes:
+        if is_no_cure and cluster.log_lacks_writes:
             return f"{title}; do not restore a backup"
         if self.ways[0].id is Cure.NOTHING:
             return f"{title}; no fault was found"
@@ -154,173 +158,192 @@ class Answer:
 
     def _details(self) -> Iterator[str]:
         """Yield what neither the table nor a finding says of a member's data."""
-        s = self.s
-        said = [*(one.evidence for one in s.analysis.roots), *(gap.why for gap in s.analysis.not_checked)]
-        left = [m for m in s.hosts if m.why not in ("", NOT_NAMED) and not any(m.why in text for text in said)]
-        left = [m for m in left if not s.cluster.failed_login(m)]
-        with_cause = {one.host for one in s.faults}
+        situation = self.s
+        shown_texts = [
+            *(problem.evidence for problem in situation.analysis.roots),
+            *(gap.why for gap in situation.analysis.not_checked),
+        ]
+        left = [
+            member
+            for member in situation.hosts
+            if member.why not in ("", NOT_NAMED) and not any(member.why in text for text in shown_texts)
+        ]
+        left = [member for member in left if not situation.cluster.failed_login(member)]
+        with_cause = {fault.host for fault in situation.faults}
         if self.saving >= Saving.LOGS:
-            left = [m for m in left if m.name not in with_cause]
-        details = merged((m.name, f"{m.name}: {m.why}") for m in left if m.data is not Data.MISSING)
-        if not s.cluster.serves_its_data:
-            details += evidence.set_aside(s.cluster)
+            left = [member for member in left if member.name not in with_cause]
+        details = merged(
+            (member.name, f"{member.name}: {member.why}") for member in left if member.data is not Data.MISSING
+        )
+        if not situation.cluster.serves_its_data:
+            details += evidence.set_aside(situation.cluster)
         for detail in details:
             yield from self.screen.wrapped(detail, "", "  ")
 
-    def _gaps(self) -> Iterator[str]:
+    def _format_gaps(self) -> Iterator[str]:
         gaps = [gap for gap in self.s.analysis.not_checked if gap.id != REFUSED_WRITE]
         parts = merged((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
         backups = [copy for copy in self.s.cluster.copies if copy.kind is Kind.BACKUP]
         if unread := sum(copy.count for copy in backups if copy.state is State.UNREAD):
             parts.append(f"{plural(unread, 'unread file')} among the backups")
-        if usual := listed(name for id_, name in _USUAL_GAPS.items() if any(gap.id == id_ for gap in gaps)):
+        if usual := listed(name for gap_id, name in _USUAL_GAPS.items() if any(gap.id == gap_id for gap in gaps)):
             parts.append(usual)
         others = [way for way in self.ways[1:] if way.open and way.id is not Cure.INVESTIGATE]
         hint = f"For {'all options' if others else 'details'}, add --explain."
         yield from self.screen.wrapped(f"Not checked: {'; '.join(parts)}. {hint}" if parts else hint, "", "  ")
 
-    def _asides(self, notes: Sequence[str]) -> Iterator[str]:
-        yield from self._said("Note:", *(text for id_, text in self.warnings if id_ in notes))
+    def _format_notes_and_risks(self, notes: Sequence[str]) -> Iterator[str]:
+        yield from self._format_labelled("Note:", *(text for warning_id, text in self.warnings if warning_id in notes))
         in_verdict = [*self._pressing_risks(), *self.s.faults]
-        risks = [one for one in self.s.analysis.roots if one not in in_verdict]
-        yield from self._findings(risks, with_remedies=self.saving < Saving.RISKS)
+        risks = [problem for problem in self.s.analysis.roots if problem not in in_verdict]
+        yield from self._format_findings(risks, with_remedies=self.saving < Saving.RISKS)
 
     def _pressing_risks(self) -> list[Problem]:
         """Return the risks that belong in the verdict. Beside a fault: those of etcd, of workers, or of its steps."""
-        s = self.s
+        situation = self.s
         asked_for = {step.note for step in self.ways[0].steps}
-        risks = [one for one in s.analysis.roots if not one.is_fault]
-        ids = {one.id for one in risks if not s.faults or one.remedy in asked_for or s.facts.is_worker(one.host)}
-        return [one for one in risks if one.id in ids or one.cause.layer is Layer.ETCD]
+        risks = [problem for problem in situation.analysis.roots if not problem.is_fault]
+        ids = {
+            risk.id
+            for risk in risks
+            if not situation.faults or risk.remedy in asked_for or situation.facts.is_worker(risk.host)
+        }
+        return [risk for risk in risks if risk.id in ids or risk.cause.layer is Layer.ETCD]
 
-    def _findings(self, problems: Sequence[Problem], *, with_remedies: bool = True) -> Iterator[str]:
+    def _format_findings(self, problems: Sequence[Problem], *, with_remedies: bool = True) -> Iterator[str]:
         """Yield the findings. Those that have the same remedy share it."""
         for group in grouped(findings(problems), self._remedies):
             for finding in group:
                 seen = self._evidence(finding)
                 seen[-1] += f" [{finding[0].id}]"
-                yield from self._said("Cause:" if finding[0].is_fault else "Risk:", *seen)
+                yield from self._format_labelled("Cause:" if finding[0].is_fault else "Risk:", *seen)
             if with_remedies:
-                yield from self._said("Remedy:", *self._remedies(group[0]))
-                yield from self._commands(self._own_steps([one for finding in group for one in finding]))
+                yield from self._format_labelled("Remedy:", *self._remedies(group[0]))
+                yield from self._format_commands(
+                    self._remedy_steps([problem for finding in group for problem in finding])
+                )
 
     def _evidence(self, finding: Finding) -> list[str]:
         seen = evidence_of(finding, all_figures=self.saving < Saving.FIGURES)
         for problem in finding:
             quote = printable(problem.quote)
-            short = _cut(quote, _LONGEST_QUOTE.get(self.saving, 4000))
+            short = _shorten_quote(quote, _LONGEST_QUOTE.get(self.saving, 4000))
             if problem.subject not in problem.evidence.replace(problem.quote, short):
                 short += f" (about {problem.subject})"
             seen = [text.replace(quote, short) for text in seen]
         return seen
 
     def _remedies(self, finding: Finding) -> tuple[str, ...]:
-        return tuple(merged((one.host, remedy) for one in finding if (remedy := _remedy(one, self.ways[0]))))
+        return tuple(
+            merged((problem.host, remedy) for problem in finding if (remedy := _describe_remedy(problem, self.ways[0])))
+        )
 
-    def _own_steps(self, problems: Sequence[Problem]) -> list[NextStep]:
+    def _remedy_steps(self, problems: Sequence[Problem]) -> list[NextStep]:
         """Return the commands that belong to remedies which are a person's work."""
         steps = []
-        for one in problems:
-            for step in one.steps:
-                if step in self.ways[0].steps or not (one.cured_by or isinstance(step, Look)):
-                    steps.append(NextStep(step.command) if step.note in one.remedy else step)
+        for problem in problems:
+            for step in problem.steps:
+                if step in self.ways[0].steps or not (problem.cured_by or isinstance(step, Look)):
+                    steps.append(NextStep(step.command) if step.note in problem.remedy else step)
         steps = list(dict.fromkeys(steps))
         looks = [step for step in steps if isinstance(step, Look)]
         if self.saving >= Saving.LOGS:
             return [step for step in steps if step not in looks]
         return [step for step in steps if self.saving < Saving.NOTES or step not in looks[1:]]
 
-    def _next(self) -> Iterator[str]:
+    def _format_next_steps(self) -> Iterator[str]:
         """Yield the recommendation's steps, without those that stand beside their findings."""
         way = self.ways[0]
         roots = self.s.analysis.roots
-        remedies = {one.remedy for one in roots if _remedy(one, way)}
-        shown = {step for one in roots for step in one.steps}
+        remedies = {problem.remedy for problem in roots if _describe_remedy(problem, way)}
+        shown = {step for problem in roots for step in problem.steps}
         steps = [step for step in way.steps if step not in shown and step.note not in remedies]
         if not steps:
             return
         label = "Next:" if steps[0] == way.steps[0] else "Then:"
         if work := [step for step in steps if not isinstance(step, Again)]:
-            yield from (label, *self._commands(work))
+            yield from (label, *self._format_commands(work))
         if work != steps and not self.histories:
-            yield from self._said("Then:" if work else label, "run triage again")
+            yield from self._format_labelled("Then:" if work else label, "run triage again")
 
-    def _commands(self, steps: Iterable[NextStep]) -> list[str]:
+    def _format_commands(self, steps: Iterable[NextStep]) -> list[str]:
         if self.saving >= Saving.NOTES:
             steps = [NextStep(step.command) if step.verb in ("init", "preview", "run") else step for step in steps]
         return commands([step for step in steps if not isinstance(step, Again)], self.screen, "  ")
 
-    def _options(self) -> Iterator[str]:
+    def _format_options(self) -> Iterator[str]:
         """Yield the options that only a person can choose."""
-        for one in self.histories:
-            label = "Either:" if one is self.histories[0] else "Or:"
-            yield from self._option(label, f"keep the data of {evidence.summary(one.history)}", one.way)
+        for choice in self.histories:
+            label = "Either:" if choice is self.histories[0] else "Or:"
+            yield from self._format_option(label, f"keep the data of {evidence.summary(choice.history)}", choice.way)
         for way in offered(self.s, self.ways):
             title = WAYS[way.id].title
             if way.id is Cure.READDRESS and way.source:
                 title += f" by a restore of {way.source}"
-            yield from self._option("Or:", f"{title} ({way.why_not})", way)
+            yield from self._format_option("Or:", f"{title} ({way.why_not})", way)
 
-    def _newer(self) -> Iterator[str]:
+    def _format_newer_copies(self) -> Iterator[str]:
         """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""
-        rivals = [one for one in self.newer if one.copy.source in self.s.cluster.undecided]
-        for one in rivals:
-            yield from self._said("Either:" if one is rivals[0] else "Or:", f"restore {one.copy}")
-            yield from self._commands(one.way.steps if one.way else ())
+        rivals = [option for option in self.newer if option.copy.source in self.s.cluster.undecided]
+        for option in rivals:
+            yield from self._format_labelled("Either:" if option is rivals[0] else "Or:", f"restore {option.copy}")
+            yield from self._format_commands(option.way.steps if option.way else ())
         remaining = self.newer[len(rivals) :]
         if not remaining:
             return
         best, *others = remaining
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
-        yield from self._said("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
+        yield from self._format_labelled("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
         if best.way:
-            steps = _before_the_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
-            yield from self._commands(step for step in steps if step not in self.ways[0].steps)
-        yield from self._said("Newer:", listed(map(_with_its_plan, others)))
+            steps = _steps_before_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
+            yield from self._format_commands(step for step in steps if step not in self.ways[0].steps)
+        yield from self._format_labelled("Newer:", listed(map(_describe_with_plan, others)))
 
-    def _unread(self) -> Iterator[str]:
+    def _format_unread_files(self) -> Iterator[str]:
         """Yield the files that stayed unread, although they may have other writes."""
         files = []
         for copy in self.s.cluster.copies:
             if copy.in_doubt:
                 files.append(f"{copy.source} and {copy.count - 1} more like it" if copy.count > 1 else copy.source)
         if files:
-            yield from self._said("Unread:", f"{listed(files)}. To compare such a file, name it with --snapshot")
+            yield from self._format_labelled(
+                "Unread:", f"{listed(files)}. To compare such a file, name it with --snapshot"
+            )
 
-    def _option(self, label: str, what: str, way: Way) -> Iterator[str]:
+    def _format_option(self, label: str, what: str, way: Way) -> Iterator[str]:
         if not way.open:
-            yield from self._said(label, f"{what}. It has no plan: {way.why}")
+            yield from self._format_labelled(label, f"{what}. It has no plan: {way.why}")
         elif self.saving < Saving.OTHER_STEPS:
-            yield from self._said(label, f"{what}. That loses {way.loses}")
-            yield from self._commands(step for step in way.steps if step not in self.ways[0].steps)
+            yield from self._format_labelled(label, f"{what}. That loses {way.loses}")
+            yield from self._format_commands(step for step in way.steps if step not in self.ways[0].steps)
         else:
-            first = _before_the_plan(way)
+            first = _steps_before_plan(way)
             names_plan = way.plan and not (first and self.saving >= Saving.OTHER_PLANS)
             plan = f"Its plan is {way.plan}; " if names_plan else ""
-            yield from self._said(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
+            yield from self._format_labelled(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
             if names_plan:
-                yield from self._commands(first)
+                yield from self._format_commands(first)
 
-    def _deletion(self) -> Iterator[str]:
+    def _format_deletion(self) -> Iterator[str]:
         """Yield a deletion that is no fault. Its commands wait until no fault is left."""
         burst = to_undo(self.s.cluster.deletions)
         if not burst or self.s.cluster.lacks_object:
             return
         if self.ways[0].id is not Cure.NOTHING:
-            yield from self._said("Also:", f"{described(burst)}; --explain shows whether that can be undone")
+            yield from self._format_labelled("Also:", f"{described(burst)}; --explain shows whether that can be undone")
             return
-        yield from self._said("But:", described(burst))
-        if gently := _first_open(self.ways, Cure.UNDELETE):
+        yield from self._format_labelled("But:", described(burst))
+        if undelete := _first_open(self.ways, Cure.UNDELETE):
             yield from self.screen.wrapped("If that was an accident, this undoes it, with no outage:")
-            yield from self._commands(gently.steps[:1])
-            yield from self._said("Lost:", gently.loses)
-        elif undo := _first_open(self.ways, Cure.POINT, Cure.SNAPSHOT):
+            yield from self._format_commands(undelete.steps[:1])
+            yield from self._format_labelled("Lost:", undelete.loses)
+        elif restore := _first_open(self.ways, Cure.POINT, Cure.SNAPSHOT):
             yield from self.screen.wrapped("If that was an accident, this restore undoes it:")
-            yield from self._commands(undo.steps)
-            yield from self._said("Lost:", undo.loses)
+            yield from self._format_commands(restore.steps)
+            yield from self._format_labelled("Lost:", restore.loses)
 
 
-def _with_its_plan(newer: Newer) -> str:
+def _describe_with_plan(newer: Newer) -> str:
     """A plan that needs a fetch first is not named without that command."""
     place = newer_copies.place(newer.copy.source, other_cluster=newer.other_cluster)
     if newer.way and newer.way.plan and not newer.copy.unplanned_host:
@@ -328,7 +351,7 @@ def _with_its_plan(newer: Newer) -> str:
     return place
 
 
-def _before_the_plan(way: Way) -> list[NextStep]:
+def _steps_before_plan(way: Way) -> list[NextStep]:
     """Return the steps without which a way's plan must not be run."""
     return list(takewhile(lambda step: shlex.quote(way.plan) not in step.command, way.steps))
 
@@ -337,57 +360,64 @@ def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
     return next((way for way in ways if way.open and way.id in ids), None)
 
 
-def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
+def offered(situation: Situation, ways: Sequence[Way]) -> list[Way]:
     """Return the options that spare a person the remedy, or that are left if a dead host stays dead."""
     first, *others = ways
-    found = [_first_open(others, Cure.REVERT)]
+    options = [_first_open(others, Cure.REVERT)]
     if first.id is Cure.INVESTIGATE:
-        found += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
-        if is_all_that_is_left(s):
-            found.append(_first_open(others, Cure.SALVAGE))
-        elif blockers(s) and not restore_is_no_cure(s):
-            found.append(_first_open([way for way in others if way.blocked_by], *RESTORES))
-    elif first.id is Cure.RESTART and _has_dead_host(s.cluster):
-        found.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
-    if s.cluster.log_lacks_writes and first.id is Cure.NOTHING:
-        found.append(_first_open(others, Cure.SURVIVOR))
-    return [way for way in found if way]
+        options += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
+        if is_all_that_is_left(situation):
+            options.append(_first_open(others, Cure.SALVAGE))
+        elif blockers(situation) and not restore_is_no_cure(situation):
+            options.append(_first_open([way for way in others if way.blocked_by], *RESTORES))
+    elif first.id is Cure.RESTART and _has_dead_host(situation.cluster):
+        options.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
+    if situation.cluster.log_lacks_writes and first.id is Cure.NOTHING:
+        options.append(_first_open(others, Cure.SURVIVOR))
+    return [way for way in options if way]
 
 
 def _has_dead_host(cluster: Cluster) -> bool:
     return any(member.node.host in cluster.silent_hosts and not member.serves for member in cluster.members)
 
 
-def _remedy(one: Problem, way: Way) -> str:
+def _describe_remedy(problem: Problem, way: Way) -> str:
     """Return the remedy, and what the plan does of it; "" if the recommended restore is the remedy."""
-    if command := one.details.get(COMMAND):  # it gets a line of its own, which is never wrapped
-        return one.remedy.removesuffix(f": {command}")
-    if one.is_fault and one.cured_by and not one.prevents:
-        if way.source and way.id in one.cured_by:
+    if command := problem.details.get(COMMAND):  # it gets a line of its own, which is never wrapped
+        return problem.remedy.removesuffix(f": {command}")
+    if problem.is_fault and problem.cured_by and not problem.prevents:
+        if way.source and way.id in problem.cured_by:
             return ""
-        if way.plan and one.is_only_retried:
-            return f"{one.remedy}, unless that is done; the plan does not do that"
+        if way.plan and problem.is_only_retried:
+            return f"{problem.remedy}, unless that is done; the plan does not do that"
         if way.plan:  # by hand, it would lack a plan's checks
-            return one.remedy + ("; the plan does that" if way.id in one.cured_by else "; first run the plan")
-    if way.plan and way.id is Cure.REVERT and one.is_fault and one.service in COMPONENTS:
-        return f"{one.remedy}; or run the plan"
-    return one.remedy
+            return problem.remedy + ("; the plan does that" if way.id in problem.cured_by else "; first run the plan")
+    if way.plan and way.id is Cure.REVERT and problem.is_fault and problem.service in COMPONENTS:
+        return f"{problem.remedy}; or run the plan"
+    return problem.remedy
 
 
-def _cut(text: str, most: int) -> str:
+def _shorten_quote(text: str, max_length: int) -> str:
     """Cut out the middle: a log's line names its subject first, and has the error at its end."""
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
-    head_length = most * 2 // 5
-    tail_length = most * 3 // 5 - len(" … ")
+    head_length = max_length * 2 // 5
+    tail_length = max_length * 3 // 5 - len(" … ")
     return f"{text[:head_length].rstrip()} … {text[-tail_length:].lstrip()}"
 
 
-def _lost_quorum(c: Cluster) -> str:
+def _describe_lost_quorum(cluster: Cluster) -> str:
     """Return a sentence if several members certainly have no quorum. Those that were not seen might have one."""
-    unseen = [m for m in c.voting if m.silent and m.started]
-    if c.quorum or c.voters < 2 or c.runs_elsewhere or c.dispute or c.no_plan or len(unseen) >= c.majority:
+    unseen = [member for member in cluster.voting if member.silent and member.started]
+    if (
+        cluster.quorum
+        or cluster.voters < 2
+        or cluster.runs_elsewhere
+        or cluster.dispute
+        or cluster.no_plan
+        or len(unseen) >= cluster.majority
+    ):
         return ""
-    if not c.roster:  # a manifest names only the members that joined before its own
+    if not cluster.roster:  # a manifest names only the members that joined before its own
         return "no quorum was seen, and etcd's member list could not be read"
-    return f"the cluster has no quorum, which needs {c.majority} of its {c.voters} members"
+    return f"the cluster has no quorum, which needs {cluster.majority} of its {cluster.voters} members"

@@ -32,7 +32,9 @@ def warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     """Yield ID and text of each warning."""
     cluster = situation.cluster
     yield from cluster.notes
-    empty = [m for m in cluster.members if m.data is Data.EMPTY and not situation.process(m).is_fenced]
+    empty = [
+        member for member in cluster.members if member.data is Data.EMPTY and not situation.process(member).is_fenced
+    ]
     if empty:
         yield "empty-cluster", _describe_empty_cluster(situation, empty)
     if snapshot := cluster.empty_snapshot:
@@ -50,8 +52,8 @@ def warnings(situation: Situation) -> Iterator[tuple[str, str]]:
         text = f"a run has kept a snapshot of revision {cluster.kept.revision}, {cluster.kept.url}"
         yield "run-kept-snapshot", f"{text}; do not `finish` that run yet, and give any newer backup with --snapshot"
     if not cluster.copies:
-        yield from _by_revisions(cluster)
-    yield from _of_deletions(situation)
+        yield from _warn_by_revisions(cluster)
+    yield from _warn_of_deletions(situation)
 
 
 def _describe_empty_cluster(situation: Situation, empty: list[Member]) -> str:
@@ -74,16 +76,16 @@ def _describe_missing_config(cluster: Cluster) -> str:
     return text
 
 
-def _by_revisions(c: Cluster) -> Iterator[tuple[str, str]]:
+def _warn_by_revisions(cluster: Cluster) -> Iterator[tuple[str, str]]:
     """The saved facts of an older release have no ranking."""
-    highest = max((m.revision for m in c.members), default=0)
-    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > highest:
+    highest = max((member.revision for member in cluster.members), default=0)
+    if cluster.survivor and not cluster.quorum and (cluster.snapshot.revision or 0) > highest:
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
-    newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
-    for data in c.set_aside:
-        if not c.other_source and data.revision > newest:
-            said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
-            yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
+    newest = max((member.revision for member in cluster.members if member.data is not Data.EMPTY), default=0)
+    for data in cluster.set_aside:
+        if not cluster.other_source and data.revision > newest:
+            text = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
+            yield "set-aside-newer", f"{text}; to use it instead, restore {data.url}"
 
 
 def _has_repair_kept_history(cluster: Cluster) -> bool:
@@ -91,20 +93,24 @@ def _has_repair_kept_history(cluster: Cluster) -> bool:
     return saved_since is not None and any(saved_since < deletion.revision for deletion in cluster.deletions)
 
 
-def _of_deletions(s: Situation) -> Iterator[tuple[str, str]]:
-    c = s.cluster
-    if window_closes(c) and not all(snapshot_reaches(c, one) for one in to_undo(c.deletions)):
-        said = "after the next compaction, within minutes, undoing the deletion needs a snapshot"
-        if not keeper(s):
-            said += "; no host has both verified data and room for a copy of it, so a restart or renewal keeps none"
-        elif s.faults:
-            said += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
-        yield "window-closes", said
-    elif not window_closes(c) and _has_repair_kept_history(c):
-        said = "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`"
-        yield "window-closes", said
-    undone = to_undo(c.deletions)
-    if earlier := [one for one in c.deletions if one.revision < undone[0].revision]:
-        said = listed(f"{one.target} at {one.time or f'revision {one.revision}'}" for one in earlier[-5:])
+def _warn_of_deletions(situation: Situation) -> Iterator[tuple[str, str]]:
+    cluster = situation.cluster
+    if window_closes(cluster) and not all(
+        snapshot_reaches(cluster, deletion) for deletion in to_undo(cluster.deletions)
+    ):
+        text = "after the next compaction, within minutes, undoing the deletion needs a snapshot"
+        if not keeper(situation):
+            text += "; no host has both verified data and room for a copy of it, so a restart or renewal keeps none"
+        elif situation.faults:
+            text += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
+        yield "window-closes", text
+    elif not window_closes(cluster) and _has_repair_kept_history(cluster):
+        text = "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`"
+        yield "window-closes", text
+    undone = to_undo(cluster.deletions)
+    if earlier := [deletion for deletion in cluster.deletions if deletion.revision < undone[0].revision]:
+        text = listed(
+            f"{deletion.target} at {deletion.time or f'revision {deletion.revision}'}" for deletion in earlier[-5:]
+        )
         advice = "to get one back too, name it after before-delete: in the plan"
-        yield "more-deletions", f"earlier deletions ({len(earlier)}) stay as they are, most recently {said}; {advice}"
+        yield "more-deletions", f"earlier deletions ({len(earlier)}) stay as they are, most recently {text}; {advice}"

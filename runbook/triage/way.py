@@ -105,14 +105,14 @@ class WayOut(ABC):
     """Whether it is closed if the hosts' settings do not show etcd's members."""
 
     @abstractmethod
-    def judge(self, s: Situation) -> Way:
+    def judge(self, situation: Situation) -> Way:
         """Return whether the way is open, how urgent it is, and what it loses."""
 
-    def work(self, s: Situation) -> Work:
+    def work(self, situation: Situation) -> Work:
         """Return the entries of the open way's repair plan, and what only a person can do."""
         return Work()
 
-    def stops_empty_cluster(self, s: Situation, way: Way) -> bool:
+    def stops_empty_cluster(self, situation: Situation, way: Way) -> bool:
         """Return True if its plan can run at once, and makes a fence needless."""
         return False
 
@@ -135,47 +135,51 @@ ONLY_EDITS = "no data; only the later edits of these manifests"
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 
 
-def started_unverified(way: Way, s: Situation) -> list[Member]:
+def started_unverified(way: Way, situation: Situation) -> list[Member]:
     """Return the members that an open way brings into service on data of their own that was not verified."""
     if way.id not in STARTING:
         return []
-    return [m for m in s.cluster.members if m.data is Data.UNKNOWN and not (m.silent or m.answers)]
+    return [
+        member
+        for member in situation.cluster.members
+        if member.data is Data.UNKNOWN and not (member.silent or member.answers)
+    ]
 
 
-def with_proven_loss(way: Way, s: Situation) -> Way:
+def with_proven_loss(way: Way, situation: Situation) -> Way:
     """Say on what it depends that a way loses nothing, unless that is proven."""
-    c = s.cluster
-    only_writes_files = c.needs_restore and way.id in (Cure.RENEW, Cure.REISSUE)
-    starts = way.id in STARTING and way.loses in (WayOut.lost, ONLY_EDITS) and not (c.quorum or only_writes_files)
-    if starts and (writes := newer_writes(c, c.survivor)):
+    cluster = situation.cluster
+    only_writes_files = cluster.needs_restore and way.id in (Cure.RENEW, Cure.REISSUE)
+    starts = way.id in STARTING and way.loses in (WayOut.lost, ONLY_EDITS) and not (cluster.quorum or only_writes_files)
+    if starts and (writes := newer_writes(cluster, cluster.survivor)):
         edits = "; also the later edits of these manifests" if way.loses == ONLY_EDITS else ""
         return replace(way, loses=f"{writes}: they stay there, but etcd starts without them{edits}")
-    if way.loses == WayOut.lost and (members := started_unverified(way, s)):
-        hint = "; --deep checks that" if any(m.unread for m in members) else ""
+    if way.loses == WayOut.lost and (members := started_unverified(way, situation)):
+        hint = "; --deep checks that" if any(member.unread for member in members) else ""
         return replace(way, loses=f"nothing, if the data of {names(members)} is intact{hint}")
     return way
 
 
-def newer_writes(c: Cluster, source: str) -> str:
+def newer_writes(cluster: Cluster, source: str) -> str:
     """Name the writes in other copies that this source lacks; "" if none is known."""
     places = []
-    for copy in c.newer_than(source):
-        if c.dispute and copy.kind is Kind.MEMBER:  # the other side of a split brain is named as that
+    for copy in cluster.newer_than(source):
+        if cluster.dispute and copy.kind is Kind.MEMBER:  # the other side of a split brain is named as that
             continue
-        places.append(newer_copies.place(copy.source, other_cluster=c.is_stranger(copy, source)))
+        places.append(newer_copies.place(copy.source, other_cluster=cluster.is_stranger(copy, source)))
     return f"the newer writes in {some(places, 2)}" if places else ""
 
 
-def against_old_data(s: Situation) -> list[str]:
+def against_old_data(situation: Situation) -> list[str]:
     """Return the work that keeps etcd from serving data that needs a restore, once it has valid certificates."""
-    if not s.cluster.needs_restore:
+    if not situation.cluster.needs_restore:
         return []
     work = []
-    for m in s.cluster.members:
-        process = s.process(m)
+    for member in situation.cluster.members:
+        process = situation.process(member)
         stays_down = process.is_stopped and (process.is_switched_off or process.is_fenced or process.moved_manifest)
-        if not (stays_down or m.broken):
-            work.append(stop_etcd(s, m, "with new certificates, it would serve its old data"))
+        if not (stays_down or member.broken):
+            work.append(stop_etcd(situation, member, "with new certificates, it would serve its old data"))
     return work
 
 
@@ -184,27 +188,27 @@ def by_hand(work: str) -> NextStep:
     return NextStep("", work)
 
 
-def stop_etcd(s: Situation, m: Member, why: str) -> str:
+def stop_etcd(situation: Situation, member: Member, why: str) -> str:
     """Return the work of stopping a member, with the commands for its host."""
-    work = f"stop etcd on {m.name}: {why}"
-    halt = s.process(m).halt
+    work = f"stop etcd on {member.name}: {why}"
+    halt = situation.process(member).halt
     return f"{work}; there, type `{'; '.join(halt)}`" if halt else work
 
 
 def said(problems: Iterable[Problem]) -> str:
     """Join the evidence of problems."""
-    return "; ".join(one.evidence for one in problems)
+    return "; ".join(problem.evidence for problem in problems)
 
 
-def entry(kind: type[Repair], s: Situation, m: Member, then_start: tuple[str, ...] = ()) -> Repair:
+def entry(kind: type[Repair], situation: Situation, member: Member, then_start: tuple[str, ...] = ()) -> Repair:
     """Return a repair of one host. A moved manifest returns only where etcd is meant to run."""
-    process = s.process(m)
+    process = situation.process(member)
     moved = process.moved_manifest if kind.revives_etcd else ""
-    return kind(m.name, moved, process.config_file, then_start=then_start)
+    return kind(member.name, moved, process.config_file, then_start=then_start)
 
 
 def of_separate_clusters(members: Sequence[Member]) -> tuple[Loss, ...]:
     """Return what is lost with the data of those members that have a cluster of their own."""
-    empty = tuple(m.name for m in members if m.data is Data.EMPTY)
-    other = tuple(m.name for m in members if m.data is Data.FOREIGN)
+    empty = tuple(member.name for member in members if member.data is Data.EMPTY)
+    other = tuple(member.name for member in members if member.data is Data.FOREIGN)
     return tuple(loss for loss in (Loss("empty-cluster", empty), Loss("other-cluster", other)) if loss.members)

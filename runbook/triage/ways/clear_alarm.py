@@ -18,30 +18,36 @@ class ClearAlarms(WayOut):
     lost = "old revisions"
     needs = frozenset({Need.WRITE_DATA})
 
-    def judge(self, s: Situation) -> Way:
-        c = s.cluster
-        if not c.alarms:
+    def judge(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        if not cluster.alarms:
             return self.closed("no member reports an alarm")
-        if c.disputed or any(m.blamed or m.data is Data.CORRUPT for m in c.members):
+        if cluster.disputed or any(member.blamed or member.data is Data.CORRUPT for member in cluster.members):
             return self.closed("the members have different data; clearing the alarm would hide that")
-        if not c.serves_its_data:
+        if not cluster.serves_its_data:
             return self.closed("that needs a quorum of members with intact data")
         return self.opened(
             Rank.NEEDED_FIRST,
-            f"etcd refuses writes because of the alarm {' and '.join(c.alarms)}",
+            f"etcd refuses writes because of the alarm {' and '.join(cluster.alarms)}",
             loses="no object, but the old revisions: after `runbook finish`, going back in time needs a snapshot",
             outage="writes fail until the last step; each member pauses while it defragments",
         )
 
-    def work(self, s: Situation) -> Work:
+    def work(self, situation: Situation) -> Work:
         """Return the entries. The compaction keeps the revisions from which a recent deletion can be undone."""
-        c = s.cluster
-        if not c.sound:
+        cluster = situation.cluster
+        if not cluster.sound:
             return Work(by_hand=[NO_LOGIN])
-        serving = [m for m in c.members if m.serves] if NOSPACE in c.alarms else []
-        if obstacles := [work for m in serving for work in s.obstacles(m, self.needs)]:
+        serving = [member for member in cluster.members if member.serves] if NOSPACE in cluster.alarms else []
+        if obstacles := [work for member in serving for work in situation.obstacles(member, self.needs)]:
             return Work(by_hand=obstacles)
-        kept = [deletion.revision - 1 for deletion in c.deletions if deletion.revision > c.compacted]
-        to = {NOSPACE: kept[0]} if kept else {}
-        unknown = [f"run `etcdctl defrag` on {m.name} too, or name it with --host" for m in serving if m.silent]
-        return Work([ClearAlarm(alarm, compact_to=to.get(alarm, 0)) for alarm in c.alarms], unknown)
+        kept_revisions = [
+            deletion.revision - 1 for deletion in cluster.deletions if deletion.revision > cluster.compacted
+        ]
+        compact_to = {NOSPACE: kept_revisions[0]} if kept_revisions else {}
+        manual_defrags = [
+            f"run `etcdctl defrag` on {member.name} too, or name it with --host" for member in serving if member.silent
+        ]
+        return Work(
+            [ClearAlarm(alarm, compact_to=compact_to.get(alarm, 0)) for alarm in cluster.alarms], manual_defrags
+        )

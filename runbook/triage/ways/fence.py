@@ -19,77 +19,99 @@ class FenceEmpty(WayOut):
     needs = frozenset({Need.STOP_SERVICES})
     chooses_data = False
 
-    def judge(self, s: Situation) -> Way:
-        serving = serving_empty(s)
+    def judge(self, situation: Situation) -> Way:
+        serving = serving_empty(situation)
         if not serving:
             return self.closed("no host serves an empty cluster")
-        where = real_data(s)
+        where = real_data(situation)
         if not where:
             return self.closed("nothing that was read shows where the real data is")
         danger = "takes writes that will be lost"
-        if not any(_has_leader(s, m) for m in serving):
+        if not any(_has_leader(situation, member) for member in serving):
             danger = "serves nobody now, but any write that it takes later is lost"
         why = f"an empty cluster on {names(serving)} {danger}; the real data is {where}"
         down = "no API server answers until the real cluster is back"
-        outage = "none for the real cluster" if s.cluster.quorum else down
-        external_etcd_serves = s.cluster.quorum and not s.cluster.stacked
-        if external_etcd_serves and (api_hosts := [m for m in _to_fence(s) if m.node.is_api_host]):
+        outage = "none for the real cluster" if situation.cluster.quorum else down
+        external_etcd_serves = situation.cluster.quorum and not situation.cluster.stacked
+        if external_etcd_serves and (
+            api_hosts := [member for member in _find_hosts_to_fence(situation) if member.node.is_api_host]
+        ):
             outage = f"none for etcd; the API server on {names(api_hosts)} stops too, until its member is replaced"
         why_not = "the recommended plan stops that cluster too"
         return self.opened(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
 
-    def work(self, s: Situation) -> Work:
-        hosts = _to_fence(s)
-        if obstacles := [work for m in hosts for work in s.obstacles(m, self.needs)]:
+    def work(self, situation: Situation) -> Work:
+        hosts = _find_hosts_to_fence(situation)
+        if obstacles := [work for member in hosts for work in situation.obstacles(member, self.needs)]:
             return Work(by_hand=obstacles)
-        return Work([Fence(m.name) for m in hosts])
+        return Work([Fence(member.name) for member in hosts])
 
 
-def serving_empty(s: Situation) -> list[Member]:
+def serving_empty(situation: Situation) -> list[Member]:
     """Return the hosts on which an empty cluster runs, or is about to start again."""
-    empty = (m for m in s.cluster.members if m.data is Data.EMPTY and not _waits_in_vain(s, m))
-    return [m for m in empty if m.answers or not _stays_down(s, m)]
+    empty = (
+        member
+        for member in situation.cluster.members
+        if member.data is Data.EMPTY and not _waits_in_vain(situation, member)
+    )
+    return [member for member in empty if member.answers or not _stays_down(situation, member)]
 
 
-def _waits_in_vain(s: Situation, m: Member) -> bool:
+def _waits_in_vain(situation: Situation, member: Member) -> bool:
     """Return True if it runs, but has never served, while the API servers work with the real cluster's members."""
-    has_served = m.answers or m.revision > 1
-    return s.cluster.quorum and not (s.cluster.stacked or has_served or s.process(m).is_stopped)
+    has_served = member.answers or member.revision > 1
+    return situation.cluster.quorum and not (
+        situation.cluster.stacked or has_served or situation.process(member).is_stopped
+    )
 
 
-def _has_leader(s: Situation, m: Member) -> bool:
-    host = s.facts.host(m.name)
+def _has_leader(situation: Situation, member: Member) -> bool:
+    host = situation.facts.host(member.name)
     return bool(host and host.member and host.member.has_leader)
 
 
-def _stays_down(s: Situation, m: Member) -> bool:
-    process = s.process(m)
+def _stays_down(situation: Situation, member: Member) -> bool:
+    process = situation.process(member)
     return process.is_stopped and (process.is_fenced or process.is_switched_off or ETCD in process.unconfigured)
 
 
-def real_data(s: Situation) -> str:
+def real_data(situation: Situation) -> str:
     """Return where the cluster's data is proven to be; "" without such a proof.
 
     The fence's own check sees only the members. Without another one's data, each etcd must show that it is empty.
     """
-    c = s.cluster
-    if holders := [m for m in c.members if m.data is Data.INTACT or (m.serves and not m.broken)]:
+    cluster = situation.cluster
+    if holders := [
+        member for member in cluster.members if member.data is Data.INTACT or (member.serves and not member.broken)
+    ]:
         return f"on {names(holders)}"
-    if any(s.blockers(m, {Need.TRUST_DATA}) for m in c.members):  # the newest data may be on that very host
+    if any(
+        situation.blockers(member, {Need.TRUST_DATA}) for member in cluster.members
+    ):  # the newest data may be on that very host
         return ""
-    if not all(m.answers for m in _to_fence(s) if m.data is Data.EMPTY):
+    if not all(member.answers for member in _find_hosts_to_fence(situation) if member.data is Data.EMPTY):
         return ""
-    if any(m.has_workloads for m in serving_empty(s)) and not any(m.data is Data.DAMAGED for m in c.members):
+    if any(member.has_workloads for member in serving_empty(situation)) and not any(
+        member.data is Data.DAMAGED for member in cluster.members
+    ):
         return ""
-    source = c.other_source.url if c.other_source else c.survivor
+    source = cluster.other_source.url if cluster.other_source else cluster.survivor
     if source:
         return f"in {source}"
-    return "in the snapshot" if c.snapshot.revision and all(m.broken for m in c.members) else ""
+    return "in the snapshot" if cluster.snapshot.revision and all(member.broken for member in cluster.members) else ""
 
 
-def _to_fence(s: Situation) -> list[Member]:
+def _find_hosts_to_fence(situation: Situation) -> list[Member]:
     """Return the hosts that serve an empty cluster, and the other wiped ones: at its next start, each could too."""
-    serving = serving_empty(s)
-    wiped = (m for m in s.cluster.members if m.data in (Data.EMPTY, Data.MISSING) and m not in serving)
-    may_start = (m for m in wiped if not (m.silent or s.process(m).is_fenced or s.process(m).unconfigured))
-    return [*serving, *(m for m in may_start if not s.obstacles(m, FenceEmpty.needs))]
+    serving = serving_empty(situation)
+    wiped = (
+        member
+        for member in situation.cluster.members
+        if member.data in (Data.EMPTY, Data.MISSING) and member not in serving
+    )
+    may_start = (
+        member
+        for member in wiped
+        if not (member.silent or situation.process(member).is_fenced or situation.process(member).unconfigured)
+    )
+    return [*serving, *(member for member in may_start if not situation.obstacles(member, FenceEmpty.needs))]

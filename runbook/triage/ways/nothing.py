@@ -18,13 +18,13 @@ class Nothing(WayOut):
     title = "do nothing"
     open_if = "there is no fault; risks and deletions are only named"
 
-    def judge(self, s: Situation) -> Way:
-        if s.faults:
+    def judge(self, situation: Situation) -> Way:
+        if situation.faults:
             return self.closed("the cluster is not healthy")
-        if gaps := blind_spots(s):
+        if gaps := blind_spots(situation):
             return self.closed(gaps)
         why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
-        loses = "what was deleted stays deleted" if s.cluster.deletions else "nothing"
+        loses = "what was deleted stays deleted" if situation.cluster.deletions else "nothing"
         return self.opened(Rank.OTHERWISE, why, outage="none", loses=loses)
 
 
@@ -33,12 +33,12 @@ def _may_hide_fault(gap: NotChecked) -> bool:
     return gap.id == ANALYZER_FAILED or (bool(gap.host) and gap.id in (NODES.field, WRITES.field))
 
 
-def blind_spots(s: Situation) -> str:
+def blind_spots(situation: Situation) -> str:
     """Return why the lack of a fault does not show that the cluster works; "" if it does."""
-    if failed := [one.why for one in s.analysis.not_checked if _may_hide_fault(one)]:
+    if failed := [gap.why for gap in situation.analysis.not_checked if _may_hide_fault(gap)]:
         return f"a fault may have been missed: {failed[0]}"
-    if not s.cluster.quorum:
+    if not situation.cluster.quorum:
         return "no member of etcd was seen to serve"
-    if not any(host.api for host in s.facts.hosts):
+    if not any(host.api for host in situation.facts.hosts):
         return "no API server could be asked"
     return ""

@@ -21,55 +21,55 @@ class PointInTime(Restore):
     open_if = "a namespace or the ConfigMap `kubeadm-config` was deleted in the last two hours (`--since`)"
     lost = "all later changes"
 
-    def choose(self, s: Situation) -> Way:
-        c = s.cluster
-        if not c.deletions:
+    def choose(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        if not cluster.deletions:
             why = "no recent deletion of a namespace was found; for other accidents, see `runbook history`"
             return self.closed(why)
-        burst = to_undo(c.deletions)
+        burst = to_undo(cluster.deletions)
         why = described(burst)
-        taken = c.undoing.revision
-        deletion = next((one for one in burst if base_of(c, one)), burst[0])
-        base = base_of(c, deletion)
-        if not base and taken and taken < deletion.revision:
+        snapshot_revision = cluster.undoing.revision
+        deletion = next((deletion for deletion in burst if base_of(cluster, deletion)), burst[0])
+        base = base_of(cluster, deletion)
+        if not base and snapshot_revision and snapshot_revision < deletion.revision:
             return self.closed(f"{why}, but etcd has compacted, and its log begins after the snapshot")
         if gone := burst[: burst.index(deletion)]:
-            why += f"; {listed(one.target for one in gone)} can only come back from an older snapshot"
-        why += "; the control plane needs that" if c.lacks_object else "; restore only if that was an accident"
+            why += f"; {listed(deletion.target for deletion in gone)} can only come back from an older snapshot"
+        why += "; the control plane needs that" if cluster.lacks_object else "; restore only if that was an accident"
         source = base and with_option(base, f"until=before-delete:{deletion.target}")
         loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
-        later = _why_not(c, source)
-        rank = Rank.OFFER if later else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
-        way = self.restoring(c, rank, why, source, loses, after(deletion.revision - 1), later)
-        remark = why if gone else f"this restore undoes the deletion of {listed(one.target for one in burst)}"
-        if c.other_source and base == c.other_source.url:
-            origin = f"; the source is {c.other_source.what.removesuffix(',')}"
+        why_not = _why_not(cluster, source)
+        rank = Rank.OFFER if why_not else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
+        way = self.restoring(cluster, rank, why, source, loses, after(deletion.revision - 1), why_not)
+        remark = why if gone else f"this restore undoes the deletion of {listed(deletion.target for deletion in burst)}"
+        if cluster.other_source and base == cluster.other_source.url:
+            origin = f"; the source is {cluster.other_source.what.removesuffix(',')}"
             return replace(way, why=way.why + origin, remark=remark + origin)
         return replace(way, remark=remark)
 
 
-def _why_not(c: Cluster, source: str) -> str:
-    if not c.lacks_object:
+def _why_not(cluster: Cluster, source: str) -> str:
+    if not cluster.lacks_object:
         return "only you know whether the deletion was intended"
-    if not c.serves_its_data and (c.viable or not source):
+    if not cluster.serves_its_data and (cluster.viable or not source):
         return "the cluster must serve first"
-    return passed_over(c) if c.other_source or not c.survivor else ""
+    return passed_over(cluster) if cluster.other_source or not cluster.survivor else ""
 
 
-def snapshot_reaches(c: Cluster, deletion: Deletion) -> bool:
+def snapshot_reaches(cluster: Cluster, deletion: Deletion) -> bool:
     """Return True if the given snapshot is from before a deletion, and etcd's log has every write since."""
-    taken = c.undoing.revision
-    return bool(taken and c.logged - 1 <= taken < deletion.revision)
+    snapshot_revision = cluster.undoing.revision
+    return bool(snapshot_revision and cluster.logged - 1 <= snapshot_revision < deletion.revision)
 
 
-def base_of(c: Cluster, deletion: Deletion) -> str:
+def base_of(cluster: Cluster, deletion: Deletion) -> str:
     """Return the source that reaches the moment before a deletion; "" if none is known."""
-    taken = c.undoing.revision
-    if c.other_source and c.other_source.has_log:
-        return c.other_source.url if c.compacted < deletion.revision else ""
-    if snapshot_reaches(c, deletion):
-        return c.undoing.url  # the next compaction does not close this window
-    first = c.compacted if c.saved_since is None else min(c.compacted, c.saved_since)
-    if c.survivor and not c.disputed and first < deletion.revision:
-        return c.survivor
-    return "" if taken else c.undoing.url
+    snapshot_revision = cluster.undoing.revision
+    if cluster.other_source and cluster.other_source.has_log:
+        return cluster.other_source.url if cluster.compacted < deletion.revision else ""
+    if snapshot_reaches(cluster, deletion):
+        return cluster.undoing.url  # the next compaction does not close this window
+    first = cluster.compacted if cluster.saved_since is None else min(cluster.compacted, cluster.saved_since)
+    if cluster.survivor and not cluster.disputed and first < deletion.revision:
+        return cluster.survivor
+    return "" if snapshot_revision else cluster.undoing.url

@@ -30,88 +30,92 @@ class MoveToNewAddress(WayOut):
     lost = "nothing; if the move needs a restore, as with `survivor` or `snapshot`"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES, Need.RESTART_KUBELET}
 
-    def judge(self, s: Situation) -> Way:
-        c = s.cluster
-        moved = moved_hosts(s.facts)
+    def judge(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        moved = moved_hosts(situation.facts)
         if not moved:
             return self.closed("no control plane has a new address")
-        if not c.stacked or c.setup != BY_KUBEADM:
+        if not cluster.stacked or cluster.setup != BY_KUBEADM:
             return self.closed("runbook moves only kubeadm's stacked control plane")
-        why = listed(f"{one.name} has {one.new} instead of {one.old}" for one in moved)
-        s = once_moved(s)
-        if reason := _reason_to_restore(s):
-            way = _best_restore(s)
+        why = listed(f"{host.name} has {host.new} instead of {host.old}" for host in moved)
+        situation = once_moved(situation)
+        if reason := _reason_to_restore(situation):
+            way = _choose_best_restore(situation)
             if not way.open:
                 return self.closed(f"the move needs a restore, because {reason}, but {way.why}")
-            data = "the members' own data" if way.source == c.survivor else "the best copy"
+            data = "the members' own data" if way.source == cluster.survivor else "the best copy"
             why += f"; {reason}, so the plan restores {data}"
             return replace(way, id=self.id, rank=Rank.BEST_OFFER, why=why, why_not=_WHY_NOT)
-        if found := [one for m in _movers(s) for one in s.blockers(m, self.needs)]:
-            return self.closed(f"the host would fail at its new address too: {said(found)}")
-        outage = "none for etcd" if c.voters > 1 else "until the control plane has started again"
+        if blockers := [
+            problem for member in _find_moved_members(situation) for problem in situation.blockers(member, self.needs)
+        ]:
+            return self.closed(f"the host would fail at its new address too: {said(blockers)}")
+        outage = "none for etcd" if cluster.voters > 1 else "until the control plane has started again"
         return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=_WHY_NOT)
 
-    def work(self, s: Situation) -> Work:
-        moved = {one.name: one for one in moved_hosts(s.facts)}
-        s = once_moved(s)
+    def work(self, situation: Situation) -> Work:
+        moved = {host.name: host for host in moved_hosts(situation.facts)}
+        situation = once_moved(situation)
         work = Work()
-        if _reason_to_restore(s):
-            return Survivor().work(s)
-        staying = [m for m in s.cluster.voting if m.name not in moved]
-        if staying and not any(m in s.cluster.sound for m in staying):
+        if _reason_to_restore(situation):
+            return Survivor().work(situation)
+        staying = [member for member in situation.cluster.voting if member.name not in moved]
+        if staying and not any(member in situation.cluster.sound for member in staying):
             return Work(by_hand=[f"first let {names(staying)} serve, and name them with --host: the repair needs them"])
-        for m in _movers(s):
-            process = s.process(m)
-            expired = s.cured(m, Cure.RENEW)
-            obstacles = [one.remedy for one in expired if BY_HAND in one.details]
-            obstacles += s.obstacles(m, self.needs, [Cure.RENEW])
-            if m.broken or m.learner or process.is_fenced:
-                join = f"after {RESET}; then write a repair plan with `replace: {m.name}` and its new address"
-                obstacles = [f"{m.name} needs new data, and can only join {join}" if staying else _NO_DATA]
+        for member in _find_moved_members(situation):
+            process = situation.process(member)
+            expired = situation.cured(member, Cure.RENEW)
+            obstacles = [problem.remedy for problem in expired if BY_HAND in problem.details]
+            obstacles += situation.obstacles(member, self.needs, [Cure.RENEW])
+            if member.broken or member.learner or process.is_fenced:
+                join = f"after {RESET}; then write a repair plan with `replace: {member.name}` and its new address"
+                obstacles = [f"{member.name} needs new data, and can only join {join}" if staying else _NO_DATA]
             elif process.moved_manifest:
-                obstacles.append(f"move {process.moved_manifest} back to {m.node.paths.manifests} on {m.name}")
-            elif process.config_file and not moved[m.name].is_edited:
-                obstacles.append(f"write the new address into {process.config_file} on {m.name}")
+                obstacles.append(
+                    f"move {process.moved_manifest} back to {member.node.paths.manifests} on {member.name}"
+                )
+            elif process.config_file and not moved[member.name].is_edited:
+                obstacles.append(f"write the new address into {process.config_file} on {member.name}")
             work.by_hand += obstacles
             if not obstacles:
                 if expired:
-                    work.repairs.insert(0, Renew(m.name, files_only=True))
-                work.repairs.append(Readdress(m.name, old_address=moved[m.name].old))
+                    work.repairs.insert(0, Renew(member.name, files_only=True))
+                work.repairs.append(Readdress(member.name, old_address=moved[member.name].old))
         return work
 
 
 _NO_DATA = "the host needs other data too: write a restore plan with its new address and `spec.restore.readdress`"
 
 
-def _movers(s: Situation) -> list[Member]:
-    moved = {one.name for one in moved_hosts(s.facts)}
-    return [m for m in s.cluster.members if m.name in moved]
+def _find_moved_members(situation: Situation) -> list[Member]:
+    moved = {host.name for host in moved_hosts(situation.facts)}
+    return [member for member in situation.cluster.members if member.name in moved]
 
 
-def _reason_to_restore(s: Situation) -> str:
+def _reason_to_restore(situation: Situation) -> str:
     """Return why the moved members cannot simply start on their data; "" if they can."""
-    c = s.cluster
-    movers = _movers(s)
-    if c.needs_restore:
-        return c.needs_restore
-    missing = [m for m in c.voting if m.broken or m in movers]
-    if c.voters > 1 and not c.quorum and len(missing) > c.spare:
+    cluster = situation.cluster
+    movers = _find_moved_members(situation)
+    if cluster.needs_restore:
+        return cluster.needs_restore
+    missing = [member for member in cluster.voting if member.broken or member in movers]
+    if cluster.voters > 1 and not cluster.quorum and len(missing) > cluster.spare:
         return "only a quorum can change the member list"
     return ""
 
 
-def _best_restore(s: Situation) -> Way:
+def _choose_best_restore(situation: Situation) -> Way:
     """Return the restore of the best disk, or of a backup that is proven to be newer."""
-    from_disk = Survivor().judge(s)
-    from_backup = FromSnapshot().judge(s)
+    from_disk = Survivor().judge(situation)
+    from_backup = FromSnapshot().judge(situation)
     if from_disk.open and from_backup.rank is Rank.BEST_RESTORE:
         return from_backup
     return from_disk
 
 
-def once_moved(s: Situation) -> Situation:
+def once_moved(situation: Situation) -> Situation:
     """Return the situation without the problems that the move cures, and without their consequences."""
-    moved = {one.name for one in moved_hosts(s.facts)}
+    moved = {host.name for host in moved_hosts(situation.facts)}
     causes = (*OF_OLD_ADDRESS, WRONG_NAMES, PEER_URL_OUTDATED)
-    cured = [one for one in s.analysis.problems if one.host in moved and one.cause in causes]
-    return s.without(cured)
+    cured = [problem for problem in situation.analysis.problems if problem.host in moved and problem.cause in causes]
+    return situation.without(cured)

@@ -18,43 +18,58 @@ class ReissueCertificates(WayOut):
     open_if = "a host has another host's certificates or another CA; only offered for a lost or damaged pair"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES}
 
-    def judge(self, s: Situation) -> Way:
-        hosts = _to_reissue(s)
+    def judge(self, situation: Situation) -> Way:
+        hosts = _find_hosts_to_reissue(situation)
         if not hosts:
             return self.closed("no certificate was found that runbook should issue anew")
-        if found := [one for m in hosts for one in s.blockers(m, self.needs) if one not in _flaws(s, m)]:
-            return self.closed(f"the host would fail with new certificates too: {said(found)}")
-        why = said(one for m in hosts for one in _flaws(s, m))
+        if blockers := [
+            problem
+            for member in hosts
+            for problem in situation.blockers(member, self.needs)
+            if problem not in _find_reissuable_flaws(situation, member)
+        ]:
+            return self.closed(f"the host would fail with new certificates too: {said(blockers)}")
+        why = said(flaw for member in hosts for flaw in _find_reissuable_flaws(situation, member))
         outage = "none for etcd; each API server is down for about a minute, one after the other"
-        if not s.cluster.quorum:
+        if not situation.cluster.quorum:
             outage = "the cluster stays down at least until the hosts have their certificates"
-        if any(s.cured(m, self.id) for m in hosts):
+        if any(situation.cured(member, self.id) for member in hosts):
             return self.opened(Rank.NEEDED_FIRST, why, outage=outage)
         return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not="the right files may still exist")
 
-    def work(self, s: Situation) -> Work:
-        if stops := against_old_data(s):
+    def work(self, situation: Situation) -> Work:
+        if stops := against_old_data(situation):
             return Work(by_hand=stops)
         work = Work()
-        for m in _to_reissue(s):
-            process = s.process(m)
-            own = {one.remedy for one in _flaws(s, m)}
-            if obstacles := [one for one in s.obstacles(m, self.needs, [self.id, Cure.RENEW]) if one not in own]:
+        for member in _find_hosts_to_reissue(situation):
+            process = situation.process(member)
+            flaw_remedies = {flaw.remedy for flaw in _find_reissuable_flaws(situation, member)}
+            if obstacles := [
+                remedy
+                for remedy in situation.obstacles(member, self.needs, [self.id, Cure.RENEW])
+                if remedy not in flaw_remedies
+            ]:
                 work.by_hand += obstacles
-            elif m.broken and process.unit and not (process.is_stopped or s.cured(m, self.id)):
-                work.by_hand.append(stop_etcd(s, m, "with new certificates, it might start an empty cluster"))
+            elif member.broken and process.unit and not (process.is_stopped or situation.cured(member, self.id)):
+                work.by_hand.append(
+                    stop_etcd(situation, member, "with new certificates, it might start an empty cluster")
+                )
             else:
-                files_only = m.broken or process.is_fenced or bool(s.cluster.needs_restore)
-                work.repairs.append(Reissue(m.name, process.moved_manifest, process.config_file, files_only=files_only))
+                files_only = member.broken or process.is_fenced or bool(situation.cluster.needs_restore)
+                work.repairs.append(
+                    Reissue(member.name, process.moved_manifest, process.config_file, files_only=files_only)
+                )
         return work
 
 
-def _flaws(s: Situation, m: Member) -> list[Problem]:
-    return [one for one in s.on(m) if REISSUABLE in one.details]
+def _find_reissuable_flaws(situation: Situation, member: Member) -> list[Problem]:
+    return [problem for problem in situation.on(member) if REISSUABLE in problem.details]
 
 
-def _to_reissue(s: Situation) -> list[Member]:
+def _find_hosts_to_reissue(situation: Situation) -> list[Member]:
     """Return the hosts. Those with another CA come alone, so that any other host can give the right one."""
-    hosts = [m for m in s.hosts if _flaws(s, m)]
-    strangers = [m for m in hosts if any(one.cause is OTHER_CA for one in _flaws(s, m))]
-    return strangers or [m for m in hosts if s.cured(m, Cure.REISSUE)] or hosts
+    hosts = [member for member in situation.hosts if _find_reissuable_flaws(situation, member)]
+    strangers = [
+        member for member in hosts if any(flaw.cause is OTHER_CA for flaw in _find_reissuable_flaws(situation, member))
+    ]
+    return strangers or [member for member in hosts if situation.cured(member, Cure.REISSUE)] or hosts

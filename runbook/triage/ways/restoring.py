@@ -31,65 +31,71 @@ class Restore(WayOut):
     needs = TO_GET_NEW_DATA | TO_RUN_API
 
     @abstractmethod
-    def choose(self, s: Situation) -> Way:
+    def choose(self, situation: Situation) -> Way:
         """Return the judgement of the source, as if all hosts were fit for a restore."""
 
-    def judge(self, s: Situation) -> Way:
-        if why := ruled_out(s.cluster):
+    def judge(self, situation: Situation) -> Way:
+        if why := ruled_out(situation.cluster):
             return self.closed(why)
-        if s.cluster.undecided:
+        if situation.cluster.undecided:
             return self.closed("a person must first choose among the histories of the copies")
-        way = self.choose(s)
+        way = self.choose(situation)
         if way.outage != RESTORE_OUTAGE:
             return way
-        own = s.cluster.snapshot.size if way.source == s.cluster.snapshot.url else 0
-        octets = own or s.facts.largest_database
-        host_count = sum(not m.silent for m in s.cluster.members)
-        copying = measured_outage.estimate_copy_seconds(octets, host_count, s.facts.line)
-        if measured_outage.is_small(octets, copying):
+        snapshot_size = situation.cluster.snapshot.size if way.source == situation.cluster.snapshot.url else 0
+        size = snapshot_size or situation.facts.largest_database
+        host_count = sum(not member.silent for member in situation.cluster.members)
+        copy_seconds = measured_outage.estimate_copy_seconds(size, host_count, situation.facts.line)
+        if measured_outage.is_small(size, copy_seconds):
             return way
-        advice = f"; {measured_outage.FASTER_NEARBY_HINT}" if copying and copying > progress.SLOW else ""
-        return replace(way, outage=f"{RESTORE_OUTAGE}: {measured_outage.describe_preparation(octets, copying)}{advice}")
+        advice = f"; {measured_outage.FASTER_NEARBY_HINT}" if copy_seconds and copy_seconds > progress.SLOW else ""
+        return replace(
+            way, outage=f"{RESTORE_OUTAGE}: {measured_outage.describe_preparation(size, copy_seconds)}{advice}"
+        )
 
     def restoring(
-        self, c: Cluster, rank: Rank, why: str, source: str, loses: str, losses: Sequence[Loss], why_not: str = ""
+        self, cluster: Cluster, rank: Rank, why: str, source: str, loses: str, losses: Sequence[Loss], why_not: str = ""
     ) -> Way:
         """Return the open way, with what every restore loses."""
-        others = (c.other_source or c).passed_over
+        others = (cluster.other_source or cluster).passed_over
         if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
             loses = f"{loses}; {others.loses}"
             losses = (*losses, Loss("passed-over", others.names))
-        if writes := newer_writes(c, source):
+        if writes := newer_writes(cluster, source):
             loses += f"; also {writes}"
-        if apart := [m for m in c.members if m.has_own_cluster]:
-            loses += f"; what was written to the separate cluster on {names(apart)} is lost"
+        if separate := [member for member in cluster.members if member.has_own_cluster]:
+            loses += f"; what was written to the separate cluster on {names(separate)} is lost"
         way = self.opened(rank, why, outage=RESTORE_OUTAGE, loses=loses, why_not=why_not)
-        return replace(way, source=source, losses=(*losses, *of_separate_clusters(apart)))
+        return replace(way, source=source, losses=(*losses, *of_separate_clusters(separate)))
 
-    def work(self, s: Situation) -> Work:
-        return preparation(s, starts_kubelets=may_start_kubelets(s))
+    def work(self, situation: Situation) -> Work:
+        return preparation(situation, starts_kubelets=may_start_kubelets(situation))
 
-    def stops_empty_cluster(self, s: Situation, way: Way) -> bool:
-        return bool(way.source) and self.work(s) == Work()
+    def stops_empty_cluster(self, situation: Situation, way: Way) -> bool:
+        return bool(way.source) and self.work(situation) == Work()
 
 
-def ruled_out(c: Cluster) -> str:
+def ruled_out(cluster: Cluster) -> str:
     """Return why no source may be restored; "" if one may."""
-    if c.runs_elsewhere:
-        return f"etcd runs on {listed(one.host for one in c.runs_elsewhere)}: a restore would leave two clusters"
-    if unexamined := [m for m in c.members if m.unexamined]:
+    if cluster.runs_elsewhere:
+        return f"etcd runs on {listed(unnamed.host for unnamed in cluster.runs_elsewhere)}: a restore would leave two clusters"
+    if unexamined := [member for member in cluster.members if member.unexamined]:
         return f"the data of {names(unexamined)} may be elsewhere than etcd looks for it"
     return ""
 
 
-def unjudged(c: Cluster) -> list[Member]:
+def unjudged(cluster: Cluster) -> list[Member]:
     """Return the members whose disks have no verdict although their hosts answer, if a restore is needed."""
-    return [] if c.viable else [m for m in c.members if m.data is Data.UNKNOWN and not m.silent]
+    return (
+        []
+        if cluster.viable
+        else [member for member in cluster.members if member.data is Data.UNKNOWN and not member.silent]
+    )
 
 
-def passed_over(c: Cluster) -> str:
+def passed_over(cluster: Cluster) -> str:
     """Return why no other source than the freshest of the members' logs is recommended; "" if one may be."""
-    members = names(unjudged(c))
+    members = names(unjudged(cluster))
     if not members:
         return ""
     return f"the data of {members} was not verified, and may be newer than what a restore would use"
@@ -105,82 +111,97 @@ def with_option(url: str, option: str) -> str:
     return f"{url}{'&' if '?' in url else '?'}{option}"
 
 
-def source_of(c: Cluster, way: Way) -> Source:
+def source_of(cluster: Cluster, way: Way) -> Source:
     """Return what is known of a way's source."""
-    copy = c.copy_of(way.source)
-    known = (c.snapshot, c.kept, copy.snapshot if copy else None)
-    found = next((one for one in known if one and one.url == way.source), Source(way.source))
+    copy = cluster.copy_of(way.source)
+    known = (cluster.snapshot, cluster.kept, copy.snapshot if copy else None)
+    source = next((candidate for candidate in known if candidate and candidate.url == way.source), Source(way.source))
     newer = []
-    for other in c.newer_than(way.source):
-        is_stranger = c.is_stranger(other, way.source)
+    for other in cluster.newer_than(way.source):
+        is_stranger = cluster.is_stranger(other, way.source)
         newer.append(NewerCopy(other.source, other.revision, rfc3339(other.last_write), is_stranger))
-    return replace(found, newer_copies=tuple(newer), least_revision=copy.revision if copy else 0)
+    return replace(source, newer_copies=tuple(newer), least_revision=copy.revision if copy else 0)
 
 
-def hosts_of(s: Situation) -> list[Member]:
+def hosts_of(situation: Situation) -> list[Member]:
     """Return the hosts that a restore changes. It must stop every API server, also on a silent host."""
-    return [*(m for m in s.cluster.members if not (m.silent or s.process(m).lacks_settings)), *s.cluster.clients]
+    return [
+        *(
+            member
+            for member in situation.cluster.members
+            if not (member.silent or situation.process(member).lacks_settings)
+        ),
+        *situation.cluster.clients,
+    ]
 
 
-def blockers(s: Situation) -> list[Problem]:
+def blockers(situation: Situation) -> list[Problem]:
     """Return the faults with which restored hosts would fail too."""
-    return [one for m in hosts_of(s) for one in s.blockers(m, Restore.needs)]
+    return [problem for member in hosts_of(situation) for problem in situation.blockers(member, Restore.needs)]
 
 
-def gone(s: Situation) -> list[Member]:
+def gone(situation: Situation) -> list[Member]:
     """Return the members that no plan can have."""
-    return [m for m in s.cluster.members if s.process(m).lacks_settings or (not m.started and m.absent)]
+    return [
+        member
+        for member in situation.cluster.members
+        if situation.process(member).lacks_settings or (not member.started and member.absent)
+    ]
 
 
-def left_out(s: Situation) -> list[Member]:
+def left_out(situation: Situation) -> list[Member]:
     """Return the silent members that the plan lacks. A run can only do without a minority of the plan's nodes."""
-    silent = [m for m in s.cluster.members if m.silent and m.started]
-    too_many = 2 * len(silent) >= len(s.cluster.members) - len(gone(s))
-    return [m for m in silent if too_many or m.node.host not in s.cluster.silent_hosts]
+    silent = [member for member in situation.cluster.members if member.silent and member.started]
+    too_many = 2 * len(silent) >= len(situation.cluster.members) - len(gone(situation))
+    return [member for member in silent if too_many or member.node.host not in situation.cluster.silent_hosts]
 
 
-def may_start_kubelets(s: Situation) -> bool:
+def may_start_kubelets(situation: Situation) -> bool:
     """Return True if the restore itself should start stopped kubelets.
 
     While the cluster serves, a kubelet must prove that it starts before anything is stopped. In a dispute, that proof
     would start a rival cluster.
     """
-    must_prove = s.cluster.quorum and not s.cluster.dispute
-    return can_start_kubelets(s) and not must_prove
+    must_prove = situation.cluster.quorum and not situation.cluster.dispute
+    return can_start_kubelets(situation) and not must_prove
 
 
-def can_start_kubelets(s: Situation) -> bool:
+def can_start_kubelets(situation: Situation) -> bool:
     """Return True if kubelets are stopped, and a restore of these hosts is able to start them."""
-    processes = [s.process(m) for m in hosts_of(s)]
-    return any(KUBELET in one.stopped_daemons for one in processes) and not any(one.unit for one in processes)
+    processes = [situation.process(member) for member in hosts_of(situation)]
+    return any(KUBELET in process.stopped_daemons for process in processes) and not any(
+        process.unit for process in processes
+    )
 
 
-def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
+def preparation(situation: Situation, *, starts_kubelets: bool) -> Work:
     """Return what the hosts of a restore need first. ``starts_kubelets``: the restore itself does that."""
-    work = Work(by_hand=list(_to_take_part(s)))
+    work = Work(by_hand=list(_advise_on_missing_members(situation)))
     down = []
-    if any(s.cured(m, Cure.RENEW) for m in hosts_of(s)):
-        work.by_hand += against_old_data(s)
-    for m in hosts_of(s):
-        process = s.process(m)
+    if any(situation.cured(member, Cure.RENEW) for member in hosts_of(situation)):
+        work.by_hand += against_old_data(situation)
+    for member in hosts_of(situation):
+        process = situation.process(member)
         daemons = [name for name in process.stopped_daemons if not (name == KUBELET and starts_kubelets)]
-        work.by_hand += s.obstacles(m, Restore.needs)
-        if process.unit or not m.node.is_member:
-            work.by_hand += [_to_start(s, m, name) for name in reversed(daemons) if process.has_pods]
+        work.by_hand += situation.obstacles(member, Restore.needs)
+        if process.unit or not member.node.is_member:
+            work.by_hand += [
+                _advise_starting(situation, member, name) for name in reversed(daemons) if process.has_pods
+            ]
             if process.forces_new_cluster:
-                work.by_hand.append(process.advise_against_force(m.name))
+                work.by_hand.append(process.advise_against_force(member.name))
         elif process.moved_manifest or process.forces_new_cluster or daemons:
-            work.repairs.append(PrepareRestore(m.name, process.moved_manifest, process.config_file))
+            work.repairs.append(PrepareRestore(member.name, process.moved_manifest, process.config_file))
             if process.is_stopped or process.stopped_daemons or process.moved_manifest:
-                down.append(m)
-    if down and (s.cluster.dispute or s.cluster.needs_restore):
-        return Work(by_hand=[*work.by_hand, *_without_a_start(s, down)])
+                down.append(member)
+    if down and (situation.cluster.dispute or situation.cluster.needs_restore):
+        return Work(by_hand=[*work.by_hand, *_advise_manual_preparation(situation, down)])
     return work
 
 
-def _to_start(s: Situation, m: Member, daemon: str) -> str:
-    work = f"start the {daemon} on {m.name}"
-    host = s.facts.host(m.name)
+def _advise_starting(situation: Situation, member: Member, daemon: str) -> str:
+    work = f"start the {daemon} on {member.name}"
+    host = situation.facts.host(member.name)
     if daemon == KUBELET:
         return f"{work} with `systemctl start kubelet`"
     if host and host.kubelet and host.kubelet.runtime:
@@ -188,29 +209,29 @@ def _to_start(s: Situation, m: Member, daemon: str) -> str:
     return f"{work} with `systemctl start` and the name of its unit"
 
 
-def _to_take_part(s: Situation) -> Iterator[str]:
+def _advise_on_missing_members(situation: Situation) -> Iterator[str]:
     """Yield the work for members that the plan would lack, although the restore needs them."""
-    for m in gone(s):
-        has_data = m.revision and not m.broken
-        unit = s.process(m).unit
-        if unit and (has_data or m.node.is_api_host):
-            yield f"let {unit} start on {m.name}: install it, or remove {hold_of(unit)} and type {_RELOAD}"
+    for member in gone(situation):
+        has_data = member.revision and not member.broken
+        unit = situation.process(member).unit
+        if unit and (has_data or member.node.is_api_host):
+            yield f"let {unit} start on {member.name}: install it, or remove {hold_of(unit)} and type {_RELOAD}"
         elif has_data:
-            yield f"put the manifests back on {m.name}: a restore needs that data"
-    if running := [m for m in left_out(s) if m.serves]:
+            yield f"put the manifests back on {member.name}: a restore needs that data"
+    if running := [member for member in left_out(situation) if member.serves]:
         yield f"a restore needs a login on {names(running)}: name all hosts"
 
 
-def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:
+def _advise_manual_preparation(situation: Situation, down: list[Member]) -> Iterator[str]:
     """Yield a person's work in the place of the repair that prepares these hosts."""
-    danger = "a second cluster" if s.cluster.dispute else "etcd on its old data"
+    danger = "a second cluster" if situation.cluster.dispute else "etcd on its old data"
     yield f"there is no plan yet, because a repair that prepares {names(down)} could start {danger}"
-    for m in down:
-        process = s.process(m)
-        yield f"on {m.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"
+    for member in down:
+        process = situation.process(member)
+        yield f"on {member.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"
         if RUNTIME in process.stopped_daemons:
-            yield _to_start(s, m, RUNTIME)
+            yield _advise_starting(situation, member, RUNTIME)
         if process.forces_new_cluster:
-            yield process.advise_against_force(m.name)
+            yield process.advise_against_force(member.name)
         if process.moved_manifest:
-            yield f"move {process.moved_manifest} back to {m.node.paths.manifests} on {m.name}"
+            yield f"move {process.moved_manifest} back to {member.node.paths.manifests} on {member.name}"

@@ -16,11 +16,11 @@ from runbook.triage.way import ONLY_EDITS, Rank, Way, WayOut
 
 RECENT = 86_400
 """Seconds for which an edit or an upgrade counts as the likely cause of a failure."""
-_CERTAIN = (
+_CAUSED_BY_MANIFEST = (
     *(services.MANIFEST_MISSING, services.MANIFEST_REFUSED, services.NO_HOST_NETWORK, services.PROBE_FAILS),
     *(services.DATA_DIRECTORY_CHANGED, exits.FLAG_INVALID, exits.VERSION_MISMATCH),
 )
-_NEVER = (
+_NOT_CURED_BY_REVERT = (
     *(services.MANIFEST_COPY, services.MANIFEST_NOT_APPLIED, services.SANDBOX_IMAGE_MISSING, services.NO_CONTAINER),
     exits.LOGS_ERRORS,
 )
@@ -35,87 +35,102 @@ class RevertToFormer(WayOut):
     open_if = "a static pod fails after an edit, or an upgrade is half done, and a former manifest fits the host"
     needs_members = False
 
-    def judge(self, s: Situation) -> Way:
-        found = to_revert(s)
-        if not found:
-            searched = [(host.name, host.former) for host in s.facts.hosts if host.former]
+    def judge(self, situation: Situation) -> Way:
+        revertible = to_revert(situation)
+        if not revertible:
+            searched = [(host.name, host.former) for host in situation.facts.hosts if host.former]
             if not searched:
                 return self.closed("nothing shows that a change of a manifest has failed")
             refused = "; ".join(f"on {name}, {why}" for name, former in searched for why in former.refused)
             return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
-        why = "; ".join(f"{host.name} can go back to {listed(map(_described, own.chosen))}" for host, own in found)
+        why = "; ".join(
+            f"{host.name} can go back to {listed(map(_describe_manifest, former.chosen))}"
+            for host, former in revertible
+        )
         outage = "each of these hosts' API servers is down for about a minute, one after the other"
-        if _is_down(s):
+        if _is_down(situation):
             outage = "the cluster stays down at least until the manifests are back"
-        if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
+        if choice := "; ".join(
+            f"on {host.name}, {former.other_data}" for host, former in revertible if former.other_data
+        ):
             loses = "the writes that only the other directory has"
             why_not = "a person must choose between the two"
             return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
-        if doubt := s.cluster.needs_restore or next(_doubts(s, found), ""):
+        if doubt := situation.cluster.needs_restore or next(_find_doubts(situation, revertible), ""):
             return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
         return self.opened(Rank.REPAIR, why, outage=outage, loses=ONLY_EDITS, remark=why)
 
 
-def _is_down(s: Situation) -> bool:
+def _is_down(situation: Situation) -> bool:
     """Return True if no API server can serve. One that was not asked may."""
-    if not s.cluster.quorum:
+    if not situation.cluster.quorum:
         return True
-    failing_hosts = {host.name for host in s.facts.hosts if s.facts.works(host, API_SERVER) is False}
-    api_hosts = {m.name for m in s.hosts if m.node.is_api_host}
+    failing_hosts = {host.name for host in situation.facts.hosts if situation.facts.works(host, API_SERVER) is False}
+    api_hosts = {member.name for member in situation.hosts if member.node.is_api_host}
     return bool(api_hosts) and api_hosts <= failing_hosts
 
 
-def to_revert(s: Situation) -> list[tuple[HostFacts, Former]]:
+def to_revert(situation: Situation) -> list[tuple[HostFacts, Former]]:
     """Return the hosts with former manifests. One whose etcd is down comes first, because the others may need it."""
-    found = [(host, host.former) for host in s.facts.hosts if host.former and host.former.chosen]
-    return sorted(found, key=lambda pair: s.facts.works(pair[0], ETCD) is not False)
+    revertible = [(host, host.former) for host in situation.facts.hosts if host.former and host.former.chosen]
+    return sorted(revertible, key=lambda pair: situation.facts.works(pair[0], ETCD) is not False)
 
 
-def failing(s: Situation, host: HostFacts) -> list[Problem]:
+def failing(situation: Situation, host: HostFacts) -> list[Problem]:
     """Return the faults of a host that a former manifest may cure, unless another way's plan cures them all."""
-    found = [one for one in s.analysis.problems if one.host == host.name and may_blame_manifest(one, host)]
-    found = [one for one in found if s.analysis.is_root(one) or blames_manifest(one)]
-    if all(one.cured_by and not one.prevents for one in found):
+    problems = [
+        problem
+        for problem in situation.analysis.problems
+        if problem.host == host.name and may_blame_manifest(problem, host)
+    ]
+    problems = [problem for problem in problems if situation.analysis.is_root(problem) or blames_manifest(problem)]
+    if all(problem.cured_by and not problem.prevents for problem in problems):
         return []
-    return sorted(found, key=lambda one: COMPONENTS.index(one.service))
+    return sorted(problems, key=lambda problem: COMPONENTS.index(problem.service))
 
 
-def version_before_upgrade(s: Situation) -> str:
+def version_before_upgrade(situation: Situation) -> str:
     """Return the version of Kubernetes from which an unfinished upgrade has started; "" if none is left to undo.
 
     Once kubeadm-config has the new version, the way leads forward: `kubeadm upgrade node` on the other hosts.
     """
-    versions = sorted(filter(numbers, _in_use(s, API_SERVER)), key=numbers)
-    first = s.facts.kubeadm_version or "".join(versions[:1])
+    versions = sorted(filter(numbers, _versions_in_use(situation, API_SERVER)), key=numbers)
+    first = situation.facts.kubeadm_version or "".join(versions[:1])
     return first if versions and numbers(first) < numbers(versions[-1]) else ""
 
 
-def _described(one: FormerManifest) -> str:
-    place = one.path if one.is_on_host else f"{one.component}.yaml in the bundle {one.path}"
-    version = f"{one.version}, " if one.version != one.present_version else ""
-    return f"{place} ({version}saved {duration(max(0, one.saved_ago))} ago)"
+def _describe_manifest(manifest: FormerManifest) -> str:
+    place = manifest.path if manifest.is_on_host else f"{manifest.component}.yaml in the bundle {manifest.path}"
+    version = f"{manifest.version}, " if manifest.version != manifest.present_version else ""
+    return f"{place} ({version}saved {duration(max(0, manifest.saved_ago))} ago)"
 
 
-def _doubts(s: Situation, found: list[tuple[HostFacts, Former]]) -> Iterator[str]:
+def _find_doubts(situation: Situation, revertible: list[tuple[HostFacts, Former]]) -> Iterator[str]:
     """Yield why a program should not take this way by itself."""
-    c = s.cluster
-    cured = [one for host, _ in found for one in failing(s, host)]
-    if not any(one.is_fault for one in cured):
+    cluster = situation.cluster
+    cured = [problem for host, _ in revertible for problem in failing(situation, host)]
+    if not any(problem.is_fault for problem in cured):
         yield "these pods work, so you can also finish the upgrade, or correct the manifest"
-    with_etcd = {host.name for host, own in found if any(one.component == ETCD for one in own.chosen)}
-    names = {host.name for host, _ in found}
-    for fault in s.faults:
+    with_etcd = {
+        host.name for host, former in revertible if any(manifest.component == ETCD for manifest in former.chosen)
+    }
+    names = {host.name for host, _ in revertible}
+    for fault in situation.faults:
         if fault in cured:
             continue
         is_inside = fault.host in names and fault.cause.layer < Layer.CLIENT and Cure.RESTART not in fault.cured_by
-        may_be_of_etcd_manifest = c.no_plan and with_etcd and not fault.host
+        may_be_of_etcd_manifest = cluster.no_plan and with_etcd and not fault.host
         if (is_inside or Need.TRUST_DATA in fault.prevents) and not may_be_of_etcd_manifest:
             yield f"another fault comes first: {fault.id}"
-    able = [m for m in c.voting if m.name in with_etcd or (not m.broken and (m.answers or m.name in names))]
-    if not c.quorum and len(able) < c.majority:
+    able = [
+        member
+        for member in cluster.voting
+        if member.name in with_etcd or (not member.broken and (member.answers or member.name in names))
+    ]
+    if not cluster.quorum and len(able) < cluster.majority:
         yield "etcd would still have no quorum"
-    for host, own in found:
-        yield from _find_doubts_on_host(s, host, own)
+    for host, former in revertible:
+        yield from _find_doubts_on_host(situation, host, former)
 
 
 def _find_doubts_on_host(situation: Situation, host: HostFacts, former: Former) -> Iterator[str]:
@@ -123,27 +138,35 @@ def _find_doubts_on_host(situation: Situation, host: HostFacts, former: Former) 
     if any(not blames_manifest(fault) and not was_edited(fault, host) for fault in faults):
         yield f"the manifest on {host.name} has not changed in the last day, so the cause may be elsewhere"
     for manifest in former.chosen:
-        in_use = (manifest.present_version, situation.facts.kubeadm_version, *_in_use(situation, manifest.component))
+        in_use = (
+            manifest.present_version,
+            situation.facts.kubeadm_version,
+            *_versions_in_use(situation, manifest.component),
+        )
         if manifest.version not in in_use and manifest.saved_ago > RECENT:
             yield f"{manifest.path} may be from before an upgrade that has succeeded"
 
 
-def _in_use(s: Situation, component: str) -> list[str]:
-    alike = API_AND_CONTROLLERS if component in API_AND_CONTROLLERS else (ETCD,)
+def _versions_in_use(situation: Situation, component: str) -> list[str]:
+    components = API_AND_CONTROLLERS if component in API_AND_CONTROLLERS else (ETCD,)
     return [
-        one.version for host in s.facts.hosts if host.services for one in host.services.services if one.name in alike
+        service.version
+        for host in situation.facts.hosts
+        if host.services
+        for service in host.services.services
+        if service.name in components
     ]
 
 
 def blames_manifest(problem: Problem) -> bool:
     """Return True if only the manifest can be the reason."""
-    return problem.cause in _CERTAIN
+    return problem.cause in _CAUSED_BY_MANIFEST
 
 
 def may_blame_manifest(problem: Problem, host: HostFacts) -> bool:
     """Return True for a problem of a static pod that another manifest may not have."""
     service = host.services.of(problem.service) if host.services else None
-    if not service or service.is_unit or problem.cause in _NEVER or Cure.REPLACE in problem.cured_by:
+    if not service or service.is_unit or problem.cause in _NOT_CURED_BY_REVERT or Cure.REPLACE in problem.cured_by:
         return False
     if blames_manifest(problem):
         return problem.is_fault or problem.cause is not services.DATA_DIRECTORY_CHANGED

@@ -17,31 +17,31 @@ class SalvageDisk(Restore):
     open_if = "no member's data is intact, and a damaged database or log is left; it is never recommended"
     lost = "[what cannot be read](../other-clusters.md#salvage-a-damaged-disk), which is only partly known"
 
-    def choose(self, s: Situation) -> Way:
-        c = s.cluster
-        if c.viable or any(m.data is Data.INTACT for m in c.members):
+    def choose(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        if cluster.viable or any(member.data is Data.INTACT for member in cluster.members):
             return self.closed("a member's data is intact, or may be")
-        damaged = [m for m in c.members if m.data is Data.DAMAGED and not m.bare]
+        damaged = [member for member in cluster.members if member.data is Data.DAMAGED and not member.bare]
         # With this fault the database is verified, and `survivor` restores all that there is.
-        damaged = [m for m in damaged if m.fault != "old-log-damaged"]
-        if not damaged or (c.survivor and c.complete):
+        damaged = [member for member in damaged if member.fault != "old-log-damaged"]
+        if not damaged or (cluster.survivor and cluster.complete):
             return self.closed("no damaged disk has more to give")
-        if found := blockers(s):
-            return self.closed(f"a restored member would fail too: {said(found)}")
-        best = max(damaged, key=lambda m: (m.revision, m.has_database, m.name))
+        if faults := blockers(situation):
+            return self.closed(f"a restored member would fail too: {said(faults)}")
+        best = max(damaged, key=lambda member: (member.revision, member.has_database, member.name))
         source = f"member://{best.name}?salvage=true"
-        if best.answers or any(m.data in (Data.FOREIGN, Data.REMOVED, Data.CORRUPT) for m in c.members):
+        if best.answers or any(member.data in (Data.FOREIGN, Data.REMOVED, Data.CORRUPT) for member in cluster.members):
             source = with_option(source, "force=true")
         why = f"the data of {best.name} is damaged, but parts of it may be readable"
         loses = "what cannot be read; the preview lists what is missing or may be stale, and what cannot be known"
-        return self.restoring(c, Rank.OFFER, why, source, loses, (), "only a person can accept an unknown loss")
+        return self.restoring(cluster, Rank.OFFER, why, source, loses, (), "only a person can accept an unknown loss")
 
 
-def is_all_that_is_left(s: Situation) -> bool:
+def is_all_that_is_left(situation: Situation) -> bool:
     """Return True if a salvage is possible, and no other source is known."""
-    c = s.cluster
-    if any(map(c.failed_login, c.members)):
+    cluster = situation.cluster
+    if any(map(cluster.failed_login, cluster.members)):
         return False
-    if c.survivor or c.other_source or c.snapshot.url or c.dispute or c.no_plan:
+    if cluster.survivor or cluster.other_source or cluster.snapshot.url or cluster.dispute or cluster.no_plan:
         return False
-    return SalvageDisk().judge(s).open
+    return SalvageDisk().judge(situation).open

@@ -21,44 +21,44 @@ class Survivor(Restore):
     open_if = "quorum or most members' data is lost, and a database is left, also without its log or set aside"
     lost = "[at most the last writes](../incident.md#recover-from-lost-quorum), or those since it was set aside"
 
-    def choose(self, s: Situation) -> Way:
-        c = s.cluster
-        if c.serves_its_data and not c.log_lacks_writes:
+    def choose(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        if cluster.serves_its_data and not cluster.log_lacks_writes:
             return self.closed("the cluster has quorum, and serves this data already")
-        if not (c.survivor or c.other_source):
+        if not (cluster.survivor or cluster.other_source):
             return self.closed("no usable database was found on the members' disks")
-        if c.disputed:
+        if cluster.disputed:
             return self.closed("the members have different data, and no majority shows which is right")
-        if found := blockers(s):
-            return self.closed(f"a restored member would fail too: {said(found)}")
-        return self._open_with_best_disk(s)
+        if faults := blockers(situation):
+            return self.closed(f"a restored member would fail too: {said(faults)}")
+        return self._open_with_best_disk(situation)
 
-    def _open_with_best_disk(self, s: Situation) -> Way:
-        c = s.cluster
-        if c.other_source:
-            source = c.other_source.url
-            what = c.other_source.what
-            loses = c.other_source.loses
-            losses = after(c.other_source.revision)
-            later = passed_over(c)
+    def _open_with_best_disk(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        if cluster.other_source:
+            source = cluster.other_source.url
+            what = cluster.other_source.what
+            loses = cluster.other_source.loses
+            losses = after(cluster.other_source.revision)
+            why_not = passed_over(cluster)
         else:
-            source = c.survivor
+            source = cluster.survivor
             what = "the freshest disk that is left"
-            loses, losses = _loss(c)
-            later = ""
-        if c.quorum and source.startswith("member://"):
+            loses, losses = _describe_loss(cluster)
+            why_not = ""
+        if cluster.quorum and source.startswith("member://"):
             source = with_option(source, "force=true")
-        state, why_needless = self._describe_need(s)
-        later = why_needless or later
-        why = f"{state}; {what} can restore the cluster"
-        way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
-        remarks = [state] if s.is_deadlocked or c.serves_its_data or c.needs_restore else []
-        if c.viable and s.needs_new_member_list:
+        need, why_needless = self._describe_need(situation)
+        why_not = why_needless or why_not
+        why = f"{need}; {what} can restore the cluster"
+        way = self.restoring(cluster, Rank.OFFER if why_not else Rank.RESTORE, why, source, loses, losses, why_not)
+        remarks = [need] if situation.is_deadlocked or cluster.serves_its_data or cluster.needs_restore else []
+        if cluster.viable and situation.needs_new_member_list:
             remarks.append("without a quorum, only a restore can correct the member list")
-        if c.other_source:
+        if cluster.other_source:
             remarks.append(f"the source is {what.removesuffix(',')}")
         way = replace(way, remark="; ".join(remarks))
-        return way if c.other_source or c.alarms else with_last_writes(way, c.members)
+        return way if cluster.other_source or cluster.alarms else with_last_writes(way, cluster.members)
 
     def _describe_need(self, situation: Situation) -> tuple[str, str]:
         """Return what the restore cures, and why it may not be needed yet; "" if it is needed."""
@@ -79,25 +79,25 @@ class Survivor(Restore):
 
 def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
     """Add what is lost if one of the members whose data is restored still takes writes."""
-    serving = [m for m in sources if m.serves]
+    serving = [member for member in sources if member.serves]
     if not serving:
         return way
     late_writes = f"etcd still serves on {names(serving)}, so you also lose new writes that arrive during the run"
-    revision = min(m.revision for m in serving)
+    revision = min(member.revision for member in serving)
     return replace(way, loses=f"{way.loses}; {late_writes}", losses=(*way.losses, *after(revision)))
 
 
-def _loss(c: Cluster) -> tuple[str, tuple[Loss, ...]]:
-    if c.newer_than(c.survivor):
+def _describe_loss(cluster: Cluster) -> tuple[str, tuple[Loss, ...]]:
+    if cluster.newer_than(cluster.survivor):
         return "writes that the members' disks lack", ()
-    ran = [m for m in c.voting if m.started]
-    if c.complete and c.passed_over.names:
+    started = [member for member in cluster.voting if member.started]
+    if cluster.complete and cluster.passed_over.names:
         return "no write that a majority has acknowledged", ()
-    if c.complete:
+    if cluster.complete:
         return "no acknowledged write: a majority of the logs is intact", ()
-    if len(ran) < len(c.voting) and all(m.data is Data.INTACT for m in ran):
+    if len(started) < len(cluster.voting) and all(member.data is Data.INTACT for member in started):
         return "no acknowledged write: the log of every member that has ever run is intact", ()
-    if cut := [m for m in c.members if m.fault == "log-damaged"]:
-        loses = f"writes after the damage in the log of {names(cut)}, unless another member's log has them"
-        return loses, (Loss("after-log-damage", tuple(m.name for m in cut)),)
+    if with_damaged_log := [member for member in cluster.members if member.fault == "log-damaged"]:
+        loses = f"writes after the damage in the log of {names(with_damaged_log)}, unless another member's log has them"
+        return loses, (Loss("after-log-damage", tuple(member.name for member in with_damaged_log)),)
     return "writes that only the lost members had; none if the survivor was up to date", ()

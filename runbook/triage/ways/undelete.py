@@ -21,16 +21,16 @@ class UndeleteObjects(WayOut):
     title = "undelete the objects"
     open_if = "as for `point-in-time`, if the cluster takes writes and a source has the objects"
 
-    def judge(self, s: Situation) -> Way:
-        c = s.cluster
-        burst = to_undo(s.cluster.deletions)
+    def judge(self, situation: Situation) -> Way:
+        cluster = situation.cluster
+        burst = to_undo(situation.cluster.deletions)
         if not burst:
             return self.closed("no recent deletion of a namespace was found; `runbook undelete` takes any object")
         why = described(burst)
-        gone = [one.target for one in burst if not _entry(c, one, "")]
-        if c.alarms or not c.serves_its_data or not _working_host(s):
+        gone = [deletion.target for deletion in burst if not _make_undelete(cluster, deletion, "")]
+        if cluster.alarms or not cluster.serves_its_data or not _find_working_host(situation):
             return self.closed(f"{why}, but an API server must take writes first")
-        if any(one.in_wide_range for one in burst):
+        if any(deletion.in_wide_range for deletion in burst):
             return self.closed(f"{why} with a whole range of etcd's keys, so any other object may be gone too")
         if len(burst) > MAX_REPAIRS:
             return self.closed(f"{why}, but one `runbook undelete` takes at most {MAX_REPAIRS}")
@@ -39,34 +39,39 @@ class UndeleteObjects(WayOut):
         if gone:
             why += f"; {listed(gone)} can only come back from an older snapshot"
         loses = "no other write; deleted volumes and old tokens do not come back"
-        if any(not base_of(c, one) for one in burst if one.target not in gone):
+        if any(not base_of(cluster, deletion) for deletion in burst if deletion.target not in gone):
             loses = f"the changes to these objects since the snapshot, but {loses}"
-        if c.lacks_object:
+        if cluster.lacks_object:
             remark = why if gone else ""
             why += "; the control plane needs that"
             return self.opened(Rank.REPAIR, why, outage="none", loses=loses, remark=remark)
         why_not = "only you know whether the deletion was intended"
         return self.opened(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)
 
-    def work(self, s: Situation) -> Work:
-        entries = (_entry(s.cluster, one, _working_host(s)) for one in to_undo(s.cluster.deletions))
-        return Work([one for one in entries if one])
+    def work(self, situation: Situation) -> Work:
+        entries = (
+            _make_undelete(situation.cluster, deletion, _find_working_host(situation))
+            for deletion in to_undo(situation.cluster.deletions)
+        )
+        return Work([repair for repair in entries if repair])
 
 
-def _working_host(s: Situation) -> str:
+def _find_working_host(situation: Situation) -> str:
     """Return a host whose API server is ready, and reads the cluster's own data; "" if there is none."""
-    ready = {host.name for host in s.facts.hosts if host.api and host.api.ready and not host.api.admin_error}
-    return next((m.name for m in (*s.cluster.sound, *s.cluster.clients) if m.name in ready), "")
+    ready = {host.name for host in situation.facts.hosts if host.api and host.api.ready and not host.api.admin_error}
+    return next(
+        (member.name for member in (*situation.cluster.sound, *situation.cluster.clients) if member.name in ready), ""
+    )
 
 
-def _entry(c: Cluster, deletion: Deletion, via: str) -> Undelete | None:
+def _make_undelete(cluster: Cluster, deletion: Deletion, via: str) -> Undelete | None:
     """Other ConfigMaps may have gone with kubeadm's. Those that exist are not touched."""
     target = f"configmaps -n {deletion.namespace}" if deletion.key else deletion.target
-    base = base_of(c, deletion)
+    base = base_of(cluster, deletion)
     if base.startswith("member://") and not deletion.key:
         return Undelete(target, via=via)
     if base:
         return Undelete(target, source=with_option(base, f"until=before-delete:{deletion.target}"), via=via)
-    if 0 < (c.undoing.revision or 0) < deletion.revision:
-        return Undelete(target, source=c.undoing.url, via=via)
+    if 0 < (cluster.undoing.revision or 0) < deletion.revision:
+        return Undelete(target, source=cluster.undoing.url, via=via)
     return None
