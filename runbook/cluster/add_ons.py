@@ -37,7 +37,7 @@ _CNI_WITHOUT_THAT_MOUNT = ("weave-net",)
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 
 
-def _named(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
+def _valid_items(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
     """Yield namespace, name and object. The names are valid in Kubernetes, so a command can have them."""
     for item in items(text, kind):
         metadata = item.child("metadata")
@@ -51,7 +51,7 @@ def network(text: str) -> tuple[list[str], list[str]]:
     """Return NAMESPACE/NAME of kube-proxy and of the network plugins in :data:`DAEMON_SETS`. Raises ParseError."""
     proxies = []
     plugins = []
-    for namespace, name, item in _named(text, "DaemonSetList"):
+    for namespace, name, item in _valid_items(text, "DaemonSetList"):
         volumes = item.maybe("spec").maybe("template").maybe("spec").children("volumes")
         paths = [volume.maybe("hostPath").text("path", "") for volume in volumes]
         if "kube-proxy" in (name, item.child("metadata").maybe("labels").text("k8s-app", "")):
@@ -63,11 +63,11 @@ def network(text: str) -> tuple[list[str], list[str]]:
 
 def gitops(text: str) -> list[str]:
     """Return NAMESPACE/TOOL of each installation in :data:`GITOPS_DEPLOYMENTS`, once. Raises ParseError."""
-    found = (
+    installations = (
         (namespace, item.child("metadata").maybe("labels").text(PART_OF, ""))
-        for namespace, _, item in _named(text, "DeploymentList")
+        for namespace, _, item in _valid_items(text, "DeploymentList")
     )
-    return sorted({f"{namespace}/{tool}" for namespace, tool in found if tool in GITOPS})
+    return sorted({f"{namespace}/{tool}" for namespace, tool in installations if tool in GITOPS})
 
 
 def controller(name: str, labels: Mapping[str, str], images: Sequence[str]) -> str:

@@ -12,7 +12,7 @@ from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.base.yaml_edit import edited
 from runbook.model.network_address import host_and_port, is_self_url
 
-_OF_TOKENS = ("service-account-issuer", "api-audiences")
+_TOKEN_FLAGS = ("service-account-issuer", "api-audiences")
 """Flags whose values are in every token that was ever issued."""
 CONFIG_MAPS = (
     ("kube-system", "kubeadm-config", "ClusterConfiguration"),
@@ -42,8 +42,8 @@ class Change:
         """Replace all old addresses at once, because hosts may have exchanged theirs."""
         if not self.addresses:
             return text
-        each = (rf"(?<!:){re.escape(old)}(?!:)" if ":" in old else re.escape(old) for old in self.addresses)
-        return re.sub(rf"(?<![\w.])(?:{'|'.join(each)})(?!\.?\w)", lambda old: self.addresses[old[0]], text)
+        patterns = (rf"(?<!:){re.escape(old)}(?!:)" if ":" in old else re.escape(old) for old in self.addresses)
+        return re.sub(rf"(?<![\w.])(?:{'|'.join(patterns)})(?!\.?\w)", lambda old: self.addresses[old[0]], text)
 
     def in_hosts_file(self, text: str) -> str:
         """Edit /etc/hosts, which may have been brought up to date before the run."""
@@ -72,17 +72,17 @@ class Change:
         def change(config: Any) -> None:
             if not isinstance(config, dict):
                 raise ParseError("ClusterConfiguration is not a mapping")
-            config.update(self._in_value(config))
+            config.update(self._edit_value(config))
             if self.endpoint:
                 config["controlPlaneEndpoint"] = self.endpoint
 
         return edited(text, change)
 
-    def _in_value(self, value: Any) -> Any:
+    def _edit_value(self, value: Any) -> Any:
         if isinstance(value, list):
-            return [self._in_value(one) for one in value]
-        if isinstance(value, dict) and value.get("name") not in _OF_TOKENS:
-            return {key: one if key in _OF_TOKENS else self._in_value(one) for key, one in value.items()}
+            return [self._edit_value(inner) for inner in value]
+        if isinstance(value, dict) and value.get("name") not in _TOKEN_FLAGS:
+            return {key: inner if key in _TOKEN_FLAGS else self._edit_value(inner) for key, inner in value.items()}
         return self.in_text(value) if isinstance(value, str) else value
 
 
@@ -102,8 +102,8 @@ def in_kubeconfig(text: str, old: str, new: str) -> str:
 
 def in_config_map(text: str, key: str, old: str, new: str) -> str:
     """Return the ConfigMap with the new endpoint, in JSON; "" if it is missing or stays. Raises ParseError."""
-    whole: Any = from_json(text, "ConfigMap") if text.strip() else {}
-    before = Untrusted(whole, "ConfigMap").maybe("data").text(key, "")
+    config_map: Any = from_json(text, "ConfigMap") if text.strip() else {}
+    before = Untrusted(config_map, "ConfigMap").maybe("data").text(key, "")
     if not before:
         return ""
 
@@ -113,4 +113,4 @@ def in_config_map(text: str, key: str, old: str, new: str) -> str:
         config["controlPlaneEndpoint"] = new
 
     after = edited(before, announce) if key == "ClusterConfiguration" else in_kubeconfig(before, old, new)
-    return "" if after == before else json.dumps({**whole, "data": {**whole["data"], key: after}})
+    return "" if after == before else json.dumps({**config_map, "data": {**config_map["data"], key: after}})

@@ -33,13 +33,13 @@ class Webhook:
 
 def fail_closed(configuration: Untrusted) -> Iterator[Webhook]:
     """Yield the webhooks of a configuration whose failure refuses the request. Raises ParseError."""
-    named = f"{configuration.text('kind').lower()}/{configuration.child('metadata').text('name')}"
+    configuration_name = f"{configuration.text('kind').lower()}/{configuration.child('metadata').text('name')}"
     for hook in configuration.children("webhooks"):
         service = hook.maybe("clientConfig").maybe("service")
         resources = dict.fromkeys(resource for rule in hook.children("rules") for resource in _resources(rule))
         if resources and hook.text("failurePolicy", "Fail") == "Fail":
-            at = f"{service.text('namespace')}/{service.text('name')}" if "name" in service else ""
-            yield Webhook(named, hook.text("name"), at, tuple(resources))
+            service_name = f"{service.text('namespace')}/{service.text('name')}" if "name" in service else ""
+            yield Webhook(configuration_name, hook.text("name"), service_name, tuple(resources))
 
 
 def _resources(rule: Untrusted) -> Iterator[str]:
@@ -50,15 +50,15 @@ def _resources(rule: Untrusted) -> Iterator[str]:
 
 def served(endpoints: Untrusted, lost_nodes: Collection[str]) -> str:
     """Return the Service of an Endpoints or EndpointSlice that has a ready pod, or else "". Raises ParseError."""
-    meta = endpoints.child("metadata")
-    name = meta.maybe("labels").text("kubernetes.io/service-name", meta.text("name"))
+    metadata = endpoints.child("metadata")
+    name = metadata.maybe("labels").text("kubernetes.io/service-name", metadata.text("name"))
     ready = [address for subset in endpoints.children("subsets") for address in subset.children("addresses")]
-    for one in endpoints.children("endpoints"):
-        conditions = one.maybe("conditions")
+    for endpoint in endpoints.children("endpoints"):
+        conditions = endpoint.maybe("conditions")
         if "ready" not in conditions or conditions.flag("ready"):
-            ready.append(one)
-    has_pod = any(one.text("nodeName", "") not in lost_nodes for one in ready)
-    return f"{meta.text('namespace')}/{name}" if has_pod else ""
+            ready.append(endpoint)
+    has_pod = any(endpoint.text("nodeName", "") not in lost_nodes for endpoint in ready)
+    return f"{metadata.text('namespace')}/{name}" if has_pod else ""
 
 
 def suspend_command(kubeconfig: str, configuration: str, names: Iterable[str]) -> str:

@@ -16,9 +16,9 @@ PREFIX = f"/registry{_DIRECTORY}"
 
 def question(target: Target) -> Command:
     """Return the question for these keys. It needs no quorum, and none of a run's tools."""
-    asked = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
+    usual = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
     elsewhere = below_prefix.get(target, below_prefix.UNKNOWN, _DIRECTORY, "--prefix --keys-only")
-    return below_prefix.or_else(replace(asked, always_retry_timeout=True), elsewhere)
+    return below_prefix.or_else(replace(usual, always_retry_timeout=True), elsewhere)
 
 
 def addresses(keys: Iterable[str]) -> list[str]:

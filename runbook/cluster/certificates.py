@@ -43,16 +43,18 @@ def certificate(text: str) -> Certificate:
     from cryptography.x509.oid import NameOID
 
     try:
-        found = x509.load_pem_x509_certificate(text.encode())
+        parsed = x509.load_pem_x509_certificate(text.encode())
         return Certificate(
-            subject=found.subject.rfc4514_string(),
-            issuer=found.issuer.rfc4514_string(),
-            not_before=found.not_valid_before_utc,
-            not_after=found.not_valid_after_utc,
-            fingerprint=found.fingerprint(SHA256()).hex(),
-            names=_names(found.extensions),
-            common_name=next((str(a.value) for a in found.subject.get_attributes_for_oid(NameOID.COMMON_NAME)), ""),
-            for_clients=_for_clients(found.extensions),
+            subject=parsed.subject.rfc4514_string(),
+            issuer=parsed.issuer.rfc4514_string(),
+            not_before=parsed.not_valid_before_utc,
+            not_after=parsed.not_valid_after_utc,
+            fingerprint=parsed.fingerprint(SHA256()).hex(),
+            names=_alternative_names(parsed.extensions),
+            common_name=next(
+                (str(attribute.value) for attribute in parsed.subject.get_attributes_for_oid(NameOID.COMMON_NAME)), ""
+            ),
+            for_clients=_is_for_clients(parsed.extensions),
         )
     except (
         ValueError,
@@ -64,16 +66,16 @@ def certificate(text: str) -> Certificate:
         raise ParseError(f"not a readable certificate: {brief(error)}") from None
 
 
-def issued(text: str, by: str) -> bool:
-    """Whether the first certificate of ``text`` was signed by one in ``by``, or by a later one in ``text``.
+def issued(text: str, ca_pem: str) -> bool:
+    """Whether the first certificate of ``text`` was signed by one in ``ca_pem``, or by a later one in ``text``.
 
     Raises ParseError if one of them is invalid.
     """
     from cryptography import exceptions, x509
 
     try:
-        first, *between = x509.load_pem_x509_certificates(text.encode())
-        issuers = [*between, *x509.load_pem_x509_certificates(by.encode())]
+        first, *intermediates = x509.load_pem_x509_certificates(text.encode())
+        issuers = [*intermediates, *x509.load_pem_x509_certificates(ca_pem.encode())]
     except (ValueError, TypeError) as error:
         raise ParseError(f"not a readable certificate: {brief(error)}") from None
     for issuer in issuers:
@@ -87,7 +89,7 @@ def issued(text: str, by: str) -> bool:
 
 def lasting(text: str) -> Certificate:
     """Parse the CA that lasts longest: a rotation leaves several in one file. Raises ParseError."""
-    return max(map(certificate, _blocks(text, "CERTIFICATE") or [text]), key=lambda one: one.not_after)
+    return max(map(certificate, _pem_blocks(text, "CERTIFICATE") or [text]), key=lambda ca: ca.not_after)
 
 
 def public_keys(text: str) -> tuple[str, ...]:
@@ -96,8 +98,10 @@ def public_keys(text: str) -> tuple[str, ...]:
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
 
     try:
-        keys = [load_pem_public_key(block.encode()) for block in _blocks(text, "PUBLIC KEY")]
-        keys += [x509.load_pem_x509_certificate(block.encode()).public_key() for block in _blocks(text, "CERTIFICATE")]
+        keys = [load_pem_public_key(block.encode()) for block in _pem_blocks(text, "PUBLIC KEY")]
+        keys += [
+            x509.load_pem_x509_certificate(block.encode()).public_key() for block in _pem_blocks(text, "CERTIFICATE")
+        ]
     except (ValueError, TypeError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
         return ()
     return tuple(key_digest(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)) for key in keys)
@@ -108,7 +112,7 @@ def key_digest(der: bytes) -> str:
     return hashlib.sha256(der).hexdigest()[:24]
 
 
-def _blocks(text: str, kind: str) -> list[str]:
+def _pem_blocks(text: str, kind: str) -> list[str]:
     return re.findall(rf"-----BEGIN [A-Z ]*{kind}-----[^-]*-----END [A-Z ]*-----", text)
 
 
@@ -131,23 +135,23 @@ def _matches_dns_name(name: str, host: str) -> bool:
     return name.startswith("*.") and domain == name[2:].lower()
 
 
-def _names(extensions: x509.Extensions) -> tuple[str, ...]:
+def _alternative_names(extensions: x509.Extensions) -> tuple[str, ...]:
     from cryptography import x509
 
     try:
-        found = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         return ()
-    addresses = (str(address) for address in found.get_values_for_type(x509.IPAddress))
-    return (*found.get_values_for_type(x509.DNSName), *addresses)
+    addresses = (str(address) for address in names.get_values_for_type(x509.IPAddress))
+    return (*names.get_values_for_type(x509.DNSName), *addresses)
 
 
-def _for_clients(extensions: x509.Extensions) -> bool:
+def _is_for_clients(extensions: x509.Extensions) -> bool:
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
     try:
-        found = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+        usages = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     except x509.ExtensionNotFound:
         return True
-    return ExtendedKeyUsageOID.CLIENT_AUTH in found or ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE in found
+    return ExtendedKeyUsageOID.CLIENT_AUTH in usages or ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE in usages

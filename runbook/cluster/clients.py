@@ -39,13 +39,13 @@ def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     It retries forbidden requests briefly, see :data:`ONCE_ALLOWED`. ``early``: the cluster may be dead, and an API
     server that has no etcd is not waited for.
     """
-    first = ("sh", "-c", WITHOUT_ETCD, "runbook", etcd_socket_filter(target)) if early else ()
+    wrapper = ("sh", "-c", WITHOUT_ETCD, "runbook", etcd_socket_filter(target)) if early else ()
 
-    def within(seconds: float) -> tuple[str, ...]:
-        again = str(int(min(FORBIDDEN, seconds * 0.6)))
-        return (*first, "sh", "-c", ONCE_ALLOWED, "runbook", again, *kubectl_words(target, seconds), *args)
+    def argv_for(seconds: float) -> tuple[str, ...]:
+        retry_seconds = str(int(min(FORBIDDEN, seconds * 0.6)))
+        return (*wrapper, "sh", "-c", ONCE_ALLOWED, "runbook", retry_seconds, *kubectl_words(target, seconds), *args)
 
-    return _question(within, timeout)
+    return _timed_question(argv_for, timeout)
 
 
 def etcd_socket_filter(target: Target) -> str:
@@ -66,7 +66,7 @@ def with_kubeconfig(path: str, seconds: float, *flags: str) -> tuple[str, ...]:
 
     The cache is off, because kubectl would write it to root's home directory on the host.
     """
-    limit = ("--request-timeout", _go(max(1.0, seconds - 2)))
+    limit = ("--request-timeout", _go_duration(max(1.0, seconds - 2)))
     return ("kubectl", "--kubeconfig", path, "--cache-dir", "/dev/null", *flags, *limit)
 
 
@@ -75,11 +75,11 @@ def kubectl_at_endpoint(target: Target, *args: str) -> Command:
     return Command((*with_kubeconfig(target.node.paths.kubeconfig, 10.0), *args), 10.0, changes=False)
 
 
-def _question(within: Callable[[float], tuple[str, ...]], timeout: float) -> Command:
-    """Return a command that has its own time limit. ``within`` returns its arguments for a limit in seconds."""
-    more = timeout * RETRY_TIMEOUT_FACTOR
-    again = Command(within(more), more, changes=False, parallel=True)
-    return Command(within(timeout), timeout, changes=False, retry_variant=again, parallel=True)
+def _timed_question(argv_for: Callable[[float], tuple[str, ...]], timeout: float) -> Command:
+    """Return a command that has its own time limit. ``argv_for`` returns its arguments for a limit in seconds."""
+    retry_timeout = timeout * RETRY_TIMEOUT_FACTOR
+    retry = Command(argv_for(retry_timeout), retry_timeout, changes=False, parallel=True)
+    return Command(argv_for(timeout), timeout, changes=False, retry_variant=retry, parallel=True)
 
 
 def client_port(node: Node) -> int:
@@ -101,23 +101,33 @@ def of_quorum(target: Target, question: Command) -> Command:
 
 def early_nodes(target: Target, path: str, timeout: float) -> Command:
     """Return the request for a list of Nodes. It waits only for an API server that may have some to show."""
-    asked = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)
-    if again := asked.retry_variant:
-        argv = ("sh", "-c", CUT_OFF, "runbook", *again.argv)
-        asked = replace(asked, retry_variant=replace(again, argv=argv))
-    return _unless_hopeless(target, asked, "nodes") if target.node.is_member else asked
+    question = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)
+    if retry := question.retry_variant:
+        argv = ("sh", "-c", CUT_OFF, "runbook", *retry.argv)
+        question = replace(question, retry_variant=replace(retry, argv=argv))
+    return _unless_hopeless(target, question, "nodes") if target.node.is_member else question
 
 
-def _unless_hopeless(target: Target, question: Command, about: str) -> Command:
+def _unless_hopeless(target: Target, question: Command, subject: str) -> Command:
     """Only etcd's own answer proves a quorum, because an API server has a cache."""
     ports = dict.fromkeys(
         str(port(node)) for node in (target.node, *target.plan.members) for port in (client_port, peer_port)
     )
-    own = etcdctl(target, timeout=LEADER, early=True).argv
-    argv = ("sh", "-c", WITHOUT_LEADER, "runbook", " ".join(ports), about, str(len(own)), *own, *question.argv)
-    again = question.retry_variant and _unless_hopeless(target, question.retry_variant, about)
+    etcdctl_argv = etcdctl(target, timeout=LEADER, early=True).argv
+    argv = (
+        "sh",
+        "-c",
+        WITHOUT_LEADER,
+        "runbook",
+        " ".join(ports),
+        subject,
+        str(len(etcdctl_argv)),
+        *etcdctl_argv,
+        *question.argv,
+    )
+    retry = question.retry_variant and _unless_hopeless(target, question.retry_variant, subject)
     return replace(
-        question, argv=argv, timeout=question.timeout + LEADER, retry_variant=again, needs_quorum=about == "etcd"
+        question, argv=argv, timeout=question.timeout + LEADER, retry_variant=retry, needs_quorum=subject == "etcd"
     )
 
 
@@ -133,8 +143,8 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     """
     calls = _calls_for_all_members(target) if everyone or "--cluster" in args else 1
     by_name = everyone and (bool(target.inputs.absent or target.inputs.joining) or len(target.plan.members) == 1)
-    asked = target.present_members if by_name else (target.node,)
-    endpoints = ",".join(url for node in asked for url in node.client_urls[:1])  # etcdctl would ask each URL separately
+    nodes = target.present_members if by_name else (target.node,)
+    endpoints = ",".join(url for node in nodes for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:
         args = (*args, "--cluster")
     if early:
@@ -143,12 +153,12 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     else:
         tool = (tools.staged(target, "etcdctl"),)
 
-    def within(seconds: float) -> tuple[str, ...]:
-        each = max(1.0, (seconds - 1) / calls)
-        dial_timeout = min(2.0 * seconds / timeout, each)
-        return (*tool, f"--endpoints={endpoints}", *_flags(target, dial_timeout, each), *args)
+    def argv_for(seconds: float) -> tuple[str, ...]:
+        command_timeout = max(1.0, (seconds - 1) / calls)
+        dial_timeout = min(2.0 * seconds / timeout, command_timeout)
+        return (*tool, f"--endpoints={endpoints}", *_etcdctl_flags(target, dial_timeout, command_timeout), *args)
 
-    return _question(within, timeout)
+    return _timed_question(argv_for, timeout)
 
 
 def hashing(target: Target) -> float:
@@ -166,9 +176,9 @@ def _calls_for_all_members(target: Target) -> int:
 
 def etcdctl_words(target: Target, timeout: float, *, early: bool = True) -> tuple[str, ...]:
     """Return etcdctl with its flags, for a script that adds the endpoints. ``early``: without the run's tools."""
-    each = max(1.0, timeout - 1)
+    command_timeout = max(1.0, timeout - 1)
     tool = tools.early(target, "etcdctl") if early else (tools.staged(target, "etcdctl"),)
-    return (*tool, *_flags(target, min(2.0, each), each))
+    return (*tool, *_etcdctl_flags(target, min(2.0, command_timeout), command_timeout))
 
 
 def etcdctl_by_hand(target: Target, *args: str) -> str:
@@ -177,13 +187,13 @@ def etcdctl_by_hand(target: Target, *args: str) -> str:
     return shlex.join((*sudo, *etcdctl(target, *args, timeout=61).unmasked_argv()))
 
 
-def _flags(target: Target, dial: float, command: float) -> tuple[str, ...]:
+def _etcdctl_flags(target: Target, dial_timeout: float, command_timeout: float) -> tuple[str, ...]:
     paths = target.node.paths
-    timeouts = (f"--dial-timeout={_go(dial)}", f"--command-timeout={_go(command)}")
+    timeouts = (f"--dial-timeout={_go_duration(dial_timeout)}", f"--command-timeout={_go_duration(command_timeout)}")
     if not target.node.has_tls:
         return timeouts
     return (f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}", *timeouts)
 
 
-def _go(seconds: float) -> str:
+def _go_duration(seconds: float) -> str:
     return f"{int(seconds * 1000)}ms" if seconds != int(seconds) else f"{int(seconds)}s"

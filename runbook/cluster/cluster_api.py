@@ -23,8 +23,8 @@ class Cluster(NamedTuple):
     def command(self, *, paused: bool) -> str:
         """Return the command that pauses or resumes it."""
         patch = json.dumps({"spec": {"paused": paused}}, separators=(",", ":"))
-        which = (f"clusters.cluster.x-k8s.io/{self.name}", f"--namespace={self.namespace}")
-        return shlex.join(["kubectl", "patch", *map(printable, which), "--type=merge", "-p", patch])
+        object_words = (f"clusters.cluster.x-k8s.io/{self.name}", f"--namespace={self.namespace}")
+        return shlex.join(["kubectl", "patch", *map(printable, object_words), "--type=merge", "-p", patch])
 
 
 def named_in(annotations: Untrusted) -> Cluster | None:
@@ -36,7 +36,7 @@ def named_in(annotations: Untrusted) -> Cluster | None:
 
 def clusters_in(findings: Iterable[Finding]) -> Iterator[Cluster]:
     """Yield the Clusters that the responder was told to pause."""
-    for found in findings:
-        match found.data:
+    for finding in findings:
+        match finding.data:
             case {"cluster_api": {"namespace": str(namespace), "name": str(name)}}:
                 yield Cluster(namespace, name)

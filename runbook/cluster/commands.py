@@ -35,10 +35,10 @@ def yes(result: Result) -> str:
 
 
 def script_probe(
-    says: str, text: str, *words: str, timeout: float, judge: Callable[[Result], str] = yes, slow: bool = False
+    description: str, text: str, *words: str, timeout: float, judge: Callable[[Result], str] = yes, slow: bool = False
 ) -> Probe:
     """A probe that runs a constant, read-only shell script."""
-    return probe(says, script(text, *words, timeout=timeout, changes=False), judge, slow=slow)
+    return probe(description, script(text, *words, timeout=timeout, changes=False), judge, slow=slow)
 
 
 def silent(result: Result) -> str:

@@ -58,22 +58,22 @@ def answered(result: Result, member: MemberConfig | None = None) -> Location:
     """Parse the answer to :func:`question`. Only with etcd's settings is ``off_volume`` known."""
     if not result.ok:
         return Location(unknown=printable(result.tail(1)) or "no answer in time")
-    other = None
-    uses_it = False
+    other_database = None
+    uses_data_directory = False
     has_database = False
     for line in result.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
             case ["open", _, _, "same"]:
-                uses_it = True
+                uses_data_directory = True
             case ["open", link, path, "other"] if re.fullmatch(r"/proc/\d+/fd/\d+", link):
-                other = OpenDatabase(link, path)
+                other_database = OpenDatabase(link, path)
             case ["database"]:
                 has_database = True
-    off_volume = _off_volume(member, uses_it) if member else ""
-    return Location(mounts.unmounted(result), None if uses_it else other, off_volume, has_database)
+    off_volume = _find_flag_off_volume(member, uses_data_directory) if member else ""
+    return Location(mounts.unmounted(result), None if uses_data_directory else other_database, off_volume, has_database)
 
 
-def _off_volume(member: MemberConfig, uses_data_directory: bool) -> str:
+def _find_flag_off_volume(member: MemberConfig, uses_data_directory: bool) -> str:
     if member.unit or member.unclear:
         return ""
     if member.data_dir is None and not uses_data_directory:

@@ -41,10 +41,10 @@ OTHERS = (
 )
 LAST_RESORT = "a restore loses all changes since the snapshot, so first try to recover from a member's own data"
 """Stands beside every advice to use a distribution's own restore: runbook has not examined these disks."""
-SIGNS = tuple(sign for other in OTHERS for sign in other.signs)
+SIGNS = tuple(sign for distribution in OTHERS for sign in distribution.signs)
 """All paths to look for."""
 
 
 def recognised(paths: Collection[str]) -> list[Distribution]:
     """Return the distributions with a sign among the paths that exist on a host."""
-    return [other for other in OTHERS if any(sign in paths for sign in other.signs)]
+    return [distribution for distribution in OTHERS if any(sign in paths for sign in distribution.signs)]

@@ -38,27 +38,27 @@ class Point:
 
 def sides(points: Mapping[str, Point]) -> Sides:
     """Group the members that differ, the largest side first. A member that lags so far that it fits all is in none."""
-    found: list[list[str]] = []
-    for name, own in points.items():
-        rivals = {other for other, other_point in points.items() if own.differs_from(other_point)}
+    groups: list[list[str]] = []
+    for name, point in points.items():
+        rivals = {other for other, other_point in points.items() if point.differs_from(other_point)}
         if not rivals:
             continue
-        side = next((side for side in found if rivals.isdisjoint(side)), None)
+        side = next((side for side in groups if rivals.isdisjoint(side)), None)
         if side:
             side.append(name)
         else:
-            found.append([name])
-    return sorted(map(tuple, found), key=len, reverse=True)
+            groups.append([name])
+    return sorted(map(tuple, groups), key=len, reverse=True)
 
 
 def of_statuses(statuses: Mapping[str, EndpointStatus]) -> dict[str, Point]:
     """Return the points of the members that follow the same leader as most do. The others may have another log."""
-    leaders = [(one.cluster_id, one.leader) for one in statuses.values() if one.leader]
+    leaders = [(status.cluster_id, status.leader) for status in statuses.values() if status.leader]
     usual = max(leaders, key=leaders.count, default=None)
     return {
-        name: Point(one.applied_index, one.revision, max(0, one.raft_index - one.applied_index))
-        for name, one in statuses.items()
-        if (one.cluster_id, one.leader) == usual
+        name: Point(status.applied_index, status.revision, max(0, status.raft_index - status.applied_index))
+        for name, status in statuses.items()
+        if (status.cluster_id, status.leader) == usual
     }
 
 
@@ -76,7 +76,7 @@ def confirmed(
         points = of_statuses(ask_again() if sample else statuses)
         known |= points
         pairs = set(itertools.permutations(points, 2))
-        ahead = {(one, other) for one, other in pairs if points[one].is_ahead_of(points[other])}
+        ahead = {(name, other) for name, other in pairs if points[name].is_ahead_of(points[other])}
         if ahead & suspects:
             return known
         suspects = ahead | (suspects - pairs)
@@ -88,5 +88,5 @@ def confirmed(
 
 def described(points: Mapping[str, Point]) -> str:
     """Return each member's figures."""
-    known = ((name, one) for name, one in points.items() if one.applied)
-    return listed(f"{name} has revision {one.revision} at log entry {one.applied}" for name, one in known)
+    known = ((name, point) for name, point in points.items() if point.applied)
+    return listed(f"{name} has revision {point.revision} at log entry {point.applied}" for name, point in known)

@@ -35,8 +35,8 @@ class EndpointStatus:
     @property
     def alarms(self) -> set[tuple[int, str]]:
         """The cluster's alarms, each with the ID of the member that it concerns; 0 if etcd names none."""
-        found = (re.search(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)", error) for error in self.errors)
-        return {(int(one[1] or 0), one[2]) for one in found if one}
+        matches = (re.search(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)", error) for error in self.errors)
+        return {(int(match[1] or 0), match[2]) for match in matches if match}
 
 
 def endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
@@ -44,14 +44,14 @@ def endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
 
     Endpoints that do not answer are missing (and the exit code is 1), so the result may be empty.
     """
-    return tuple(_status(s) for s in _list(text, "endpoint status"))
+    return tuple(_parse_status_entry(entry) for entry in _list(text, "endpoint status"))
 
 
-def _status(s: Untrusted) -> EndpointStatus:
-    status = s.child("Status")
+def _parse_status_entry(entry: Untrusted) -> EndpointStatus:
+    status = entry.child("Status")
     header = status.child("header")
     return EndpointStatus(
-        endpoint=s.text("Endpoint"),
+        endpoint=entry.text("Endpoint"),
         cluster_id=header.number("cluster_id"),
         member_id=header.number("member_id"),
         revision=header.number("revision", 0),
@@ -61,7 +61,7 @@ def _status(s: Untrusted) -> EndpointStatus:
         db_size=status.number("dbSize", 0),
         is_learner=status.flag("isLearner"),
         leader=status.number("leader", 0),
-        errors=tuple(e.strip() for e in status.texts("errors")),
+        errors=tuple(error.strip() for error in status.texts("errors")),
         applied_index=status.number("raftAppliedIndex", 0),
     )
 
@@ -81,14 +81,14 @@ class HashKV:
 
 def hashkv(text: str) -> tuple[HashKV, ...]:
     """Parse ``etcdctl endpoint hashkv --cluster --rev N -w json``. Compaction -1 means never compacted."""
-    return tuple(_hashkv(h) for h in _list(text, "endpoint hashkv"))
+    return tuple(_hashkv(entry) for entry in _list(text, "endpoint hashkv"))
 
 
-def _hashkv(h: Untrusted) -> HashKV:
-    body = h.child("HashKV")
+def _hashkv(entry: Untrusted) -> HashKV:
+    body = entry.child("HashKV")
     header = body.child("header")
     return HashKV(
-        endpoint=h.text("Endpoint"),
+        endpoint=entry.text("Endpoint"),
         cluster_id=header.number("cluster_id"),
         member_id=header.number("member_id"),
         revision=header.number("revision", 0),
@@ -98,13 +98,13 @@ def _hashkv(h: Untrusted) -> HashKV:
     )
 
 
-def _list(text: str, what: str) -> list[Untrusted]:
-    value = from_json(text, what)
+def _list(text: str, subcommand: str) -> list[Untrusted]:
+    value = from_json(text, subcommand)
     if value is None:  # Go's nil slice
         return []
     if not isinstance(value, list):
-        raise ParseError(f"the output of `etcdctl {what}` is not a list: {brief(text)}")
-    return [Untrusted(v, f"{what}[{i}]") for i, v in enumerate(value)]
+        raise ParseError(f"the output of `etcdctl {subcommand}` is not a list: {brief(text)}")
+    return [Untrusted(entry, f"{subcommand}[{index}]") for index, entry in enumerate(value)]
 
 
 @dataclass(frozen=True)
@@ -129,19 +129,19 @@ class MemberList:
 
 def member_list(text: str) -> MemberList:
     """Parse ``etcdctl member list -w json``. The command needs a quorum."""
-    top = Untrusted(from_json(text, "member list"), "member list")
+    document = Untrusted(from_json(text, "member list"), "member list")
     return MemberList(
-        cluster_id=top.child("header").number("cluster_id"),
-        member_id=top.child("header").number("member_id", 0),
+        cluster_id=document.child("header").number("cluster_id"),
+        member_id=document.child("header").number("member_id", 0),
         members=tuple(
             Member(
-                id=m.number("ID"),
-                name=m.text("name", ""),
-                peer_urls=m.texts("peerURLs"),
-                client_urls=m.texts("clientURLs"),
-                is_learner=m.flag("isLearner"),
+                id=member.number("ID"),
+                name=member.text("name", ""),
+                peer_urls=member.texts("peerURLs"),
+                client_urls=member.texts("clientURLs"),
+                is_learner=member.flag("isLearner"),
             )
-            for m in top.children("members")
+            for member in document.children("members")
         ),
     )
 
@@ -162,16 +162,16 @@ ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}  # etcdserverpb.AlarmType
 
 def alarms(text: str) -> tuple[Alarm, ...]:
     """Parse ``etcdctl alarm list -w json``; etcdctl prints the enum as a number."""
-    top = Untrusted(from_json(text, "alarm list"), "alarm list")
-    top.child("header")
-    found = []
-    for a in top.children("alarms"):
+    document = Untrusted(from_json(text, "alarm list"), "alarm list")
+    document.child("header")
+    parsed = []
+    for alarm in document.children("alarms"):
         try:
-            kind = ALARMS.get(a.number("alarm", 0), f"alarm {a.number('alarm', 0)}")
+            kind = ALARMS.get(alarm.number("alarm", 0), f"alarm {alarm.number('alarm', 0)}")
         except ParseError:
-            kind = a.text("alarm")
-        found.append(Alarm(a.number("memberID", 0), kind))
-    return tuple(found)
+            kind = alarm.text("alarm")
+        parsed.append(Alarm(alarm.number("memberID", 0), kind))
+    return tuple(parsed)
 
 
 @dataclass(frozen=True)
@@ -187,13 +187,13 @@ class SnapshotStatus:
 
 def snapshot_status(text: str) -> SnapshotStatus:
     """Parse ``etcdutl snapshot status -w json``; only etcd 3.6 has ``version``."""
-    top = Untrusted(from_json(text, "snapshot status"), "snapshot status")
+    document = Untrusted(from_json(text, "snapshot status"), "snapshot status")
     return SnapshotStatus(
-        hash=top.number("hash"),
-        revision=top.number("revision"),
-        total_key=top.number("totalKey"),
-        total_size=top.number("totalSize"),
-        version=top.text("version", "") or None,
+        hash=document.number("hash"),
+        revision=document.number("revision"),
+        total_key=document.number("totalKey"),
+        total_size=document.number("totalSize"),
+        version=document.text("version", "") or None,
     )
 
 
@@ -202,10 +202,10 @@ _VERSION = re.compile(r"^(?:etcdctl|etcdutl|etcd) [Vv]ersion: v?(\d{1,9})\.(\d{1
 
 def version(text: str) -> tuple[int, int, int]:
     """Parse the version in the output of ``etcdctl version``, ``etcdutl version`` or ``etcd --version``."""
-    found = _VERSION.search(text)
-    if not found:
+    match = _VERSION.search(text)
+    if not match:
         raise ParseError(f"cannot find etcd's version in this output: {brief(repr(text))}")
-    return int(found[1]), int(found[2]), int(found[3])
+    return int(match[1]), int(match[2]), int(match[3])
 
 
 def member_ids(peer_urls: Mapping[str, Iterable[str]], token: str) -> dict[str, int]:
@@ -214,15 +214,15 @@ def member_ids(peer_urls: Mapping[str, Iterable[str]], token: str) -> dict[str, 
     It is the first 8 bytes, big-endian, of SHA-1 over the sorted peer URLs and the token, without separators: etcd's
     ``server/etcdserver/api/membership/member.go``, computeMemberId.
     """
-    return {name: _first8("".join([*sorted(urls), token]).encode()) for name, urls in peer_urls.items()}
+    return {name: _short_sha1("".join([*sorted(urls), token]).encode()) for name, urls in peer_urls.items()}
 
 
 def cluster_id(ids: Iterable[int]) -> int:
     """Return the cluster's id: the same hash of the sorted member ids, 8 big-endian bytes (``cluster.go``, genID)."""
-    return _first8(b"".join(i.to_bytes(8, "big") for i in sorted(ids)))
+    return _short_sha1(b"".join(member_id.to_bytes(8, "big") for member_id in sorted(ids)))
 
 
-def _first8(data: bytes) -> int:
+def _short_sha1(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")
 
 

@@ -43,7 +43,7 @@ FORCE = "force-new-cluster"
 
 def flags(text: str) -> Iterator[tuple[str, str, str]]:
     """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
-    last = {flag: (key, _text(value)) for flag, key, value in _settings(text)}
+    last = {flag: (key, _as_flag_value(value)) for flag, key, value in _parse_settings(text)}
     for flag, (key, value) in last.items():
         if value:
             yield flag, key, value
@@ -73,38 +73,40 @@ def mended(text: str, members: str = "") -> str:
     def change(data: Any) -> None:
         if not isinstance(data, dict):
             raise ParseError("the file is not a mapping")
-        for key, value in _mapping(data, "the file").items():
-            word = _text(value).lower()
+        for key, value in _sorted_mapping(data, "the file").items():
+            word = _as_flag_value(value).lower()
             forces = key.lower() == FORCE and BOOLEANS.get(word, word) != "false"
             if forces or (key.lower() in wanted and key not in wanted):
                 del data[key]
-        own = str(data.get("initial-cluster", ""))
+        written_members = str(data.get("initial-cluster", ""))
         data.update(wanted)
-        if members and set(own.split(",")) == set(members.split(",")):  # the installer would put its order back
-            data["initial-cluster"] = own
+        if members and set(written_members.split(",")) == set(
+            members.split(",")
+        ):  # the installer would put its order back
+            data["initial-cluster"] = written_members
 
     return edited(text, change)
 
 
-def _settings(text: str) -> Iterator[tuple[str, str, Any]]:
-    for key, value in _mapping(from_yaml(text), "the file").items():
+def _parse_settings(text: str) -> Iterator[tuple[str, str, Any]]:
+    for key, value in _sorted_mapping(from_yaml(text), "the file").items():
         name = key.lower()
         if name in SECTIONS:
-            for inner, own in _mapping(value, key).items():
-                if flag := SECTIONS[name].get(inner.lower()):
-                    yield flag, f"{key}.{inner}", own
+            for inner_key, inner_value in _sorted_mapping(value, key).items():
+                if flag := SECTIONS[name].get(inner_key.lower()):
+                    yield flag, f"{key}.{inner_key}", inner_value
         elif name not in (*_ONLY_IN_SECTIONS, "config-file"):
             yield name, key, value
 
 
-def _mapping(value: Any, what: str) -> Mapping[str, Any]:
+def _sorted_mapping(value: Any, description: str) -> Mapping[str, Any]:
     if value is not None and not isinstance(value, dict):
-        raise ParseError(f"{what} is not a mapping")
+        raise ParseError(f"{description} is not a mapping")
     given = {key: inner for key, inner in (value or {}).items() if isinstance(key, str) and inner is not None}
     return dict(sorted(given.items()))
 
 
-def _text(value: Any) -> str:
+def _as_flag_value(value: Any) -> str:
     """Return a value as a flag would have it; "" for none."""
     items = value if isinstance(value, list) else [value]
     return ",".join(item for item in items if isinstance(item, str))

@@ -17,11 +17,17 @@ REPLACE_FILE = load(__file__, "replace_file")
 
 
 def edit_file(
-    target: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = "", only_if: Sequence[str] = ()
+    target: Target,
+    path: str,
+    description: str,
+    change: Callable[[str], str],
+    *,
+    keep: str = "",
+    only_if: Sequence[str] = (),
 ) -> list[Action]:
     """Return the actions that replace the file's text with ``change(text)``, atomically. They can be repeated.
 
-    ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``how`` stands for it in
+    ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``description`` stands for it in
     the preview and its digest, so it names the values: "with the server https://…". A missing or empty file is left
     alone. Owner, mode and a symbolic link stay. If the text changes, its first version is saved as ``keep``.
     ``only_if`` are arguments of ``test``, which the host asks first. An undo passes the same ``keep``, so that a
@@ -29,9 +35,9 @@ def edit_file(
     """
     old = path_in_run_dir(target, "edit.old")
     new = path_in_run_dir(target, "edit.new")
-    wait = target.plan.timeouts.command
+    timeout = target.plan.timeouts.command
 
-    def through(text: str) -> str:
+    def transform(text: str) -> str:
         changed = change(text) if text else text
         if changed == text:
             return "unchanged"
@@ -39,16 +45,16 @@ def edit_file(
             raise ParseError("the file is not UTF-8")
         return changed
 
-    shown = Command(("cat", "--", old), wait, changes=False)
+    print_file = Command(("cat", "--", old), timeout, changes=False)
     return [
-        script(BEGIN_EDIT, path, old, *only_if, timeout=wait),
-        Upload(new, "", f"{path} {how}", timeout=wait, source_command=shown, transform=through),
-        script(END_EDIT, path, old, new, keep, *only_if, timeout=wait),
+        script(BEGIN_EDIT, path, old, *only_if, timeout=timeout),
+        Upload(new, "", f"{path} {description}", timeout=timeout, source_command=print_file, transform=transform),
+        script(END_EDIT, path, old, new, keep, *only_if, timeout=timeout),
     ]
 
 
 def edit_and_check(
-    target: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = ""
+    target: Target, path: str, description: str, change: Callable[[str], str], *, keep: str = ""
 ) -> list[Action]:
     """Like :func:`edit_file`, and then read the file again. For a step that starts a service before its own probe."""
 
@@ -57,10 +63,10 @@ def edit_and_check(
             raise ParseError("the edit is not in the file, so nothing is started with it")
         return ""
 
-    wait = target.plan.timeouts.command
-    shown = script(IF_THERE, path, timeout=wait, changes=False)
-    mark = f"the mark that {path} is {how}"
+    timeout = target.plan.timeouts.command
+    print_file = script(IF_THERE, path, timeout=timeout, changes=False)
+    mark = f"the mark that {path} is {description}"
     checked = Upload(
-        path_in_run_dir(target, "edit.checked"), "", mark, timeout=wait, source_command=shown, transform=check
+        path_in_run_dir(target, "edit.checked"), "", mark, timeout=timeout, source_command=print_file, transform=check
     )
-    return [*edit_file(target, path, how, change, keep=keep), checked]
+    return [*edit_file(target, path, description, change, keep=keep), checked]

@@ -114,8 +114,8 @@ class ServiceConfig:
 
     def flag(self, name: str, default: str = "") -> str:
         """Return one setting."""
-        found = self.settings.get(name)
-        return found.value if found else default
+        setting = self.settings.get(name)
+        return setting.value if setting else default
 
     def urls(self, name: str) -> tuple[str, ...]:
         """Return a setting that is a list of URLs."""
@@ -234,12 +234,12 @@ class MemberConfig(ServiceConfig):
 
         etcd reads the setting only before its first start; later it may contain anything, even quotes.
         """
-        found: dict[str, list[str]] = {}
+        urls_by_name: dict[str, list[str]] = {}
         for entry in self.flag("initial-cluster").split(","):
             name, equals, url = entry.partition("=")
             if equals:
-                found.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
-        return {name: tuple(urls) for name, urls in found.items()}
+                urls_by_name.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
+        return {name: tuple(urls) for name, urls in urls_by_name.items()}
 
     def with_paths(self, usual: Paths) -> Paths:
         """Return the paths that it names, and the usual ones for the others."""

@@ -42,15 +42,15 @@ _DESCRIPTIONS = {
     NOT_KUBERNETES: "an etcd without Kubernetes objects",
     UNIDENTIFIED: "an etcd that is at a lower revision, and did not say which cluster it holds",
 }
-_INSTALLED = ("deployments", "daemonsets", "statefulsets", "secrets", "persistentvolumes")
+_INSTALLED_KINDS = ("deployments", "daemonsets", "statefulsets", "secrets", "persistentvolumes")
 """Kinds that no API server, controller or kubelet creates in an empty cluster."""
-IN_USE = tuple(f"/{kind}/" for kind in (*_INSTALLED, "namespaces"))
+IN_USE = tuple(f"/{kind}/" for kind in (*_INSTALLED_KINDS, "namespaces"))
 """Parts of the keys which show that somebody uses a cluster, unless a key :func:`is_automatic`."""
 _IN_USE = re.compile("|".join(IN_USE).encode())
 _SHORT_LIVED = (*CONSTANTLY_WRITTEN, "other")
 HASHED = "encrypted-"
 """The beginning of a hash that stands for a UID."""
-_SKEW = 60
+_CLOCK_SKEW = 60
 """Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
 
 
@@ -63,8 +63,8 @@ class Setup:
 
     def question(self, prefix: str) -> tuple[str, ...]:
         """Return etcdctl's arguments that print a key if there is such an object. No quorum is needed."""
-        some = ("--prefix", "--limit=1") if self.key.endswith("/") else ()
-        return ("get", prefix + self.key, *some, "--keys-only", "--consistency=s")
+        range_options = ("--prefix", "--limit=1") if self.key.endswith("/") else ()
+        return ("get", prefix + self.key, *range_options, "--keys-only", "--consistency=s")
 
     @property
     def parts(self) -> set[bytes]:
@@ -163,12 +163,12 @@ class Profile:
     @property
     def stage(self) -> Stage | None:
         """A cluster whose kubeadm-config was deleted, or that kubeadm did not make, is set up if it has workloads."""
-        own = self.identity or Identity()
-        if own.kubeadm_config or any((self.kinds or {}).get(kind) for kind in _INSTALLED):
+        identity = self.identity or Identity()
+        if identity.kubeadm_config or any((self.kinds or {}).get(kind) for kind in _INSTALLED_KINDS):
             return Stage.SET_UP
         if self.kinds is None:
             return None
-        return Stage.EMPTY if own.kube_system or set(self.kinds) - {"other"} else Stage.NO_KUBERNETES
+        return Stage.EMPTY if identity.kube_system or set(self.kinds) - {"other"} else Stage.NO_KUBERNETES
 
 
 def is_kubeadm_config(key: bytes) -> bool:
@@ -176,9 +176,9 @@ def is_kubeadm_config(key: bytes) -> bool:
     return key.endswith(KUBEADM_CONFIG.encode())
 
 
-def is_same(one: Identity | None, other: Identity | None) -> bool:
+def is_same(identity: Identity | None, other: Identity | None) -> bool:
     """Return True if both are proven to be the same Kubernetes cluster."""
-    return bool(one and other and one.uid and one.uid == other.uid)
+    return bool(identity and other and identity.uid and identity.uid == other.uid)
 
 
 def mismatch(new: Profile, known: Profile) -> str:
@@ -192,7 +192,7 @@ def mismatch(new: Profile, known: Profile) -> str:
         if new.stage > known.stage:
             return ""
         return EMPTY if new.stage is Stage.EMPTY else NOT_KUBERNETES
-    if _is_another(new, known):
+    if _is_another_cluster(new, known):
         return EMPTY if new.stage is Stage.EMPTY else OTHER
     if new.identity is None and new.kinds is None:
         return UNIDENTIFIED if new.revision < known.revision else ""
@@ -212,13 +212,13 @@ def running_mismatch(running: Identity, known: Profile | None) -> str:
     return mismatch(Profile(running), known)
 
 
-def _is_another(new: Profile, known: Profile) -> bool:
+def _is_another_cluster(new: Profile, known: Profile) -> bool:
     """Without two UIDs to compare, a cluster is another if it is younger than the known data, or shares no CA."""
-    own = new.identity or Identity()
-    if own.uid and known.identity and known.identity.uid:
-        return own.uid != known.identity.uid
-    allowed_skew = _SKEW if own.kubeadm_config else 0
-    if known.taken is not None and own.created > known.taken + allowed_skew:
+    identity = new.identity or Identity()
+    if identity.uid and known.identity and known.identity.uid:
+        return identity.uid != known.identity.uid
+    allowed_skew = _CLOCK_SKEW if identity.kubeadm_config else 0
+    if known.taken is not None and identity.created > known.taken + allowed_skew:
         return True
     files = new.fingerprints.keys() & known.fingerprints.keys()
     return bool(files) and all(new.fingerprints[file] != known.fingerprints[file] for file in files)
@@ -226,10 +226,10 @@ def _is_another(new: Profile, known: Profile) -> bool:
 
 def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
     """Recognise an empty cluster that has no readable UID, and to which clients have already written."""
-    own = new.identity or Identity()
-    if own.kubeadm_config or own.uid or known.stage is not Stage.SET_UP:
+    identity = new.identity or Identity()
+    if identity.kubeadm_config or identity.uid or known.stage is not Stage.SET_UP:
         return False
-    if new.identity and not own.kube_system:
+    if new.identity and not identity.kube_system:
         if known.identity:
             return known.identity.kube_system or known.identity.kubeadm_config
         had_namespaces = known.kinds and known.kinds.get("namespaces")

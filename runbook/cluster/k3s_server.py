@@ -44,11 +44,11 @@ class Server:
 
 def parsed(values: Iterable[str]) -> Server | None:
     """Parse the lines that begin with :data:`WORD`, without that word. None: the host is no such server."""
-    said: dict[str, dict[str, str]] = {kind: {} for kind in NAMES}
+    facts_by_kind: dict[str, dict[str, str]] = {kind: {} for kind in NAMES}
     for value in values:
         kind, _, rest = printable(value).partition(" ")
         word, _, text = rest.partition(" ")
-        said.get(kind, {})[word] = text
+        facts_by_kind.get(kind, {})[word] = text
     servers = [
         Server(
             kind,
@@ -60,7 +60,7 @@ def parsed(values: Iterable[str]) -> Server | None:
             facts.get("store", ""),
             "joins" in facts,
         )
-        for kind, facts in said.items()
+        for kind, facts in facts_by_kind.items()
         if {"unit", "data-dir", "snapshots"} <= facts.keys()
     ]
     return min(servers, key=lambda server: server.store != "etcd", default=None)

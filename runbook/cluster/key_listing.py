@@ -30,60 +30,62 @@ RESTLESS = " ".join(kinds.CONSTANTLY_WRITTEN)
 
 def lines(result: Result) -> tuple[list[str], str]:
     """Return the lines that :data:`LIST` printed, or why there are none: "" if this host's etcd does not answer."""
-    how, _, body = result.out.partition("\n")
-    if how == "packed":
+    header, _, body = result.out.partition("\n")
+    if header == "packed":
         try:
-            packed = zlib.decompressobj(wbits=31)
-            unpacked = packed.decompress(base64.b64decode(body), UNPACKED)
+            decompressor = zlib.decompressobj(wbits=31)
+            unpacked = decompressor.decompress(base64.b64decode(body), UNPACKED)
         except (ValueError, zlib.error):
             return [], "the host's list of objects was cut off"
-        if packed.unconsumed_tail or unpacked.count(b"\n") > MOST_LINES:
+        if decompressor.unconsumed_tail or unpacked.count(b"\n") > MOST_LINES:
             return [], "the host's list of objects is too long"
         body = unpacked.decode(errors="replace")
-    elif how.startswith("elsewhere "):
-        return [], f"etcd at {how.partition(' ')[2]} should have listed the objects, but did not answer"
-    elif how != "plain":
-        reason = how.removeprefix("none ") if how.startswith("none ") else ""
+    elif header.startswith("elsewhere "):
+        return [], f"etcd at {header.partition(' ')[2]} should have listed the objects, but did not answer"
+    elif header != "plain":
+        reason = header.removeprefix("none ") if header.startswith("none ") else ""
         return [], reason
     return body.splitlines(), ""
 
 
-def is_whole(listed: list[str]) -> bool:
+def is_whole(listing: list[str]) -> bool:
     """Return True if the listing has reached its last page."""
-    ended = listed[-1].split() if listed else []
-    return ended[:1] == ["page"] and ended[3:4] == ["end"]
+    last_words = listing[-1].split() if listing else []
+    return last_words[:1] == ["page"] and last_words[3:4] == ["end"]
 
 
-def prefix(listed: list[str]) -> str:
+def prefix(listing: list[str]) -> str:
     """Return the prefix that was listed. The other functions put ``/registry`` in its place."""
-    match listed[0].split() if listed else []:
-        case ["prefix", own]:
-            return own
+    match listing[0].split() if listing else []:
+        case ["prefix", etcd_prefix]:
+            return etcd_prefix
     return ETCD_PREFIX
 
 
-def objects(listed: list[str]) -> Iterator[tuple[str, int, int]]:
+def objects(listing: list[str]) -> Iterator[tuple[str, int, int]]:
     """Yield each object's place below ``/registry``, and the revisions of its creation and its last change."""
-    return ((place, create, mod) for place, create, mod, _ in _rows(listed))
+    return ((place, create_revision, mod_revision) for place, create_revision, mod_revision, _ in _rows(listing))
 
 
-def keys(listed: list[str]) -> Iterator[tuple[bytes, int, int]]:
+def keys(listing: list[str]) -> Iterator[tuple[bytes, int, int]]:
     """Yield each object's key, and the revisions of its creation and its last change."""
-    for place, create, mod, rest in _rows(listed):
+    for place, create_revision, mod_revision, rest in _rows(listing):
         key = f"/registry/{place}/{rest}".encode()
         if b"\\" in key:
-            key = _ESCAPE.sub(_unescaped, key)
-        yield key, create, mod
+            key = _ESCAPE.sub(_unescape, key)
+        yield key, create_revision, mod_revision
 
 
-def _rows(listed: list[str]) -> Iterator[tuple[str, int, int, str]]:
-    for line in listed:
+def _rows(listing: list[str]) -> Iterator[tuple[str, int, int, str]]:
+    for line in listing:
         match line.split(" ", 3):
-            case [place, create, mod, rest] if place != "page" and whole(create) and whole(mod):
-                yield place, int(create), int(mod), rest
+            case [place, create_revision, mod_revision, rest] if (
+                place != "page" and whole(create_revision) and whole(mod_revision)
+            ):
+                yield place, int(create_revision), int(mod_revision), rest
 
 
-def _unescaped(found: re.Match[bytes]) -> bytes:
+def _unescape(match: re.Match[bytes]) -> bytes:
     """Undo one escape of Go's ``%q``, with which etcdctl prints a key."""
-    text = found[0].decode("unicode_escape")
-    return text.encode("latin-1") if found[0].startswith(b"\\x") else text.encode(errors="replace")
+    text = match[0].decode("unicode_escape")
+    return text.encode("latin-1") if match[0].startswith(b"\\x") else text.encode(errors="replace")

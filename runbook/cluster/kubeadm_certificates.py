@@ -24,16 +24,16 @@ class Issued:
     ca: str
 
 
-def of_member(of_etcd: str) -> list[Issued]:
+def of_member(etcd_pki: str) -> list[Issued]:
     """Return etcd's certificates in this directory."""
     names = ("server", "peer", "healthcheck-client")
-    return [Issued(f"etcd-{name}", f"{of_etcd}/{name}.crt", f"{of_etcd}/ca.crt") for name in names]
+    return [Issued(f"etcd-{name}", f"{etcd_pki}/{name}.crt", f"{etcd_pki}/ca.crt") for name in names]
 
 
-def of_api_host(of_etcd: str, pki: str, configs: str) -> list[Issued]:
+def of_api_host(etcd_pki: str, pki: str, kubeconfig_dir: str) -> list[Issued]:
     """Return those of the API server and of its clients. The kubelet has its own."""
     signers = {
-        "apiserver-etcd-client": f"{of_etcd}/ca.crt",
+        "apiserver-etcd-client": f"{etcd_pki}/ca.crt",
         "apiserver": f"{pki}/ca.crt",
         "apiserver-kubelet-client": f"{pki}/ca.crt",
         "front-proxy-client": f"{pki}/front-proxy-ca.crt",
@@ -41,7 +41,7 @@ def of_api_host(of_etcd: str, pki: str, configs: str) -> list[Issued]:
     kubeconfigs = ("admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf")
     return [
         *(Issued(name, f"{pki}/{name}.crt", ca) for name, ca in signers.items()),
-        *(Issued(name, f"{configs}/{name}", f"{pki}/ca.crt") for name in kubeconfigs),
+        *(Issued(name, f"{kubeconfig_dir}/{name}", f"{pki}/ca.crt") for name in kubeconfigs),
     ]
 
 
@@ -65,8 +65,8 @@ def kubeconfigs(node: Node, certificates: str) -> str:
 
 def beside(node: Node) -> str:
     """Return the directory of etcd's own certificates. A client certificate may be in the directory above."""
-    there = posixpath.dirname(node.paths.etcd_cert)
-    return posixpath.dirname(node.paths.etcd_ca) if there == pki(node) else there
+    directory = posixpath.dirname(node.paths.etcd_cert)
+    return posixpath.dirname(node.paths.etcd_ca) if directory == pki(node) else directory
 
 
 def renewal(path: str) -> str:
@@ -81,14 +81,14 @@ def reissue(node: Node, path: str) -> str:
     A renewal would keep the wrong ones, and ``kubeadm init phase certs`` takes the address of the default route.
     """
     hosts = (urlsplit(url).hostname or "" for url in (*node.peer_urls, *node.client_urls))
-    own = dict.fromkeys((node.name, *hosts, "localhost", "127.0.0.1", "::1"))
-    names = ",".join(f"{'IP' if parse_ip_address(name) else 'DNS'}:{name}" for name in own)
-    there, file = posixpath.split(path)
-    stem = shlex.quote(posixpath.relpath(path, there).removesuffix(".crt"))
-    ca = shlex.quote(posixpath.relpath(node.paths.etcd_ca, there).removesuffix(".crt"))
+    host_names = dict.fromkeys((node.name, *hosts, "localhost", "127.0.0.1", "::1"))
+    names = ",".join(f"{'IP' if parse_ip_address(name) else 'DNS'}:{name}" for name in host_names)
+    directory, file = posixpath.split(path)
+    stem = shlex.quote(posixpath.relpath(path, directory).removesuffix(".crt"))
+    ca = shlex.quote(posixpath.relpath(node.paths.etcd_ca, directory).removesuffix(".crt"))
     name = shlex.quote(node.name)
     commands = (
-        f"cd {shlex.quote(there)}",
+        f"cd {shlex.quote(directory)}",
         f"echo subjectAltName={shlex.quote(names)} > new.ext",
         "echo extendedKeyUsage=serverAuth,clientAuth >> new.ext",
         f"openssl req -new -key {stem}.key -subj /CN={name} | openssl x509 -req -CA {ca}.crt -CAkey {ca}.key "

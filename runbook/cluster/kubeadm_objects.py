@@ -26,40 +26,45 @@ class Phase(NamedTuple):
     remark: str = FILE
 
 
-def _role(name: str) -> tuple[str, str]:
+def _role_keys(name: str) -> tuple[str, str]:
     return f"/roles/{name}", f"/rolebindings/{name}"
 
 
-def _add_on(name: str, *keys: str) -> Phase:
-    own = (f"/configmaps/kube-system/{name}", f"/serviceaccounts/kube-system/{name}")
-    return Phase(f"kubeadm init phase addon {name} --config FILE", (*own, *keys), optional=True)
+def _add_on_phase(name: str, *keys: str) -> Phase:
+    common_keys = (f"/configmaps/kube-system/{name}", f"/serviceaccounts/kube-system/{name}")
+    return Phase(f"kubeadm init phase addon {name} --config FILE", (*common_keys, *keys), optional=True)
 
 
-_FOR_NODES = ("get-nodes", "kubelet-bootstrap", "node-autoapprove-bootstrap", "node-autoapprove-certificate-rotation")
+_NODE_BINDINGS = (
+    "get-nodes",
+    "kubelet-bootstrap",
+    "node-autoapprove-bootstrap",
+    "node-autoapprove-certificate-rotation",
+)
 PHASES = (
     Phase(
         " ".join(("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf", *BIND_ADMINS)),
         (_BINDING,),
         remark="since kubeadm 1.29, admin.conf has no rights without it, so the verification fails",
     ),
-    Phase(UPLOAD_CONFIG, (KUBEADM_CONFIG, *_role("kube-system/kubeadm:nodes-kubeadm-config"))),
+    Phase(UPLOAD_CONFIG, (KUBEADM_CONFIG, *_role_keys("kube-system/kubeadm:nodes-kubeadm-config"))),
     Phase(
         "kubeadm init phase upload-config kubelet --config FILE",
-        ("/configmaps/kube-system/kubelet-config", *_role("kube-system/kubeadm:kubelet-config")),
+        ("/configmaps/kube-system/kubelet-config", *_role_keys("kube-system/kubeadm:kubelet-config")),
     ),
     Phase(
         "kubeadm init phase bootstrap-token --config FILE",
         (
-            *("/configmaps/kube-public/cluster-info", *_role("kube-public/kubeadm:bootstrap-signer-clusterinfo")),
-            *("/clusterroles/kubeadm:get-nodes", *(f"/clusterrolebindings/kubeadm:{name}" for name in _FOR_NODES)),
+            *("/configmaps/kube-public/cluster-info", *_role_keys("kube-public/kubeadm:bootstrap-signer-clusterinfo")),
+            *("/clusterroles/kubeadm:get-nodes", *(f"/clusterrolebindings/kubeadm:{name}" for name in _NODE_BINDINGS)),
         ),
     ),
-    _add_on(
+    _add_on_phase(
         "kube-proxy",
         *("/daemonsets/kube-system/kube-proxy", "/clusterrolebindings/kubeadm:node-proxier"),
-        *_role("kube-system/kube-proxy"),
+        *_role_keys("kube-system/kube-proxy"),
     ),
-    _add_on(
+    _add_on_phase(
         "coredns",
         *("/deployments/kube-system/coredns", "/services/specs/kube-system/kube-dns"),
         *("/clusterroles/system:coredns", "/clusterrolebindings/system:coredns"),

@@ -49,42 +49,47 @@ def nodes(text: str) -> tuple[KubeNode, ...]:
 
 def node(item: Untrusted) -> KubeNode:
     """Parse one Node. Raises ParseError."""
-    meta = item.child("metadata")
+    metadata = item.child("metadata")
     status = item.maybe("status")
-    labels = meta.maybe("labels")
+    labels = metadata.maybe("labels")
     conditions = status.children("conditions")
-    addresses = [(a.text("type", ""), a.text("address", "")) for a in status.children("addresses")]
+    addresses = [(entry.text("type", ""), entry.text("address", "")) for entry in status.children("addresses")]
     internals = tuple(address for kind, address in addresses if kind == "InternalIP")
-    ready = _ready(status)
-    said = ready.text("status", "")
+    ready = _ready_condition(status)
+    ready_status = ready.text("status", "")
     reason = ready.text("reason", "")
     message = ready.text("message", "")
     return KubeNode(
-        name=meta.text("name"),
-        ready=said == "True",
-        why="" if said == "True" else reason or message or said or "no Ready condition",
+        name=metadata.text("name"),
+        ready=ready_status == "True",
+        why="" if ready_status == "True" else reason or message or ready_status or "no Ready condition",
         control_plane=any(role in labels for role in _ROLES),
         addresses=tuple(address for _, address in addresses),
         internal=next(iter(internals), ""),
         tainted=any(taint.text("key", "") in _ROLES for taint in item.maybe("spec").children("taints")),
         since=ready.text("lastTransitionTime", ""),
-        status=said,
+        status=ready_status,
         message=message or reason,
-        conditions=tuple(c.text("type", "") for c in conditions if c.text("status", "") == "True"),
+        conditions=tuple(
+            condition.text("type", "") for condition in conditions if condition.text("status", "") == "True"
+        ),
         internals=internals,
-        placeholder=PLACEHOLDER in meta.maybe("annotations"),
-        cluster_api=named_in(meta.maybe("annotations")),
+        placeholder=PLACEHOLDER in metadata.maybe("annotations"),
+        cluster_api=named_in(metadata.maybe("annotations")),
     )
 
 
-def _ready(status: Untrusted) -> Untrusted:
-    return next((c for c in status.children("conditions") if c.text("type", "") == "Ready"), Untrusted({}, "Ready"))
+def _ready_condition(status: Untrusted) -> Untrusted:
+    return next(
+        (condition for condition in status.children("conditions") if condition.text("type", "") == "Ready"),
+        Untrusted({}, "Ready"),
+    )
 
 
 def leases(text: str) -> dict[str, int]:
     """Return the revision of each Lease's last write, by name, from the API's list."""
-    metas = [item.child("metadata") for item in items(text, "LeaseList")]
-    return {meta.text("name"): whole(meta.text("resourceVersion")) or 0 for meta in metas}
+    all_metadata = [item.child("metadata") for item in items(text, "LeaseList")]
+    return {metadata.text("name"): whole(metadata.text("resourceVersion")) or 0 for metadata in all_metadata}
 
 
 @dataclass(frozen=True)
@@ -107,59 +112,59 @@ class KubePod:
 
 def pods(text: str) -> tuple[KubePod, ...]:
     """Parse ``kubectl get --raw /api/v1/pods``."""
-    return tuple(_pod(item) for item in items(text, "PodList"))
+    return tuple(_parse_pod(item) for item in items(text, "PodList"))
 
 
-def _pod(item: Untrusted) -> KubePod:
-    meta = item.child("metadata")
+def _parse_pod(item: Untrusted) -> KubePod:
+    metadata = item.child("metadata")
     status = item.maybe("status")
-    inside = status.children("containerStatuses")
-    waiting = [c.maybe("state").maybe("waiting").text("reason", "") for c in inside]
-    more = [a.text("ip", "") for a in status.children("hostIPs")]
+    containers = status.children("containerStatuses")
+    waiting = [container.maybe("state").maybe("waiting").text("reason", "") for container in containers]
+    more_ips = [entry.text("ip", "") for entry in status.children("hostIPs")]
     return KubePod(
-        namespace=meta.text("namespace"),
-        name=meta.text("name"),
+        namespace=metadata.text("namespace"),
+        name=metadata.text("name"),
         node=item.maybe("spec").text("nodeName", ""),
         phase=status.text("phase", ""),
-        ready=_ready(status).text("status", "") == "True",
-        waiting=next((w for w in waiting if w), ""),
-        restarts=sum(c.number("restartCount", 0) for c in inside),
-        deleting="deletionTimestamp" in meta,
-        host_ips=tuple(dict.fromkeys(ip for ip in (status.text("hostIP", ""), *more) if ip)),
-        probes=_probes(item.maybe("spec")),
+        ready=_ready_condition(status).text("status", "") == "True",
+        waiting=next((reason for reason in waiting if reason), ""),
+        restarts=sum(container.number("restartCount", 0) for container in containers),
+        deleting="deletionTimestamp" in metadata,
+        host_ips=tuple(dict.fromkeys(ip for ip in (status.text("hostIP", ""), *more_ips) if ip)),
+        probes=_probe_urls(item.maybe("spec")),
     )
 
 
-def _probes(spec: Untrusted) -> tuple[str, ...]:
+def _probe_urls(spec: Untrusted) -> tuple[str, ...]:
     containers = spec.children("containers")
     if len(containers) != 1 or "readinessGates" in spec:
         return ()
     (container,) = containers
-    named = {port.text("name", ""): port.number("containerPort") for port in container.children("ports")}
+    named_ports = {port.text("name", ""): port.number("containerPort") for port in container.children("ports")}
     urls = []
     for kind in ("startupProbe", "readinessProbe"):
         if kind not in container:
             continue
-        get = container.child(kind).maybe("httpGet")
-        if "host" not in get or "httpHeaders" in get:
+        request = container.child(kind).maybe("httpGet")
+        if "host" not in request or "httpHeaders" in request:
             return ()
         try:
-            port = get.number("port")
+            port = request.number("port")
         except ParseError:
-            port = named.get(get.text("port"), 0)
-        host = get.text("host")
-        scheme = "https" if get.text("scheme", "") == "HTTPS" else "http"
-        urls.append(f"{scheme}://{with_port(host, port)}/{get.text('path', '').lstrip('/')}")
+            port = named_ports.get(request.text("port"), 0)
+        host = request.text("host")
+        scheme = "https" if request.text("scheme", "") == "HTTPS" else "http"
+        urls.append(f"{scheme}://{with_port(host, port)}/{request.text('path', '').lstrip('/')}")
     return tuple(urls)
 
 
 def items(text: str, kind: str) -> list[Untrusted]:
     """Return the objects in a list of this kind. Raises ParseError."""
-    top = Untrusted(from_json(text, kind), kind)
-    found = top.text("kind", "")
-    if found != kind:
-        raise ParseError(f"the API server did not return a {kind}, but kind {brief(repr(found))}: {brief(text)}")
-    return top.children("items")
+    document = Untrusted(from_json(text, kind), kind)
+    actual_kind = document.text("kind", "")
+    if actual_kind != kind:
+        raise ParseError(f"the API server did not return a {kind}, but kind {brief(repr(actual_kind))}: {brief(text)}")
+    return document.children("items")
 
 
 _READYZ = re.compile(r"\[([+-])\]([^\s\\]+)")

@@ -22,8 +22,8 @@ class Written:
 def written(text: str) -> Written | None:
     """Parse one member's JSON from etcd's bucket ``members``; None if it never started or cannot be parsed."""
     try:
-        m = Untrusted(from_json(text, "member"), "member")
-        found = Written(m.text("name", ""), m.texts("peerURLs"), m.texts("clientURLs"))
+        document = Untrusted(from_json(text, "member"), "member")
+        member = Written(document.text("name", ""), document.texts("peerURLs"), document.texts("clientURLs"))
     except ParseError:
         return None
-    return found if found.name and found.peer_urls else None
+    return member if member.name and member.peer_urls else None

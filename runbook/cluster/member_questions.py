@@ -13,8 +13,8 @@ QUICK = 5.0
 
 def own_status(target: Target) -> Command:
     """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
-    asked = clients.etcdctl(target, "endpoint", "status", "-w", "json", timeout=QUICK, early=True)
-    return replace(asked, always_retry_timeout=True)
+    question = clients.etcdctl(target, "endpoint", "status", "-w", "json", timeout=QUICK, early=True)
+    return replace(question, always_retry_timeout=True)
 
 
 def members_listing(target: Target) -> Command:
@@ -24,5 +24,5 @@ def members_listing(target: Target) -> Command:
 
 def all_statuses(target: Target) -> Command:
     """Return the command for the status of every listed member."""
-    asked = clients.etcdctl(target, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
-    return clients.of_quorum(target, asked)
+    question = clients.etcdctl(target, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
+    return clients.of_quorum(target, question)

@@ -23,12 +23,12 @@ Judge = Callable[[Target, Result], str | Reason]
 def total(judge: Judge, target: Target) -> Callable[[Result], str | Reason]:
     """Return the judge for an etcd that must answer on this host. A refused login is final. It never raises."""
 
-    def judged(result: Result) -> str | Reason:
+    def judge_result(result: Result) -> str | Reason:
         if etcd.DENIED.search(result.err):
-            return Reason(NOT_DONE, _denied(target), final=True)
+            return Reason(NOT_DONE, _describe_denied(target), final=True)
         return judge_without_raising(judge, target, result)
 
-    return judged
+    return judge_result
 
 
 def judge_without_raising(judge: Judge, target: Target, result: Result) -> str | Reason:
@@ -39,7 +39,7 @@ def judge_without_raising(judge: Judge, target: Target, result: Result) -> str |
         return f"{error} ({result.tail(1)})" if result.tail(1) else str(error)
 
 
-def _denied(target: Target) -> str:
+def _describe_denied(target: Target) -> str:
     """The text is the same on all hosts, because one command changes the whole cluster."""
     first = Target(target.plan, target.inputs, target.present_members[0])
     return (
@@ -59,32 +59,34 @@ def planned(target: Target) -> tuple[int, dict[int, Node]]:
 def present(target: Target) -> tuple[int, dict[int, Node]]:
     """Return the cluster id and the members that must answer: all but the absent ones."""
     cluster, nodes = planned(target)
-    return cluster, {id_: node for id_, node in nodes.items() if node.name not in target.inputs.absent}
+    return cluster, {member_id: node for member_id, node in nodes.items() if node.name not in target.inputs.absent}
 
 
 def members(target: Target, result: Result) -> str:
     """Judge ``member list``: this host's member answers, in the restored cluster; only planned members, all voters."""
     if not result.ok:
         return f"etcd does not answer: {result.tail(1)}"
-    seen = etcd.member_list(result.out)
+    listing = etcd.member_list(result.out)
     cluster, nodes = planned(target)
-    if seen.cluster_id != cluster:
-        return f"etcd is in the cluster {seen.cluster_id:x}, not in the restored cluster {cluster:x}"
-    if seen.member_id not in nodes or nodes[seen.member_id].name != target.name:
-        who = nodes[seen.member_id].name if seen.member_id in nodes else f"the member {seen.member_id:x}"
+    if listing.cluster_id != cluster:
+        return f"etcd is in the cluster {listing.cluster_id:x}, not in the restored cluster {cluster:x}"
+    if listing.member_id not in nodes or nodes[listing.member_id].name != target.name:
+        who = nodes[listing.member_id].name if listing.member_id in nodes else f"the member {listing.member_id:x}"
         return f"on this host's client URL, {who} answers instead of {target.name}"
-    found = {m.id: tuple(sorted(m.peer_urls)) for m in seen.members}
-    if found != {id_: tuple(sorted(node.peer_urls)) for id_, node in nodes.items()}:
-        list_ = ", ".join(f"{m.name or '(unstarted)'}={'/'.join(m.peer_urls)}" for m in seen.members)
-        return f"the cluster's members differ from those in the plan: {list_}"
-    learners = [m.name for m in seen.members if m.is_learner]
+    listed_urls = {member.id: tuple(sorted(member.peer_urls)) for member in listing.members}
+    if listed_urls != {member_id: tuple(sorted(node.peer_urls)) for member_id, node in nodes.items()}:
+        description = ", ".join(
+            f"{member.name or '(unstarted)'}={'/'.join(member.peer_urls)}" for member in listing.members
+        )
+        return f"the cluster's members differ from those in the plan: {description}"
+    learners = [member.name for member in listing.members if member.is_learner]
     return f"these members are still learners: {', '.join(learners)}" if learners else ""
 
 
 def answered(result: Result, nodes: Collection[int]) -> bool:
     """Whether every one of these members is in ``endpoint status``, even if some endpoints did not answer."""
     try:
-        return {s.member_id for s in etcd.endpoint_status(result.out)} >= set(nodes)
+        return {status.member_id for status in etcd.endpoint_status(result.out)} >= set(nodes)
     except untrusted.ParseError:
         return False
 
@@ -96,30 +98,30 @@ def endpoints(target: Target, result: Result) -> str:
     """
     cluster, nodes = present(target)
     if not result.ok and not answered(result, nodes):
-        seen = etcd.endpoint_status(result.out) if result.out.strip() else ()
-        ids = {s.member_id for s in seen}
-        silent = [node.name for id_, node in nodes.items() if id_ not in ids]
-        who = ", ".join(silent) if seen and silent else "some etcd members"
+        statuses = etcd.endpoint_status(result.out) if result.out.strip() else ()
+        ids = {status.member_id for status in statuses}
+        silent = [node.name for member_id, node in nodes.items() if member_id not in ids]
+        who = ", ".join(silent) if statuses and silent else "some etcd members"
         return f"no answer from {who}: {result.tail(1)}"
-    seen = etcd.endpoint_status(result.out)
-    ids = {s.member_id for s in seen}
-    if ids < set(nodes) and len(ids) == len(seen) and {s.cluster_id for s in seen} == {cluster}:
-        silent = [node.name for id_, node in nodes.items() if id_ not in ids]
-        return f"only {len(seen)} of {plural(len(nodes), 'member')} answered; no answer from {', '.join(silent)}"
+    statuses = etcd.endpoint_status(result.out)
+    ids = {status.member_id for status in statuses}
+    if ids < set(nodes) and len(ids) == len(statuses) and {status.cluster_id for status in statuses} == {cluster}:
+        silent = [node.name for member_id, node in nodes.items() if member_id not in ids]
+        return f"only {len(statuses)} of {plural(len(nodes), 'member')} answered; no answer from {', '.join(silent)}"
     if ids != set(nodes):
-        answering = ", ".join(f"{s.member_id:x}" for s in seen)
+        answering = ", ".join(f"{status.member_id:x}" for status in statuses)
         return (
-            f"{plural(len(seen), 'etcd endpoint')} answered, but not as the plan's {plural(len(nodes), 'member')}; "
+            f"{plural(len(statuses), 'etcd endpoint')} answered, but not as the plan's {plural(len(nodes), 'member')}; "
             f"the member IDs: {answering}"
         )
-    for status in seen:
+    for status in statuses:
         if status.cluster_id != cluster:
             return f"{status.endpoint} is in the cluster {status.cluster_id:x}, not in the restored cluster {cluster:x}"
         if status.errors:
             return f"{status.endpoint} reports {'; '.join(status.errors)}"
         if not status.leader:
             return f"{status.endpoint} has no leader"
-    leaders = {s.leader for s in seen}
+    leaders = {status.leader for status in statuses}
     if len(leaders) > 1:
         leader_ids = ", ".join(f"{leader:x}" for leader in leaders)
         return f"the members do not agree on a leader: {leader_ids}"
@@ -131,17 +133,19 @@ def alarms(target: Target, result: Result) -> str | Reason:
     if not result.ok:
         return f"cannot read etcd's alarms: {result.tail(1)}"
     _, nodes = planned(target)
-    seen = etcd.alarms(result.out)
-    if not seen:
+    raised = etcd.alarms(result.out)
+    if not raised:
         return ""
-    shown = ", ".join(_describe_alarm(alarm, nodes) for alarm in seen)
-    if any(alarm.kind == CORRUPT for alarm in seen):
+    description = ", ".join(_describe_alarm(alarm, nodes) for alarm in raised)
+    if any(alarm.kind == CORRUPT for alarm in raised):
         # When a node catches up, the snapshot's alarm is gone. Disarming a new one would hide different data.
         code = NOT_DONE if target.inputs.joining else RESTORED_ALARM
         hashes = etcdctl_by_hand(target, "endpoint", "hashkv", "--cluster")
-        return Reason(code, f"etcd has an alarm: {shown}; to compare the members, type there: {hashes}", final=True)
+        return Reason(
+            code, f"etcd has an alarm: {description}; to compare the members, type there: {hashes}", final=True
+        )
     advice = "if the data does not fit, raise etcd's quota-backend-bytes on every member"
-    return Reason(RESTORED_ALARM, f"etcd has an alarm: {shown}; {advice}", final=True)
+    return Reason(RESTORED_ALARM, f"etcd has an alarm: {description}; {advice}", final=True)
 
 
 def _describe_alarm(alarm: etcd.Alarm, nodes: dict[int, Node]) -> str:
@@ -154,22 +158,25 @@ def told_hashes(target: Target, result: Result, text: str) -> tuple[etcd.HashKV,
     if result.ok:
         return etcd.hashkv(text)
     try:
-        seen = etcd.hashkv(text)
+        member_hashes = etcd.hashkv(text)
     except untrusted.ParseError:
         return None
     _, nodes = present(target)
-    return seen if {s.member_id for s in seen} >= set(nodes) else None
+    return member_hashes if {member_hash.member_id for member_hash in member_hashes} >= set(nodes) else None
 
 
-def hashes(target: Target, seen: Sequence[etcd.HashKV], where: str) -> str:
+def hashes(target: Target, member_hashes: Sequence[etcd.HashKV], where: str) -> str:
     """Judge ``endpoint hashkv``: equal hashes from all members of the restored cluster. ``where`` is for messages."""
     cluster, nodes = present(target)
-    if {s.member_id for s in seen} != set(nodes):
-        ids = ", ".join(f"{s.member_id:x}" for s in seen)
-        return f"the data hashes come from {plural(len(seen), 'member')} ({ids}), not from the {len(nodes)} in the plan"
-    if {s.cluster_id for s in seen} != {cluster}:
+    if {member_hash.member_id for member_hash in member_hashes} != set(nodes):
+        ids = ", ".join(f"{member_hash.member_id:x}" for member_hash in member_hashes)
+        return f"the data hashes come from {plural(len(member_hashes), 'member')} ({ids}), not from the {len(nodes)} in the plan"
+    if {member_hash.cluster_id for member_hash in member_hashes} != {cluster}:
         return "a data hash comes from a member of another cluster"
-    if len({(s.hash, s.compact_revision) for s in seen}) > 1:
-        shown = ", ".join(f"{s.endpoint} has hash {s.hash} (compacted at {s.compact_revision})" for s in seen)
-        return f"the etcd members have different data at {where}: {shown}"
+    if len({(member_hash.hash, member_hash.compact_revision) for member_hash in member_hashes}) > 1:
+        description = ", ".join(
+            f"{member_hash.endpoint} has hash {member_hash.hash} (compacted at {member_hash.compact_revision})"
+            for member_hash in member_hashes
+        )
+        return f"the etcd members have different data at {where}: {description}"
     return ""

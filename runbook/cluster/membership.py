@@ -34,24 +34,32 @@ def called(member: etcd.Member) -> str:
     return member.name or f"{member.id:x}"
 
 
-def serving_with(own: etcd.EndpointStatus | None, everyone: Iterable[etcd.EndpointStatus]) -> set[int]:
+def serving_with(status: etcd.EndpointStatus | None, everyone: Iterable[etcd.EndpointStatus]) -> set[int]:
     """Return the IDs of the members that follow the same leader as this one.
 
     A first node that has started empty has the old IDs of the cluster and of its member, but leads only itself.
     """
-    if not (own and own.leader):
+    if not (status and status.leader):
         return set()
-    return {one.member_id for one in everyone if (one.cluster_id, one.leader) == (own.cluster_id, own.leader)}
+    return {
+        other.member_id for other in everyone if (other.cluster_id, other.leader) == (status.cluster_id, status.leader)
+    }
 
 
 def difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:
     """Say how the members differ from the nodes, by their peer URLs; "" if they do not."""
     planned = {frozenset(node.peer_urls) for node in nodes}
-    there = {frozenset(member.peer_urls) for member in members}
-    extra = [f"{called(m)} ({listed(m.peer_urls)})" for m in members if frozenset(m.peer_urls) not in planned]
-    lacking = [f"{node.name} ({listed(node.peer_urls)})" for node in nodes if frozenset(node.peer_urls) not in there]
-    said = (("etcd lists members that the plan lacks", extra), ("etcd does not list", lacking))
-    return "; ".join(f"{text}: {listed(names)}" for text, names in said if names)
+    listed_urls = {frozenset(member.peer_urls) for member in members}
+    extra = [
+        f"{called(member)} ({listed(member.peer_urls)})"
+        for member in members
+        if frozenset(member.peer_urls) not in planned
+    ]
+    lacking = [
+        f"{node.name} ({listed(node.peer_urls)})" for node in nodes if frozenset(node.peer_urls) not in listed_urls
+    ]
+    differences = (("etcd lists members that the plan lacks", extra), ("etcd does not list", lacking))
+    return "; ".join(f"{text}: {listed(names)}" for text, names in differences if names)
 
 
 def unequal(result: Result) -> str:
@@ -59,8 +67,10 @@ def unequal(result: Result) -> str:
     if not result.ok:
         return f"cannot compare the members' data: {result.tail(1)}"
     hashes = etcd.hashkv(result.out)
-    if len({one.compact_revision for one in hashes}) > 1:
+    if len({member.compact_revision for member in hashes}) > 1:
         return "cannot compare the members' data, because they are compacted to different revisions"
-    if len({one.hash for one in hashes}) != 1:
-        return f"the members' data differs: {listed(f'{one.endpoint} has the hash {one.hash}' for one in hashes)}"
+    if len({member.hash for member in hashes}) != 1:
+        return (
+            f"the members' data differs: {listed(f'{member.endpoint} has the hash {member.hash}' for member in hashes)}"
+        )
     return ""

@@ -49,12 +49,12 @@ class Mount:
 
 def unmounted(result: Result) -> tuple[Mount, ...]:
     """Return the disks that the script's functions have named, in the order in which they must be mounted."""
-    found: dict[str, Mount] = {}
+    by_point: dict[str, Mount] = {}
     for line in result.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
             case ["unmounted", point, file, when] if point.startswith("/"):
-                found.setdefault(point, Mount(point, file, when != "noauto"))
-    return tuple(found.values())
+                by_point.setdefault(point, Mount(point, file, when != "noauto"))
+    return tuple(by_point.values())
 
 
 def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:

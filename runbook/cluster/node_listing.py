@@ -16,7 +16,7 @@ EACH = 60.0
 ALL = 600.0
 """Seconds for kubectl to read one page of 500 objects, and all pages. 5,000 Nodes are ten pages."""
 _MARK = "\n== all nodes\n"
-_TEMPLATE = (
+_NODES_TEMPLATE = (
     '{{define "map"}}{"":""{{range $key, $value := .}}{{printf ",%q:%q" $key (print $value)}}{{end}}}{{end}}'
     '{{"\\n== all nodes\\n"}}{"kind":"NodeList","items":[{{range $at, $_ := .items}}{{if $at}},{{end}}'
     '{"metadata":{"name":"{{.metadata.name}}","annotations":{"":""{{range $key, $_ := .metadata.annotations}}'
@@ -30,7 +30,7 @@ _TEMPLATE = (
     "{{end}}]}"
 )
 """Prints a NodeList with only what a ``KubeNode`` has."""
-_LEASES = (
+_LEASES_TEMPLATE = (
     '{{"\\n== all nodes\\n"}}{"kind":"LeaseList","items":[{{range $at, $_ := .items}}{{if $at}},{{end}}'
     '{"metadata":{"name":"{{.metadata.name}}","resourceVersion":"{{.metadata.resourceVersion}}"}}{{end}}]}'
 )
@@ -42,7 +42,7 @@ def ask(target: Target, timeout: float, *, early: bool = False) -> Command:
         first = clients.early_nodes(target, FIRST_PAGE, timeout)
     else:
         first = clients.kubectl(target, "get", "--raw", FIRST_PAGE, timeout=timeout)
-    return _with_rest(first, _all_pages(target, "nodes", f"--output=go-template={_TEMPLATE}"))
+    return _with_rest(first, _all_pages(target, "nodes", f"--output=go-template={_NODES_TEMPLATE}"))
 
 
 def ask_heartbeats(target: Target, timeout: float) -> Command:
@@ -53,7 +53,7 @@ def ask_heartbeats(target: Target, timeout: float) -> Command:
 def all_heartbeats(target: Target) -> Command:
     """Return that question for a cluster that is known to be large."""
     return _all_pages(
-        target, "leases.coordination.k8s.io", "--namespace=kube-node-lease", f"--output=go-template={_LEASES}"
+        target, "leases.coordination.k8s.io", "--namespace=kube-node-lease", f"--output=go-template={_LEASES_TEMPLATE}"
     )
 
 
@@ -64,7 +64,7 @@ def _all_pages(target: Target, *words: str) -> Command:
 
 
 def _with_rest(first: Command, all_pages: Command) -> Command:
-    rest = _Rest(all_pages)
+    rest = _RemainingPages(all_pages)
     return replace(
         first,
         large_output=True,
@@ -74,7 +74,7 @@ def _with_rest(first: Command, all_pages: Command) -> Command:
 
 
 @dataclass(frozen=True)
-class _Rest:
+class _RemainingPages:
     """Asks for the short list of all objects, if the first page is not the last."""
 
     command: Command
@@ -94,11 +94,11 @@ def fingerprint(text: str) -> str:
     with contextlib.suppress(ParseError):
         page = Untrusted(from_json(first_page(text), "a list"), "a list")
         if page.maybe("metadata").text("continue", ""):
-            metas = [item.maybe("metadata") for item in page.children("items")]
-            more = page.maybe("metadata").number("remainingItemCount", 0)
+            all_metadata = [item.maybe("metadata") for item in page.children("items")]
+            remaining = page.maybe("metadata").number("remainingItemCount", 0)
             kind = page.text("kind", "")
-            objects = [(meta.text("name", ""), meta.text("uid", "")) for meta in metas]
-            return repr((kind, more, objects))
+            objects = [(metadata.text("name", ""), metadata.text("uid", "")) for metadata in all_metadata]
+            return repr((kind, remaining, objects))
     return ""
 
 

@@ -93,12 +93,12 @@ class Known:
                 host, written_port = address
                 scheme = "http" if url.startswith("http://") else "https"
                 urls.append(url_of(scheme, host, port or written_port))
-        return _words(urls)
+        return _unique_words(urls)
 
     def asked(self, node: Node) -> list[str]:
         """Return possible client URLs: its own, and its peer addresses with etcd's usual port and with this node's."""
-        own = [url for url in self.client_urls if not is_self_url(url)]
-        return _words([*own, *self.at(USUAL_CLIENT_PORT), *self.at(clients.client_port(node))])
+        advertised = [url for url in self.client_urls if not is_self_url(url)]
+        return _unique_words([*advertised, *self.at(USUAL_CLIENT_PORT), *self.at(clients.client_port(node))])
 
 
 def url_of(scheme: str, host: str, port: int) -> str:
@@ -115,7 +115,7 @@ def _hosts(urls: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(host for host, _ in _remote_addresses(urls, 0)))
 
 
-def _words(urls: Iterable[str]) -> list[str]:
+def _unique_words(urls: Iterable[str]) -> list[str]:
     """Return the URLs that a script can take as one word each, without repetitions."""
     return list(dict.fromkeys(url for url in urls if not set(url) & set(" \t\n")))
 
@@ -128,11 +128,13 @@ def named_on_host(config: HostConfig, data: Iterable[str] = (), members: Iterabl
     if api := config.api:
         for url in api.urls("etcd-servers"):
             yield Known("", (), (url,), api.file_name, Source.CONFIG)
-    for m in members:
-        yield Known(m.name, m.peer_urls, m.client_urls, "the member list", Source.LISTING)
+    for listed_member in members:
+        yield Known(
+            listed_member.name, listed_member.peer_urls, listed_member.client_urls, "the member list", Source.LISTING
+        )
     for line in data:
-        if w := member_database.written(line):
-            yield Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA)
+        if stored := member_database.written(line):
+            yield Known(stored.name, stored.peer_urls, stored.client_urls, "etcd's data", Source.DATA)
 
 
 def addresses_of(node: Node) -> set[str]:
@@ -168,14 +170,14 @@ class Search:
 
     def questions(self) -> list[Command]:
         """Return the read-only questions; none if every known member is in the plan."""
-        found = self.unplanned[:LIMIT]
-        if not found:
+        unplanned = self.unplanned[:LIMIT]
+        if not unplanned:
             return []
-        knocks = dict.fromkeys(address for known in found for address in known.peers())
+        peer_addresses = dict.fromkeys(address for known in unplanned for address in known.peers())
         return self.questions_to(
-            _words(url for known in found for url in known.asked(self.target.node)),
-            _words(url for known in found for url in known.at()),
-            [word for host, port in knocks for word in (host, str(port))],
+            _unique_words(url for known in unplanned for url in known.asked(self.target.node)),
+            _unique_words(url for known in unplanned for url in known.at()),
+            [word for host, port in peer_addresses for word in (host, str(port))],
         )
 
     def questions_to(self, urls: Sequence[str], peer_urls: Sequence[str], knocks: Sequence[str]) -> list[Command]:
@@ -260,26 +262,26 @@ class _Replies:
     own: set[str] = field(default_factory=set)
 
 
-def _replies(results: Sequence[Result]) -> _Replies:
-    found = _Replies()
+def _parse_replies(results: Sequence[Result]) -> _Replies:
+    replies = _Replies()
     if not results:
-        return found
-    statuses, knocks, lists = results
+        return replies
+    statuses, ports_answer, lists = results
     for line in statuses.out.splitlines():
         url, _, text = line.partition(" ")
         with contextlib.suppress(ParseError):
-            found.statuses[url] = etcd.endpoint_status(text)
-    for line in (*knocks.out.splitlines(), *lists.out.splitlines()):
+            replies.statuses[url] = etcd.endpoint_status(text)
+    for line in (*ports_answer.out.splitlines(), *lists.out.splitlines()):
         match line.split():
             case ["0", host, port, *_]:
-                found.open_ports.add((host, whole(port, 5) or 0))
+                replies.open_ports.add((host, whole(port, 5) or 0))
             case ["own", address] if not is_self_address(address):
-                found.own.add(normalize_host(address))
+                replies.own.add(normalize_host(address))
             case ["list", url, *hosts]:
-                found.lists[url] = set(map(normalize_host, hosts))
+                replies.lists[url] = set(map(normalize_host, hosts))
             case ["foreign", url]:
-                found.foreign.add(url)
-    return found
+                replies.foreign.add(url)
+    return replies
 
 
 def outsiders(
@@ -289,33 +291,35 @@ def outsiders(
 
     ``own_ids`` are the member IDs of the plan's etcds. Where one of them answers, the address is another of its host.
     """
-    heard = [(search, _replies(results)) for search, results in answers]
+    heard = [(search, _parse_replies(results)) for search, results in answers]
     addresses = _addresses_by_node(plan, heard)
-    ours = {address for some in addresses.values() for address in some}
+    plan_addresses = {address for node_addresses in addresses.values() for address in node_addresses}
     all_known = (known for search, _ in heard for known in search.known)
     in_snapshot = {host for known in all_known if known.is_in_snapshot for host in known.hosts}
-    found: dict[tuple[str, ...], Outsider] = {}
+    by_urls: dict[tuple[str, ...], Outsider] = {}
     aliases = set()
     for search, replies in heard:
         for known in search.unplanned[:LIMIT]:
-            if known.is_in_snapshot and ours.intersection(known.hosts):
+            if known.is_in_snapshot and plan_addresses.intersection(known.hosts):
                 continue
             key = known.peer_urls or known.client_urls
-            one = found.setdefault(key, Outsider(known, is_copy=not ours & in_snapshot))
+            outsider = by_urls.setdefault(key, Outsider(known, is_copy=not plan_addresses & in_snapshot))
             file = known.by if known.is_in_snapshot else f"{known.by} of {search.target.name}"
-            one.by[file] = None
-            one.sources.add(known.source)
-            one.listens |= bool(replies.open_ports.intersection(known.peers()))
+            outsider.by[file] = None
+            outsider.sources.add(known.source)
+            outsider.listens |= bool(replies.open_ports.intersection(known.peers()))
             for url in (*known.asked(search.target.node), *known.at()):
-                one.members |= replies.lists.get(url, set())
-                one.foreign |= url in replies.foreign
+                outsider.members |= replies.lists.get(url, set())
+                outsider.foreign |= url in replies.foreign
                 for status in replies.statuses.get(url, ()):
                     if status.member_id in own_ids:
                         aliases.add(key)
                     else:
-                        one.status = status
-            one.lists = tuple(name for name, own in addresses.items() if own & one.members)
-    return [one for key, one in found.items() if one.status or key not in aliases]
+                        outsider.status = status
+            outsider.lists = tuple(
+                name for name, node_addresses in addresses.items() if node_addresses & outsider.members
+            )
+    return [outsider for key, outsider in by_urls.items() if outsider.status or key not in aliases]
 
 
 def _addresses_by_node(plan: Plan, heard: Sequence[tuple[Search, _Replies]]) -> dict[str, set[str]]:

@@ -33,40 +33,40 @@ def etcd_ports(target: Target) -> tuple[int, int]:
 
 def api_closed(target: Target) -> Probe:
     """Nothing listens where the API server does. A load balancer may have the same port on another address."""
-    return closed(target, target.node.api_server.secure_port, at=target.node.api_server.collides_with)
+    return closed(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
 def api_listens(target: Target) -> Probe:
     """Something listens where the API server does."""
-    return listens(target, target.node.api_server.secure_port, at=target.node.api_server.collides_with)
+    return listens(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
-def closed(target: Target, *ports: int, at: Callable[[str], bool] = bool) -> Probe:
-    """Nothing listens on these ports of the host. ``at`` selects the addresses that count."""
+def closed(target: Target, *ports: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
+    """Nothing listens on these ports of the host. ``is_relevant`` selects the addresses that count."""
 
     def judge(result: Result) -> str:
-        held = _listening(result, at)
-        if held is None:
+        listeners = _parse_listening(result, is_relevant)
+        if listeners is None:
             return f"ss failed: {result.tail()}"
-        mine = [port for port in ports if port in held]
-        if not mine:
+        open_ports = [port for port in ports if port in listeners]
+        if not open_ports:
             return ""
-        problem = f"something still listens on port {', '.join(map(str, mine))}"
-        processes = ", ".join(dict.fromkeys(name for port in mine for name in held[port]))
+        problem = f"something still listens on port {', '.join(map(str, open_ports))}"
+        processes = ", ".join(dict.fromkeys(name for port in open_ports for name in listeners[port]))
         return f"{problem}: {processes}" if processes else problem
 
-    says = f"port{'s' if len(ports) > 1 else ''} {', '.join(map(str, ports))} closed"
-    return probe(says, Command(("ss", "-Hltnp"), target.plan.timeouts.command), judge)
+    description = f"port{'s' if len(ports) > 1 else ''} {', '.join(map(str, ports))} closed"
+    return probe(description, Command(("ss", "-Hltnp"), target.plan.timeouts.command), judge)
 
 
-def listens(target: Target, port: int, at: Callable[[str], bool] = bool) -> Probe:
+def listens(target: Target, port: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
     """Something listens on the port. This is quick, while a question to the server itself may take long to fail."""
 
     def judge(result: Result) -> str:
-        held = _listening(result, at)
-        if held is None:
+        listeners = _parse_listening(result, is_relevant)
+        if listeners is None:
             return f"ss failed: {result.tail()}"
-        return "" if port in held else f"nothing listens on port {port}"
+        return "" if port in listeners else f"nothing listens on port {port}"
 
     return probe(f"port {port} open", Command(("ss", "-Hltn"), target.plan.timeouts.command), judge)
 
@@ -74,22 +74,22 @@ def listens(target: Target, port: int, at: Callable[[str], bool] = bool) -> Prob
 _PROCESS = re.compile(r'\("([^"]*)",pid=(\d+),')
 
 
-def _listening(result: Result, at: Callable[[str], bool]) -> dict[int, list[str]] | None:
+def _parse_listening(result: Result, is_relevant: Callable[[str], bool]) -> dict[int, list[str]] | None:
     """Return the ports in the output of ``ss -Hltn``, with the processes that ``-p`` adds; None if it failed."""
     if not result.ok:
         return None
-    found: dict[int, list[str]] = {}
+    listeners: dict[int, list[str]] = {}
     for line in result.out.splitlines():
         words = line.split()
         if len(words) < 4:
             continue
         address, _, port_text = words[3].rpartition(":")
         port = whole(port_text, 5)
-        if port is not None and at(address):
-            found.setdefault(port, []).extend(
+        if port is not None and is_relevant(address):
+            listeners.setdefault(port, []).extend(
                 f"{printable(name)} (process {pid})" for name, pid in _PROCESS.findall(line)
             )
-    return found
+    return listeners
 
 
 def tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:

@@ -22,9 +22,9 @@ UNRENEW = Script("repair.UNRENEW", CERTIFICATES + load(__file__, "unrenew"))
 RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + load(__file__, "renewal_lacks"))
 
 
-def joining(plan: Plan, at: int) -> str:
+def joining(plan: Plan, index: int) -> str:
     """Return the members that this repair writes into etcd's settings; "" if its node joins no cluster."""
-    return repair_order.initial_cluster(plan, at) if plan.repair[at].adds_member else ""
+    return repair_order.initial_cluster(plan, index) if plan.repair[index].adds_member else ""
 
 
 def joins(plan: Plan, name: str) -> str:
@@ -37,15 +37,15 @@ def joins(plan: Plan, name: str) -> str:
 
 def config_file(plan: Plan, name: str) -> str:
     """Return etcd's configuration file on a node, if one of its repairs names it."""
-    return next((repair.config_file for repair in _of(plan, name) if repair.config_file), "")
+    return next((repair.config_file for repair in _repairs_of_node(plan, name) if repair.config_file), "")
 
 
 def moved_manifest(plan: Plan, name: str) -> str:
     """Return where a node's etcd.yaml was moved, if one of its repairs says so."""
-    return next((repair.manifest_from for repair in _of(plan, name) if repair.manifest_from), "")
+    return next((repair.manifest_from for repair in _repairs_of_node(plan, name) if repair.manifest_from), "")
 
 
-def _of(plan: Plan, name: str) -> list[Repair]:
+def _repairs_of_node(plan: Plan, name: str) -> list[Repair]:
     return [repair for repair in plan.repair if repair.target == name]
 
 
@@ -61,18 +61,18 @@ def list_log(target: Target) -> Command:
 
 def certificate_places(node: Node) -> tuple[str, str, str]:
     """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
-    of_etcd = posixpath.dirname(node.paths.etcd_ca)
-    pki = posixpath.dirname(of_etcd)
-    return of_etcd, pki, posixpath.dirname(pki)
+    etcd_pki = posixpath.dirname(node.paths.etcd_ca)
+    pki = posixpath.dirname(etcd_pki)
+    return etcd_pki, pki, posixpath.dirname(pki)
 
 
 def renewal_places(target: Target) -> tuple[str, str, str]:
     """Return the same three on any layout. Another installer keeps etcd's certificates apart from kubeadm's."""
     if target.plan.is_stacked:
-        of_etcd, pki, _ = certificate_places(target.node)
-        return of_etcd, pki, kubeconfigs(target.node, pki)
-    configs = posixpath.dirname(target.node.paths.kubeconfig)
-    return posixpath.dirname(target.node.paths.etcd_ca), f"{configs}/pki", configs
+        etcd_pki, pki, _ = certificate_places(target.node)
+        return etcd_pki, pki, kubeconfigs(target.node, pki)
+    kubeconfig_dir = posixpath.dirname(target.node.paths.kubeconfig)
+    return posixpath.dirname(target.node.paths.etcd_ca), f"{kubeconfig_dir}/pki", kubeconfig_dir
 
 
 def kubelet_renewed(target: Target) -> str:

@@ -14,14 +14,14 @@ NEWEST: dict[str, Series] = {"Kubernetes": (1, 37), "etcd": (3, 7)}
 
 def series(version: str) -> Series | None:
     """Return the major and minor version in an image's tag or a program's answer; None if it shows none."""
-    found = re.search(r"(?<![\d.])(\d)\.(\d{1,3})\.\d", version)
-    return (int(found[1]), int(found[2])) if found else None
+    match = re.search(r"(?<![\d.])(\d)\.(\d{1,3})\.\d", version)
+    return (int(match[1]), int(match[2])) if match else None
 
 
 def numbers(version: str) -> tuple[int, ...]:
     """Return the three numbers of a version, to compare it; none if it has fewer."""
-    found = re.search(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})", version)
-    return tuple(map(int, found.groups())) if found else ()
+    match = re.search(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})", version)
+    return tuple(map(int, match.groups())) if match else ()
 
 
 def older(etcd: Iterable[str]) -> str:

@@ -82,14 +82,14 @@ def early(target: Target, name: str, port: int | None = None, *, known_path: str
     ``port``: etcdctl asks the host's own member, which listens there. ``known_path`` is from :func:`found`, and spares
     the search while the tool is still there.
     """
-    run = ("sh", "-c", RUN, "runbook", name, _manifests(target))
-    own = planned(target.plan, name)
+    run = ("sh", "-c", RUN, "runbook", name, _manifests_directory(target))
+    program = planned(target.plan, name)
     if known_path:
-        own = f"{own}\n:{known_path}"
+        program = f"{program}\n:{known_path}"
     elif name == "etcdctl":  # etcdutl is seldom needed, and must fit the manifest of the moment
-        own = LocatedProgram(own)
-        own.locate_command = Command((*run, "", str(own)), 5.0, changes=False)
-    return (*run, str(port or ""), own)
+        program = LocatedProgram(program)
+        program.locate_command = Command((*run, "", str(program)), 5.0, changes=False)
+    return (*run, str(port or ""), program)
 
 
 def staged(target: Target, name: str) -> str:
@@ -107,7 +107,7 @@ def directory(target: Target) -> str:
 def gather(target: Target) -> list[Command]:
     """Return the command that puts the tools which are not uploaded into the run's directory, if there are any."""
     names = of_hosts(target.plan, target.inputs) if target.inputs.gathers_tools else ()
-    words = (directory(target), _manifests(target), *_pairs(target, names))
+    words = (directory(target), _manifests_directory(target), *_name_and_program_words(target, names))
     return [Command(("sh", "-c", GATHER, "runbook", *words), target.plan.timeouts.restore)] if names else []
 
 
@@ -120,7 +120,11 @@ def with_crictl(target: Target, command: Command) -> Command:
 
 def where(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
     """Return the question for the programs that a run would use on this host; see :func:`found`."""
-    return Command(("sh", "-c", WHERE, "runbook", _manifests(target), *_pairs(target, names)), 20.0, changes=False)
+    return Command(
+        ("sh", "-c", WHERE, "runbook", _manifests_directory(target), *_name_and_program_words(target, names)),
+        20.0,
+        changes=False,
+    )
 
 
 def found(result: Result) -> dict[str, Found]:
@@ -133,12 +137,12 @@ def found(result: Result) -> dict[str, Found]:
     return programs
 
 
-def _manifests(target: Target) -> str:
+def _manifests_directory(target: Target) -> str:
     """The directory whose etcd.yaml names the image. A new machine has that file only in the run's directory."""
     if target.plan.fresh_hosts:
         return f"{target.run_dir}/manifests"
     return "" if target.plan.runs_as.etcd_unit else target.node.paths.manifests
 
 
-def _pairs(target: Target, names: Sequence[str]) -> list[str]:
+def _name_and_program_words(target: Target, names: Sequence[str]) -> list[str]:
     return [word for name in names for word in (name, planned(target.plan, name))]
