@@ -81,7 +81,7 @@ def furnish(
         Path(f"{inside}{lab.layout.base}{SHARED}/{name}").mkdir(parents=True)
     write_private(lab.identity, private)
     write_private(lab.dir / "id_ed25519.pub", public)
-    write_private(lab.known_hosts, known_hosts_file({h: k[1] for h, k in keys.items()}))
+    write_private(lab.known_hosts, known_hosts_file({host: public_key for host, (_, public_key) in keys.items()}))
     write_private(lab.dir / "hosts" / "names", hosts_file(hosts).encode())
     (lab.dir / "hosts" / "names").chmod(0o644)
     write_private(lab.ssh_config, ssh_config(lab, hosts).encode())

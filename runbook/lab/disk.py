@@ -164,7 +164,9 @@ class HostDisk:
     """Writes one host's files into the upper directory of its overlay, before the host's first boot."""
 
     def __init__(self, disk: str, host: Host, everyone: Sequence[Host]) -> None:
-        self.upper, self.host, self.everyone = Path(disk, "upper"), host, everyone
+        self.upper = Path(disk, "upper")
+        self.host = host
+        self.everyone = everyone
         for folder in ("upper", "work", "root"):
             Path(disk, folder).mkdir()
         for path, mode in EMPTY.items():
@@ -199,15 +201,17 @@ class HostDisk:
 
     def system(self, user: str, host_key: tuple[bytes, bytes], authorized: bytes) -> None:
         """Write names, users, and the configuration of sshd and sudo."""
-        name, ip = self.host.name, self.host.ip
+        name = self.host.name
+        ip = self.host.ip
+        private_key, public_key = host_key
         self.write("/etc/hostname", f"{name}\n")
         self.write("/etc/machine-id", f"{secrets.token_hex(16)}\n")
         self.write("/etc/hosts", hosts_file(self.everyone))
         self.write("/etc/resolv.conf", "# no name server: the lab has no internet access\n")
         self.users(user)
         self.write("/etc/ssh/sshd_config", f"{SSHD_CONFIG}ListenAddress {ip}\nListenAddress 127.0.0.1\n")
-        self.write("/etc/ssh/ssh_host_ed25519_key", host_key[0], 0o600)
-        self.write("/etc/ssh/ssh_host_ed25519_key.pub", host_key[1])
+        self.write("/etc/ssh/ssh_host_ed25519_key", private_key, 0o600)
+        self.write("/etc/ssh/ssh_host_ed25519_key.pub", public_key)
         self.write("/etc/ssh/lab_authorized_keys", authorized)
         path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         sudoers = (
@@ -252,7 +256,8 @@ class HostDisk:
         else:
             files |= pki.control_plane(self.host)
             for name, text in manifests(self.host, control, wal_dir, etcd, external=bool(as_units)).items():
-                if units.is_unit(service := name.removesuffix(".yaml"), as_units):
+                service = name.removesuffix(".yaml")
+                if units.is_unit(service, as_units):
                     self.unit(service, units.files(yaml.safe_load(text)))
                 else:
                     self.write(f"/etc/kubernetes/manifests/{name}", text, 0o600)
@@ -267,7 +272,8 @@ class HostDisk:
         if name in stand_ins.STAND_INS:
             self.write(program, units.program(name), 0o755)
         else:
-            (link := self.upper / program.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)
+            link = self.upper / program.lstrip("/")
+            link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(f"{GUEST}/bin/{name}")
 
     def bootstrap(self) -> None:

@@ -49,7 +49,7 @@ def base_objects(*, by_kubeadm: bool = True) -> Iterator[tuple[str, Json]]:
         yield f"/api/v1/namespaces/{name}", {"metadata": {"name": name}, "status": {"phase": "Active"}}
     yield "/api/v1/namespaces/default/secrets/known", {"type": "Opaque", "data": {"word": "a25vd24="}}
     everything = [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]
-    rules = {"cluster-admin": everything, "system:node": everything[:0], "system:kube-scheduler": everything[:0]}
+    rules = {"cluster-admin": everything, "system:node": [], "system:kube-scheduler": []}
     for name, rule in rules.items():
         yield f"/apis/{RBAC}/v1/clusterroles/{name}", {"rules": rule}
     for name, group in (("cluster-admin", "system:masters"), ("kubeadm:cluster-admins", "kubeadm:cluster-admins")):
@@ -71,7 +71,8 @@ def sample_objects(count: int, hosts: list[str]) -> Iterator[tuple[bytes, bytes]
     for name in namespaces:
         yield _entry("v1", "Namespace", "namespaces", "", name, {"status": {"phase": "Active"}})
     for i in range(count):
-        namespace, kind = namespaces[i % len(namespaces)], i % 3
+        namespace = namespaces[i % len(namespaces)]
+        kind = i % 3
         if kind == 0:
             spec = {
                 "nodeName": hosts[i % len(hosts)],
@@ -92,7 +93,7 @@ def _entry(version: str, kind: str, registry: str, namespace: str, name: str, re
     meta = {"name": name, "creationTimestamp": rfc3339(), "uid": f"lab-{registry}-{namespace}-{name}"}
     if namespace:
         meta["namespace"] = namespace
-    key = "/".join(["/registry", registry, *([namespace] if namespace else []), name])
+    key = f"/registry/{registry}/{namespace}/{name}" if namespace else f"/registry/{registry}/{name}"
     return key.encode(), json.dumps({"apiVersion": version, "kind": kind, "metadata": meta, **rest}).encode()
 
 
@@ -107,7 +108,7 @@ def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
         keys = [f"/registry/lab.runbook/ballast/{run}-{number:06d}".encode() for number in range(ballast)]
         put_all(lab, entries, keys)
         with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
-            revision = etcd.range(b"/registry/health")[1]
+            _, revision = etcd.range(b"/registry/health")
         size = db_size(lab, lab.nodes[0])
         return {"objects": len(entries), "ballast_mb": ballast, "db_bytes": size, "revision": revision}
 
@@ -160,7 +161,8 @@ def snapshot(lab: LabHandle, path: Path, host: str | None) -> Path:
     if not path.parent.is_dir():  # checked first, because an error from etcdctl would be reported as the lab's failure
         raise LabUsageError(f"{path}: the directory {path.parent} does not exist: create it, or choose another file")
     member = lab.host(host) if host else next((h for h in lab.nodes if lab.host_pid(h.name)), lab.nodes[0])
-    etcdctl, pki = lab.spec.get("etcdctl") or toolchain.ensure().programs["etcdctl"], lab.layout.pki
+    etcdctl = lab.spec.get("etcdctl") or toolchain.ensure().programs["etcdctl"]
+    pki = lab.layout.pki
     lab.in_operator(lambda: db_size(lab, member))  # etcdctl would wait forever for a member that is down
     argv = [str(etcdctl), f"--endpoints={member.url(2379)}", f"--cacert={pki / 'etcd-ca.crt'}"]
     argv += [f"--cert={pki / 'etcd-client.crt'}", f"--key={pki / 'etcd-client.key'}", "snapshot", "save", str(path)]

@@ -179,7 +179,8 @@ class LabHandle:
         """
         data = input.encode() if isinstance(input, str) else input
         done = self.exec_bytes(host, argv, data, timeout)
-        out, err = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
+        out = done.stdout.decode(errors="replace")
+        err = done.stderr.decode(errors="replace")
         if check and done.returncode != 0:
             raise LabError(f"{host}: `{shlex.join(argv)}` exited with {done.returncode}: {(err or out).strip()[-500:]}")
         return subprocess.CompletedProcess(list(argv), done.returncode, out, err)

@@ -13,8 +13,10 @@ from runbook.base.lab_network import HOLDER, KNOWN_HOSTS, ROOT
 
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
-NETWORK, NETWORK_IPV6 = "10.0.1.", "2001:db8:1::"
-OPERATOR_IP, OPERATOR_IPV6 = f"{NETWORK}2", f"{NETWORK_IPV6}2"
+NETWORK = "10.0.1."
+NETWORK_IPV6 = "2001:db8:1::"
+OPERATOR_IP = f"{NETWORK}2"
+OPERATOR_IPV6 = f"{NETWORK_IPV6}2"
 DEFAULT_NAME = "default"
 MAX_NODES = 9
 MAX_WORKERS = 9
@@ -70,7 +72,8 @@ def make_hosts(
 
 def counts(hosts: Sequence[Host]) -> dict[str, int]:
     """Return the numbers from which `make_hosts` makes these hosts, by their keys in a lab's parameters."""
-    workers, api_hosts = sum(host.worker for host in hosts), sum(not host.etcd for host in hosts)
+    workers = sum(host.worker for host in hosts)
+    api_hosts = sum(not host.etcd for host in hosts)
     return {"nodes": len(hosts) - workers - api_hosts, "workers": workers, "api_hosts": api_hosts}
 
 
@@ -97,7 +100,7 @@ class Layout:
 
     @property
     def lock(self) -> Path:
-        """HostLocked while a lab of this name is built or removed."""
+        """Locked while a lab of this name is built or removed."""
         return ROOT / f".{self.name}.lock"
 
     @property

@@ -26,7 +26,8 @@ def manifests(
 
     With `external`, the flags are those of an external etcd even if the host has an API server too.
     """
-    members, pods = [one for one in control_plane if one.etcd], []
+    members = [node for node in control_plane if node.etcd]
+    pods = []
     stacked = host.etcd and host.api and not external
     if host.etcd:
         pods.append(_etcd(host, members, wal_dir, etcd, stacked))
@@ -85,10 +86,11 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
         # The volume is the parent: etcd creates a new WAL next to the final path and renames it, which fails on a mount
         # point.
         volumes["etcd-wal"] = (str(PurePosixPath(wal_dir).parent), "DirectoryOrCreate")
+    tag = IMAGE_3_5 if _is_old(etcd) else f"{etcd}-0"
     return _pod(
         "etcd",
         ["etcd", *(f"--{k}={v}" for k, v in flags.items())],
-        image=f"{IMAGES}/etcd:{IMAGE_3_5 if _is_old(etcd) else f'{etcd}-0'}",
+        image=f"{IMAGES}/etcd:{tag}",
         cpu="100m",
         memory="100Mi",
         volumes=volumes,
@@ -220,12 +222,12 @@ def _pod(
     liveness: Json,
     startup: Json,
 ) -> Json:
-    mounts = [
-        {"mountPath": path, "name": volume}
-        if volume in writable
-        else {"mountPath": path, "name": volume, "readOnly": True}
-        for volume, (path, _) in volumes.items()
-    ]
+    mounts = []
+    for volume, (path, _) in volumes.items():
+        mount: Json = {"mountPath": path, "name": volume}
+        if volume not in writable:
+            mount["readOnly"] = True
+        mounts.append(mount)
     container = {
         "command": command,
         "image": image,

@@ -18,7 +18,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.lab.layout import Host
 
-CLIENT, SERVER = ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.SERVER_AUTH
+CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
+SERVER = ExtendedKeyUsageOID.SERVER_AUTH
 SERVICE_IP = "10.96.0.1"
 ADMINS = "kubeadm:cluster-admins"
 DAY = datetime.timedelta(days=1)
@@ -102,7 +103,8 @@ class ClusterPki:
     client_usage = (CLIENT,)
 
     def __init__(self) -> None:
-        self.ca, self.etcd_ca = Authority("kubernetes"), Authority("etcd-ca")
+        self.ca = Authority("kubernetes")
+        self.etcd_ca = Authority("etcd-ca")
         self.front_ca = Authority("front-proxy-ca")
         account = ec.generate_private_key(ec.SECP256R1())
         public = account.public_key().public_bytes(

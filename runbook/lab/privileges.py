@@ -28,7 +28,8 @@ class Capability(enum.IntEnum):
 
 def lacking(*wanted: Capability) -> list[str]:
     """Return the names of those capabilities that this process does not have."""
-    effective = int(Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0], 16)
+    _, _, after_label = Path("/proc/self/status").read_text().partition("CapEff:")
+    effective = int(after_label.split()[0], 16)
     return [f"CAP_{one.name}" for one in wanted if not effective & 1 << one]
 
 

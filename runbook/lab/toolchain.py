@@ -110,7 +110,8 @@ def cached_etcd(series: str, cache: Path | None = None) -> Path:
     """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises Missing."""
     cache = cache or cache_dir()
     with locked(cache):
-        return (etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
+        programs = etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache)
+        return programs["etcd"].parent
 
 
 def cached_kubectl(cache: Path | None = None) -> Path:
@@ -167,7 +168,8 @@ def _ensure_kubectl(cache: Path) -> Path:
     home = cache / "kubectl"
     if not _is_stamped(home, list(KUBECTL_PACKAGES)):
         _fetch(cache, home, list(KUBECTL_PACKAGES), newer=True, purpose="kubectl")
-    if not is_good_kubectl(program := home / "usr/bin/kubectl"):
+    program = home / "usr/bin/kubectl"
+    if not is_good_kubectl(program):
         raise Missing(
             f"the kubectl in {home} does not run: remove that directory and try again, or put kubectl on PATH."
         )
@@ -246,9 +248,8 @@ def _merge_usr(tree: Path) -> None:
 def _run(argv: list[str], purpose: str, env: dict[str, str] | None = None, cwd: Path | None = None) -> str:
     done = subprocess.run(argv, capture_output=True, text=True, check=False, env=env, cwd=cwd, stdin=subprocess.DEVNULL)
     if done.returncode != 0:
-        last = (
-            " / ".join(line for line in done.stderr.strip().splitlines() if line.startswith("E:")) or done.stderr[-300:]
-        )
+        errors = [line for line in done.stderr.strip().splitlines() if line.startswith("E:")]
+        last = " / ".join(errors) or done.stderr[-300:]
         raise Missing(f"{purpose} is missing, and `{' '.join(argv[:3])} …` failed to download it: {last.strip()}")
     return done.stdout
 
@@ -257,7 +258,8 @@ class Apt:
     """An apt with separate state, lists and caches below `work`; it verifies signatures like the system's apt."""
 
     def __init__(self, work: Path, suite: str | None, purpose: str) -> None:
-        self.work, self.purpose = work, purpose
+        self.work = work
+        self.purpose = purpose
         for folder in ("state/lists/partial", "cache/archives/partial", "empty", "debs"):
             (work / folder).mkdir(parents=True)
         sources = self._sources_of_machine()

@@ -29,7 +29,8 @@ from runbook.lab.guest.wire import KUBERNETES
 
 START_LIMIT = 20.0  # seconds within which etcd must answer; then it gives up, like the real one
 RBAC_LOADS = 1.0  # seconds after its start in which it forbids everything that needs a right; the real one: 0.5 to 2
-LEASE_EVERY, LEASE_TTL = 5.0, 15
+LEASE_EVERY = 5.0
+LEASE_TTL = 15
 NO_CERTIFICATE_NEEDED = ("/healthz", "/livez", "/readyz", "/version")
 Json = dict[str, Any]
 
@@ -74,14 +75,17 @@ class ApiServer:
             return self.health(request)
         try:
             self.admit(request)
-            target, as_table = kubeobjects.parse_path(request.path), "as=Table" in request.headers.get("accept", "")
+            target = kubeobjects.parse_path(request.path)
+            as_table = "as=Table" in request.headers.get("accept", "")
             if target and request.method == "GET" and request.flag("watch"):
                 return 200, "application/json", watch(self.etcd, target, request, as_table)
             code, body = self.route(request, target, as_table)
         except kubeobjects.Refusal as refusal:
-            code, body = refusal.code, refusal.body
+            code = refusal.code
+            body = refusal.body
         except OSError as error:
-            code, body = 500, kubeobjects.status_object(500, "InternalError", f"etcdserver: {error}")
+            code = 500
+            body = kubeobjects.status_object(500, "InternalError", f"etcdserver: {error}")
         return code, "application/json", json.dumps(body).encode() + b"\n"
 
     def health(self, request: Request) -> Answer:
@@ -121,7 +125,8 @@ class ApiServer:
                 "gitVersion": f"{KUBERNETES}+runbook-lab",
                 "platform": "linux/amd64",
             }
-        if (found := kubeobjects.discovery(request.path)) is not None:
+        found = kubeobjects.discovery(request.path)
+        if found is not None:
             return 200, found
         if target is None:
             raise kubeobjects.Refusal(404, kubeobjects.not_found(None))
@@ -160,7 +165,8 @@ class ApiServer:
         """
         resource = target.resource
         pairs, revision = self.etcd.range(resource.key(target.namespace, ""), prefix=True)
-        items = [item for pair in pairs if selector.takes(item := kubeobjects.decode(*pair))]
+        objects = (kubeobjects.decode(*pair) for pair in pairs)
+        items = [item for item in objects if selector.takes(item)]
         if as_table:
             return kubeobjects.table(resource, items, revision)
         head = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version}
@@ -172,8 +178,11 @@ class ApiServer:
             marked = self.get(target, as_table=False)
             marked["metadata"]["deletionTimestamp"] = rfc3339()
             self.etcd.put(target.resource.key("", target.name), json.dumps(marked).encode())
-            for resource in (resource for resource in kubeobjects.RESOURCES if resource.namespaced):
-                for key, *_ in self.etcd.range(resource.key(target.name, ""), prefix=True, keys_only=True)[0]:
+            for resource in kubeobjects.RESOURCES:
+                if not resource.namespaced:
+                    continue
+                pairs, _ = self.etcd.range(resource.key(target.name, ""), prefix=True, keys_only=True)
+                for key, _value, _revision in pairs:
                     self.etcd.delete(key)
         if not self.etcd.delete(target.resource.key(target.namespace, target.name)):
             raise kubeobjects.Refusal(404, kubeobjects.not_found(target))
@@ -201,7 +210,8 @@ class ApiServer:
         known.pop("resourceVersion", None)
         if target.subresource == "status" and old:
             body = {**old, "status": body.get("status", {})}
-            meta = body["metadata"] = {**known, "labels": {**meta.get("labels", {}), **known.get("labels", {})}}
+            meta = {**known, "labels": {**meta.get("labels", {}), **known.get("labels", {})}}
+            body["metadata"] = meta
         if meta.get("uid") and meta["uid"] != known.get("uid"):
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": Precondition failed: UID'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "Conflict", message))
@@ -213,7 +223,8 @@ class ApiServer:
         body.update(apiVersion=resource.api_version, kind=resource.kind)
         if "dryRun" in request.options:
             return (200 if old else 201), body
-        at = int(expected) if expected else (pairs[0][2] if pairs else 0)
+        stored_revision = pairs[0][2] if pairs else 0
+        at = int(expected) if expected else stored_revision
         revision = self.etcd.put_if(key, json.dumps(body).encode(), at)
         if revision is None:
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": the object has been modified'
@@ -248,7 +259,8 @@ class ApiServer:
 
 def _page(whole: Json, request: Request) -> Json:
     """Return the part of a NodeList that `limit` and `continue` ask for. Other lists come whole."""
-    start, limit = (int(request.options.get(name) or 0) for name in ("continue", "limit"))
+    start = int(request.options.get("continue") or 0)
+    limit = int(request.options.get("limit") or 0)
     if whole["kind"] != "NodeList" or not limit:
         return whole
     more = {"continue": str(start + limit)} if whole["items"][start + limit :] else {}

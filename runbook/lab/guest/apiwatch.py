@@ -50,10 +50,11 @@ class Selector:
 
     def takes(self, item: Json) -> bool:
         """Whether the selector matches the object."""
-        return all(
-            str((item.get(part) or {}).get(name, "")) == value
-            for (part, _, name), value in ((field.partition("."), value) for field, value in self.wanted.items())
-        )
+        for field, value in self.wanted.items():
+            section, _, name = field.partition(".")
+            if str((item.get(section) or {}).get(name, "")) != value:
+                return False
+        return True
 
 
 def bad_request(message: str) -> kubeobjects.Refusal:
@@ -72,12 +73,14 @@ def number(request: Request, option: str) -> int:
 def watch(etcd: Etcd, target: kubeobjects.Target, request: Request, as_table: bool) -> Parts:
     """Open the watch and return its events. Raises Refusal, and OSError if etcd does not answer."""
     selector = Selector.of(target, request)
-    since, seconds = number(request, "resourceVersion"), number(request, "timeoutSeconds")
+    since = number(request, "resourceVersion")
+    seconds = number(request, "timeoutSeconds")
     prefix = target.resource.key(target.namespace, "")
     present: list[Json] = []
     if since == 0:  # like the real one: first all present objects, then their changes
         pairs, since = etcd.range(prefix, prefix=True)
-        present = [item for pair in pairs if selector.takes(item := kubeobjects.decode(*pair))]
+        objects = (kubeobjects.decode(*pair) for pair in pairs)
+        present = [item for item in objects if selector.takes(item)]
     events = Events(target, selector, as_table, since, bookmarks=request.flag("allowWatchBookmarks"))
     return answer(etcd.watch(prefix, since + 1, prefix=True), events, present, request, seconds)
 
@@ -113,8 +116,12 @@ class Events:
     def __init__(
         self, target: kubeobjects.Target, selector: Selector, as_table: bool, since: int, *, bookmarks: bool
     ) -> None:
-        self.resource, self.selector, self.as_table, self.bookmarks = target.resource, selector, as_table, bookmarks
-        self.since = self.sent = since
+        self.resource = target.resource
+        self.selector = selector
+        self.as_table = as_table
+        self.bookmarks = bookmarks
+        self.since = since
+        self.sent = since
 
     def of(self, changes: list[Change], revision: int) -> list[bytes]:
         """Return the lines for some changes; for none, a bookmark if the client wants one and the revision is new.
@@ -135,7 +142,8 @@ class Events:
         at = str(change.revision)
         now = change.now and kubeobjects.decode(change.key, change.now.value, change.now.revision)
         before = change.before and kubeobjects.decode(change.key, change.before.value, change.before.revision)
-        here, was_here = now and self.selector.takes(now), before and self.selector.takes(before)
+        here = now and self.selector.takes(now)
+        was_here = before and self.selector.takes(before)
         if now and here:
             return self.line("MODIFIED" if was_here else "ADDED", now)
         if before and was_here:

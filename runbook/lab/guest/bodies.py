@@ -54,7 +54,8 @@ def parse(body: bytes) -> Json:
     if not body.startswith(MAGIC):
         return dict(json.loads(body))
     envelope = _Message(body.removeprefix(MAGIC))
-    kind, content = _Message(envelope.raw(1)).text(2), _Message(envelope.raw(2))
+    kind = _Message(envelope.raw(1)).text(2)
+    content = _Message(envelope.raw(2))
     meta = _Message(content.raw(1))
     metadata = _set(name=meta.text(1), namespace=meta.text(3), labels=meta.texts(11), annotations=meta.texts(12))
     head: Json = {"apiVersion": "v1", "kind": kind, "metadata": metadata}

@@ -67,7 +67,8 @@ def hardware_address(ip: str) -> str:
 
 def connect(spec: dict[str, Any], pid: int) -> None:
     """Connect the host to the operator's bridge, and give it its address."""
-    name, program = spec["link"], spec["ip_program"]
+    name = spec["link"]
+    program = spec["ip_program"]
     state = "up" if spec["plugged"] else "down"
     lab_side = (
         f"link add {name} type veth peer name eth0 address {hardware_address(spec['ip'])} netns /proc/{pid}/ns/net\n"

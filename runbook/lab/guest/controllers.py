@@ -20,7 +20,9 @@ from runbook.lab.guest.wire import hostname
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-DURATION, DEADLINE, RETRY = 15.0, 10.0, 2.0  # seconds; the real ones' --leader-elect-… defaults
+DURATION = 15.0  # --leader-elect-lease-duration
+DEADLINE = 10.0  # --leader-elect-renew-deadline
+RETRY = 2.0  # --leader-elect-retry-period
 GRACE = 40.0  # --node-monitor-grace-period
 LOOK_EVERY = 5.0  # --node-monitor-period
 Json = dict[str, Any]
@@ -30,7 +32,8 @@ class Leader:
     """One candidate for a lease."""
 
     def __init__(self, api: Api, name: str) -> None:
-        self.api, self.name = api, name
+        self.api = api
+        self.name = name
         self.identity = f"{hostname()}_{secrets.token_hex(8)}"
         self.seen: tuple[str, float] = ("", 0.0)  # the holder's last renewal, and when we first saw it
 
@@ -41,11 +44,14 @@ class Leader:
         if status not in (200, 404):
             raise OSError(f"lease: {lease.get('message', status)}")
         spec = lease.get("spec", {}) if status == 200 else {}
-        holder, renewed = spec.get("holderIdentity") or "", spec.get("renewTime") or ""
-        if renewed != self.seen[0]:
-            self.seen = (renewed, time.monotonic())
+        holder = spec.get("holderIdentity") or ""
+        renewed = spec.get("renewTime") or ""
+        last_renewal, seen_at = self.seen
+        if renewed != last_renewal:
+            seen_at = time.monotonic()
+            self.seen = (renewed, seen_at)
         # By our own clock since we saw it change, never by the holder's clock, like client-go.
-        if holder not in ("", self.identity) and time.monotonic() - self.seen[1] < DURATION:
+        if holder not in ("", self.identity) and time.monotonic() - seen_at < DURATION:
             return False
         body: Json = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.name}}
         if status == 200:
@@ -76,9 +82,11 @@ class NodeMonitor:
         _, nodes = self.api.request("GET", "/api/v1/nodes")
         for node in nodes.get("items", []):
             name = node["metadata"]["name"]
-            if self.seen.get(name, ("?", 0.0))[0] != renewed.get(name, ""):
+            last_renewal, _ = self.seen.get(name, ("?", 0.0))
+            if last_renewal != renewed.get(name, ""):
                 self.seen[name] = (renewed.get(name, ""), time.monotonic())
-            if time.monotonic() - self.seen[name][1] > GRACE and ready_condition(node) != "Unknown":
+            _, seen_at = self.seen[name]
+            if time.monotonic() - seen_at > GRACE and ready_condition(node) != "Unknown":
                 self.mark(node)
 
     def mark(self, node: Json) -> None:
@@ -97,7 +105,8 @@ def run(name: str, kubeconfig: str) -> int:
     kernel.set_process_name(name)
     leader = Leader(Api(kubeconfig, timeout=5), name)
     monitor = NodeMonitor(leader.api)
-    last_good, led = time.monotonic(), False
+    last_good = time.monotonic()
+    led = False
     while True:
         try:
             ours = leader.try_once()

@@ -65,8 +65,8 @@ def containers(kind: str = "containers") -> list[Json]:
 
 def labelled(items: list[Json], options: dict[str, str]) -> list[Json]:
     """Return the items that have all requested labels."""
-    wanted = [pair.partition("=")[::2] for pair in options.get("label", "").split(",") if pair]
-    return [i for i in items if all(i["labels"].get(key) == value for key, value in wanted)]
+    wanted = [pair.partition("=") for pair in options.get("label", "").split(",") if pair]
+    return [item for item in items if all(item["labels"].get(key) == value for key, _, value in wanted)]
 
 
 def show(document: Json) -> int:
@@ -113,7 +113,8 @@ def chosen(options: dict[str, str], arguments: list[str]) -> list[Json]:
     found = labelled(found, options)
     found = [c for c in found if re.search(options.get("name", ""), c["metadata"]["name"])]
     found = [c for c in found if c["podSandboxId"].startswith(options.get("pod", ""))]
-    found = [c for c in found if c["id"].startswith(options.get("id", arguments[0] if arguments else ""))]
+    id_prefix = options.get("id", arguments[0] if arguments else "")
+    found = [c for c in found if c["id"].startswith(id_prefix)]
     return found[:1] if "latest" in options else found
 
 
@@ -128,7 +129,8 @@ def ps(options: dict[str, str], arguments: list[str]) -> int:
     rows = [["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD"]]
     for c in found:
         state = c["state"].removeprefix("CONTAINER_").capitalize()
-        name, attempt = c["metadata"]["name"], str(c["metadata"]["attempt"])
+        name = c["metadata"]["name"]
+        attempt = str(c["metadata"]["attempt"])
         pod = c["labels"]["io.kubernetes.pod.name"]
         rows.append(
             [c["id"][:13], c["imageRef"], age(c["createdAt"]), state, name, attempt, c["podSandboxId"][:13], pod]
@@ -156,7 +158,8 @@ def pods(options: dict[str, str], _: list[str]) -> int:
         return show({"items": found})
     rows = [["POD ID", "CREATED", "STATE", "NAME", "NAMESPACE", "ATTEMPT", "RUNTIME"]]
     for s in found:
-        state, meta = "Ready" if s["state"] == READY else "NotReady", s["metadata"]
+        state = "Ready" if s["state"] == READY else "NotReady"
+        meta = s["metadata"]
         names = [meta["name"], meta["namespace"], str(meta["attempt"])]
         rows.append([s["id"][:13], age(s["createdAt"]), state, *names, "(default)"])
     return print_table(rows)
@@ -169,9 +172,11 @@ def images(options: dict[str, str], _: list[str]) -> int:
         return show(
             {"images": [{"id": n, "repoTags": [n], "repoDigests": [], "size": "0", "pinned": False} for n in names]}
         )
-    return print_table(
-        [["IMAGE", "TAG", "IMAGE ID", "SIZE"], *([*n.rpartition(":")[::2], n[:13], "0B"] for n in names)]
-    )
+    rows = [["IMAGE", "TAG", "IMAGE ID", "SIZE"]]
+    for name in names:
+        repository, _, tag = name.rpartition(":")
+        rows.append([repository, tag, name[:13], "0B"])
+    return print_table(rows)
 
 
 def each_sandbox(arguments: list[str], verb: str) -> int:

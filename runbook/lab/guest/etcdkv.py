@@ -83,16 +83,20 @@ class KeyValue:
     """One version of a key."""
 
     def __init__(self, kv: Json) -> None:
-        self.key, self.value = base64.b64decode(kv["key"]), base64.b64decode(kv.get("value", ""))
-        self.revision, self.created = int(kv["mod_revision"]), int(kv.get("create_revision", 0))
+        self.key = base64.b64decode(kv["key"])
+        self.value = base64.b64decode(kv.get("value", ""))
+        self.revision = int(kv["mod_revision"])
+        self.created = int(kv.get("create_revision", 0))
 
 
 class Change:
     """One event: the key's new value (None: deleted) and its old one (None: it did not exist, or is compacted)."""
 
     def __init__(self, event: Json) -> None:
-        kv, before = event["kv"], event.get("prev_kv")
-        self.key, self.revision = base64.b64decode(kv["key"]), int(kv["mod_revision"])
+        kv = event["kv"]
+        before = event.get("prev_kv")
+        self.key = base64.b64decode(kv["key"])
+        self.revision = int(kv["mod_revision"])
         self.now = None if event.get("type") == "DELETE" else KeyValue(kv)
         self.before = KeyValue(before) if before else None
 

@@ -46,12 +46,11 @@ class Init:
         """Run forever."""
         self._start_due()
         while True:
-            readable, _, _ = select.select(
-                [self.listener, self.wake, *(c for c, _ in self.clients.values())], [], [], self._nap()
-            )
+            sockets = [self.listener, self.wake, *(client for client, _ in self.clients.values())]
+            readable, _, _ = select.select(sockets, [], [], self._nap())
             for ready in readable:
                 if ready is self.listener:
-                    client = self.listener.accept()[0]
+                    client, _ = self.listener.accept()
                     client.setblocking(False)
                     self.clients[client.fileno()] = (client, b"")
                 elif ready is self.wake:
@@ -63,7 +62,8 @@ class Init:
             self._answer_waiting()
 
     def _nap(self) -> float | None:
-        naps = [nap for nap in [self.runtime.kill_overdue()] if nap is not None]
+        next_kill = self.runtime.kill_overdue()
+        naps = [] if next_kill is None else [next_kill]
         now = time.monotonic()
         naps += [max(0.0, s.start_at - now) for s in self.services.values() if s.wanted and not s.pid]
         return min(naps) if naps else None
@@ -93,7 +93,8 @@ class Init:
             data = client.recv(1 << 20)
         except OSError:
             data = b""
-        so_far = self.clients[key][1] + data
+        _, so_far = self.clients[key]
+        so_far += data
         if not data or so_far.endswith(b"\n"):
             del self.clients[key]
             if so_far.endswith(b"\n"):
@@ -108,7 +109,8 @@ class Init:
             request = json.loads(line)
             until, answer = getattr(self, f"do_{request['op']}")(request)
         except Exception as error:
-            until, answer = None, {"error": f"{type(error).__name__}: {error}"}
+            until = None
+            answer = {"error": f"{type(error).__name__}: {error}"}
         if until is None:
             _reply(client, answer)
         else:
@@ -167,7 +169,8 @@ class Init:
         service = self.services.get(services.ALIASES.get(name, name))
         if service is None:
             return None, {"unknown": True}
-        verb, old = request["verb"], service.pid
+        verb = request["verb"]
+        old = service.pid
         if verb == "try-restart" and old:
             verb = "restart"
         if verb == "kill":
@@ -177,7 +180,9 @@ class Init:
         if verb in ("start", "restart"):
             service.start()
         waits = old and verb in ("stop", "restart") and not request.get("no_block")
-        return (lambda: service.pid != old) if waits else None, service.state()
+        if waits:
+            return lambda: service.pid != old, service.state()
+        return None, service.state()
 
 
 def _reply(client: socket.socket, answer: Json) -> None:

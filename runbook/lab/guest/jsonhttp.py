@@ -110,7 +110,9 @@ class Stream:
     def _unframe(self) -> None:
         """Move complete data from `raw` to `text`."""
         if self.left > 0:
-            self.text, self.raw, self.left = self.text + self.raw, b"", self.left - len(self.raw)
+            self.text += self.raw
+            self.left -= len(self.raw)
+            self.raw = b""
         while self.left < 0:
             size_line, found, rest = self.raw.partition(b"\r\n")
             if not found:
@@ -121,7 +123,8 @@ class Stream:
             elif len(rest) < size + 2:
                 return
             else:
-                self.text, self.raw = self.text + rest[:size], rest[size + 2 :]
+                self.text += rest[:size]
+                self.raw = rest[size + 2 :]
 
     def close(self) -> None:
         """Drop the connection."""
@@ -140,9 +143,11 @@ class Client:
 
     def __init__(self, url: str, context: ssl.SSLContext | None, timeout: float = 5.0) -> None:
         split = urlsplit(url)
-        self.host, self.port = split.hostname or "", split.port or 443
+        self.host = split.hostname or ""
+        self.port = split.port or 443
         self.authority = split.netloc
-        self.context, self.timeout = context, timeout
+        self.context = context
+        self.timeout = timeout
         self.sock: socket.socket | None = None
         self.reader: _Reader | None = None
 
@@ -208,7 +213,8 @@ class Client:
             self.reader.file.close()
         if self.sock is not None:
             self.sock.close()
-        self.sock = self.reader = None
+        self.sock = None
+        self.reader = None
 
 
 class Request:
@@ -220,7 +226,11 @@ class Request:
     def __init__(
         self, method: str, target: str, headers: dict[str, str], body: bytes, user: str | None, sock: socket.socket
     ) -> None:
-        self.method, self.headers, self.body, self.user, self.sock = method, headers, body, user, sock
+        self.method = method
+        self.headers = headers
+        self.body = body
+        self.user = user
+        self.sock = sock
         self.path, _, self.query = target.partition("?")
         self.options = {name: values[-1] for name, values in parse_qs(self.query, keep_blank_values=True).items()}
 

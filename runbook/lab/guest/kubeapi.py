@@ -23,7 +23,8 @@ class Api:
             text = file.read()
         servers = re.findall(r"^\s*server: (\S+)$", text, re.M)
         ca = _field(text, "certificate-authority-data")
-        cert, key = _field(text, "client-certificate-data"), _field(text, "client-key-data")
+        cert = _field(text, "client-certificate-data")
+        key = _field(text, "client-key-data")
         if cert and key:
             # ssl loads a chain only from files
             with tempfile.NamedTemporaryFile("w", suffix=".pem") as pem:

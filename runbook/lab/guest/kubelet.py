@@ -34,7 +34,8 @@ from runbook.lab.guest.wire import READY, ROOT, RUNNING, STANDALONE, STATE, ask,
 
 MANIFESTS = f"{ROOT}/etc/kubernetes/manifests"
 RELIST = 20.0  # seconds; --file-check-frequency
-BACK_OFF_FIRST, BACK_OFF_MOST = 10.0, 300.0
+BACK_OFF_FIRST = 10.0
+BACK_OFF_MOST = 300.0
 BACK_OFF_RESET = 600.0  # a container that ran this long restarts without a back-off
 DEAD_KEPT = 60.0  # seconds until the dead containers of a removed pod are deleted
 MOUNT_RETRY = 2.0
@@ -51,7 +52,8 @@ def prepare_volumes(pod: Json) -> None:
         host = volume.get("hostPath")
         if not host:
             continue
-        path, kind = host["path"], host.get("type") or ""
+        path = host["path"]
+        kind = host.get("type") or ""
         if kind == "DirectoryOrCreate":
             os.makedirs(path, mode=0o755, exist_ok=True)
         elif kind == "FileOrCreate":
@@ -82,7 +84,8 @@ def read_manifests(node: str) -> dict[str, Json]:
     but only until it lists the directory again.
     """
     pods: dict[tuple[str, str], Json] = {}
-    for name in sorted(os.listdir(MANIFESTS)) if os.path.isdir(MANIFESTS) else []:
+    names = sorted(os.listdir(MANIFESTS)) if os.path.isdir(MANIFESTS) else []
+    for name in names:
         path = os.path.join(MANIFESTS, name)
         if name.startswith(".") or not os.path.isfile(path):
             continue
@@ -137,12 +140,13 @@ class Kubelet:
         containers, sandboxes = self.look()
         self.stop_others(containers, sandboxes)
         # Of several pods with the same full name only one runs; the others wait until it is gone.
-        there = [*(c for c in containers if c["state"] == RUNNING), *(s for s in sandboxes if s["state"] == READY)]
+        alive = [container for container in containers if container["state"] == RUNNING]
+        alive += [sandbox for sandbox in sandboxes if sandbox["state"] == READY]
         # A pod that an earlier kubelet has left holds no name (pod_workers.go, allowStaticPodStart).
-        there = [c for c in there if uid_of(c) in self.started]
-        held = {full_name(c["labels"]): uid_of(c) for c in there if uid_of(c) not in self.pods}
-        for c in there:
-            held.setdefault(full_name(c["labels"]), uid_of(c))
+        alive = [item for item in alive if uid_of(item) in self.started]
+        held = {full_name(item["labels"]): uid_of(item) for item in alive if uid_of(item) not in self.pods}
+        for item in alive:
+            held.setdefault(full_name(item["labels"]), uid_of(item))
         for uid, pod in self.pods.items():
             name = (pod["metadata"]["namespace"], pod["metadata"]["name"])
             if held.setdefault(name, uid) == uid:
@@ -196,10 +200,12 @@ class Kubelet:
         for container in pod["spec"]["containers"]:
             mine = [c for c in containers if c["metadata"]["name"] == container["name"]]  # newest first
             # Keep one dead container for its log (MaxPerPodContainer), next to the running one.
-            for old in mine[2 if mine and mine[0]["state"] == RUNNING else 1 :]:
+            is_running = bool(mine) and mine[0]["state"] == RUNNING
+            kept_count = 2 if is_running else 1
+            for old in mine[kept_count:]:
                 if old["state"] != RUNNING:
                     ask({"op": "remove", "id": old["id"]})
-            if mine and (mine[0]["state"] == RUNNING or not self.may_restart(uid, pod, mine[0])):
+            if is_running or (mine and not self.may_restart(uid, pod, mine[0])):
                 continue
             attempt = mine[0]["metadata"]["attempt"] + 1 if mine else 0
             try:
@@ -240,7 +246,8 @@ class Kubelet:
         if not self.standalone:
             self.status.start()
             self.assigned.start()
-        state, manifests = kernel.Watch(STATE), None
+        state = kernel.Watch(STATE)
+        manifests = None
         while True:
             if manifests is None and os.path.isdir(MANIFESTS):
                 manifests = kernel.Watch(MANIFESTS)

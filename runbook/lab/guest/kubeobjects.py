@@ -79,18 +79,21 @@ def parse_path(path: str) -> Target | None:
     """Parse the path of an object or a list; None for any other."""
     parts = path.strip("/").split("/")
     if parts[:1] == ["api"]:
-        group, version, rest = "", parts[1] if len(parts) > 1 else "", parts[2:]
+        group = ""
+        version = parts[1] if len(parts) > 1 else ""
+        rest = parts[2:]
     elif parts[:1] == ["apis"] and len(parts) > 2:
-        group, version, rest = parts[1], parts[2], parts[3:]
+        _, group, version, *rest = parts
     else:
         return None
     namespace = ""
     if len(rest) > 2 and rest[0] == "namespaces" and (group, version, rest[2]) in BY_PATH:
-        namespace, rest = rest[1], rest[2:]
+        _, namespace, *rest = rest
     if not rest or len(rest) > 3 or (group, version, rest[0]) not in BY_PATH:
         return None
-    name, sub = [*rest[1:], "", ""][:2]
-    return Target(BY_PATH[group, version, rest[0]], namespace, name, sub)
+    name = rest[1] if len(rest) > 1 else ""
+    subresource = rest[2] if len(rest) > 2 else ""
+    return Target(BY_PATH[group, version, rest[0]], namespace, name, subresource)
 
 
 def discovery(path: str) -> Json | None:
@@ -132,7 +135,8 @@ class Refusal(Exception):
 
     def __init__(self, code: int, body: Json) -> None:
         super().__init__(code)
-        self.code, self.body = code, body
+        self.code = code
+        self.body = body
 
 
 def decode(key: bytes, value: bytes, revision: int) -> Json:
@@ -172,7 +176,9 @@ def not_found(target: Target | None) -> Json:
         return status_object(404, "NotFound", "the server could not find the requested resource")
     r = target.resource
     what = f"{r.plural}.{r.group}" if r.group else r.plural
-    details = {"name": target.name, "kind": r.plural, **({"group": r.group} if r.group else {})}
+    details = {"name": target.name, "kind": r.plural}
+    if r.group:
+        details["group"] = r.group
     return status_object(404, "NotFound", f'{what} "{target.name}" not found', details)
 
 
@@ -191,7 +197,8 @@ def table(resource: Resource, items: list[Json], revision: int) -> Json:
 
 
 def _age(item: Json) -> str:
-    if not (created := item["metadata"].get("creationTimestamp")):
+    created = item["metadata"].get("creationTimestamp")
+    if not created:
         return "<unknown>"
     seconds = int(time.time() - parse_rfc3339(created))
     for size, unit in ((86400, "d"), (3600, "h"), (60, "m")):
@@ -209,7 +216,7 @@ def ready_condition(item: Json) -> str:
 
 
 def _node_row(item: Json) -> list[str]:
-    ready = {"True": "Ready"}.get(ready_condition(item), "NotReady")
+    ready = "Ready" if ready_condition(item) == "True" else "NotReady"
     mark = "node-role.kubernetes.io/"
     roles = [label.removeprefix(mark) for label in item["metadata"].get("labels", {}) if label.startswith(mark)]
     version = item.get("status", {}).get("nodeInfo", {}).get("kubeletVersion", "")
@@ -218,7 +225,9 @@ def _node_row(item: Json) -> list[str]:
 
 def _pod_row(item: Json) -> list[str]:
     statuses = item.get("status", {}).get("containerStatuses", [])
-    ready = f"{sum(bool(s.get('ready')) for s in statuses)}/{len(item.get('spec', {}).get('containers', []))}"
+    ready_count = sum(bool(s.get("ready")) for s in statuses)
+    container_count = len(item.get("spec", {}).get("containers", []))
+    ready = f"{ready_count}/{container_count}"
     restarts = str(sum(int(s.get("restartCount", 0)) for s in statuses))
     return [item["metadata"]["name"], ready, item.get("status", {}).get("phase", ""), restarts, _age(item)]
 

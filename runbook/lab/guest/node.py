@@ -23,7 +23,8 @@ class NodeStatus(threading.Thread):
 
     def __init__(self, node: str, describe: Describe) -> None:
         super().__init__(daemon=True, name="node-status")
-        self.node, self.describe = node, describe
+        self.node = node
+        self.describe = describe
         self.started = rfc3339()
         self.posted: dict[str, str] = {}
         self.written: dict[str, tuple[str, Json]] = {}  # uid → the last seen version of the pod, and the status
@@ -58,8 +59,8 @@ class NodeStatus(threading.Thread):
         path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{self.node}"
         api.put(path, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": lease})
         pods = self.describe()
-        self.post_mirrors(api, [pair for pair in pods if pair[0]["metadata"]["annotations"][SOURCE] == "file"])
-        self.post_statuses(api, [pair for pair in pods if pair[0]["metadata"]["annotations"][SOURCE] == "api"])
+        self.post_mirrors(api, _from_source(pods, "file"))
+        self.post_statuses(api, _from_source(pods, "api"))
 
     def post_mirrors(self, api: Api, pods: list[tuple[Json, list[Json]]]) -> None:
         """Post the static pods' mirrors, and delete those of removed pods."""
@@ -80,8 +81,10 @@ class NodeStatus(threading.Thread):
         """
         written = {}
         for pod, containers in pods:
-            meta, status = pod["metadata"], {**pod_status(pod, containers), "hostIP": own_address()}
-            entry = written[meta["uid"]] = (meta["resourceVersion"], status)
+            meta = pod["metadata"]
+            status = {**pod_status(pod, containers), "hostIP": own_address()}
+            entry = (meta["resourceVersion"], status)
+            written[meta["uid"]] = entry
             if pod.get("status") != status and self.written.get(meta["uid"]) != entry:
                 body = {"metadata": {"uid": meta["uid"]}, "status": status}
                 api.request("PUT", f"/api/v1/namespaces/{meta['namespace']}/pods/{meta['name']}/status", body)
@@ -116,6 +119,10 @@ class NodeStatus(threading.Thread):
                 "nodeInfo": system,
             },
         }
+
+
+def _from_source(pods: list[tuple[Json, list[Json]]], source: str) -> list[tuple[Json, list[Json]]]:
+    return [(pod, containers) for pod, containers in pods if pod["metadata"]["annotations"][SOURCE] == source]
 
 
 def own_address() -> str:

@@ -21,7 +21,8 @@ KUBECONFIG = f"{ROOT}/etc/kubernetes/kubelet.conf"
 SOURCE = "kubernetes.io/config.source"
 MIRROR = "kubernetes.io/config.mirror"
 RETRY = 0.5  # seconds
-SHORTEST, LONGEST = 300, 600  # seconds that a watch lasts; client-go's minWatchTimeout and its double
+SHORTEST = 300  # seconds that a watch lasts; client-go's minWatchTimeout
+LONGEST = 600  # its double
 ENDED = ("Succeeded", "Failed")
 Json = dict[str, Any]
 
@@ -115,7 +116,8 @@ class AssignedPods(threading.Thread):
 
     def take(self, pods: dict[str, Json]) -> None:
         """Store the pods, and wake the kubelet if they have changed."""
-        changed, self.pods = pods != self.pods, pods
+        changed = pods != self.pods
+        self.pods = pods
         if changed:
             self.wake()
 

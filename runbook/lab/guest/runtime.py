@@ -206,7 +206,12 @@ def grace_of(pod: Json) -> int:
 
 def expanded(text: str, variables: dict[str, str]) -> str:
     """Resolve ``$(NAME)`` and ``$$`` as a kubelet does; an unknown reference stays."""
-    return re.sub(r"\$\$|\$\(([^)]*)\)", lambda found: variables.get(found[1], found[0]) if found[1] else "$", text)
+
+    def resolve(reference: re.Match[str]) -> str:
+        name = reference[1]
+        return variables.get(name, reference[0]) if name else "$"
+
+    return re.sub(r"\$\$|\$\(([^)]*)\)", resolve, text)
 
 
 def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
@@ -268,7 +273,8 @@ def enter_root(pod: Json, container: Json, ident: str) -> None:
     volumes = {v["name"]: v for v in pod["spec"].get("volumes") or []}
     for place in container.get("volumeMounts") or []:
         volume = volumes[place["name"]]
-        source, target = (volume.get("hostPath") or {}).get("path"), root + place["mountPath"]
+        source = (volume.get("hostPath") or {}).get("path")
+        target = root + place["mountPath"]
         if source is None:  # emptyDir and similar volumes
             os.makedirs(target, exist_ok=True)
         elif os.path.isdir(source):
@@ -297,7 +303,8 @@ def bootstrap_args(name: str) -> list[str]:
 def give_up_root(pod: Json, container: Json) -> None:
     """Apply the user, the groups and the access to files in securityContext; the container's override the pod's."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
-    group, user = context.get("runAsGroup"), context.get("runAsUser")
+    group = context.get("runAsGroup")
+    user = context.get("runAsUser")
     if "ALL" in context.get("capabilities", {}).get("drop", ()):
         kernel.prctl(kernel.PR_CAPBSET_DROP, kernel.CAP_DAC_OVERRIDE)
         kernel.prctl(kernel.PR_CAPBSET_DROP, kernel.CAP_DAC_READ_SEARCH)

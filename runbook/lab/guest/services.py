@@ -27,7 +27,8 @@ OWN = {
 ALIASES = {"sshd": "ssh"}
 RESTART_SEC = 1.0
 EXIT_CHDIR = 200
-EXIT_GROUP, EXIT_USER = 216, 217  # see systemd.exec(5)
+EXIT_GROUP = 216
+EXIT_USER = 217  # see systemd.exec(5)
 Json = dict[str, Any]
 
 
@@ -63,9 +64,13 @@ class Service:
     """A program that runs until it is stopped, and is restarted if it ends on its own."""
 
     def __init__(self, name: str, wanted: bool) -> None:
-        self.name, self.wanted, self.log = name, wanted, f"{ROOT}/var/log/{name}.log"
+        self.name = name
+        self.wanted = wanted
+        self.log = f"{ROOT}/var/log/{name}.log"
         self.texts: dict[str, str] = {}
-        self.pid = self.last_pid = self.last_status = 0
+        self.pid = 0
+        self.last_pid = 0
+        self.last_status = 0
         self.starts: list[tuple[int, int]] = []  # the last processes, each with the place of its first line in the log
         self.stopping = False
         self.since = time.time()
@@ -74,8 +79,10 @@ class Service:
     def setting(self, key: str) -> list[str]:
         """Return the loaded values of a key. An empty value drops those before it."""
         found = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
-        for value in (value for text in self.texts.values() for its, value in _pairs(text) if its == key):
-            found = [*found, self._specified(value)] if value else []
+        for text in self.texts.values():
+            for name, value in _pairs(text):
+                if name == key:
+                    found = [*found, self._specified(value)] if value else []
         return found
 
     def _specified(self, value: str) -> str:
@@ -89,9 +96,11 @@ class Service:
         self.wanted = all(os.path.exists(path.lstrip("!")) != path.startswith("!") for path in conditions)
         if self.pid or not self.wanted:
             return
-        self.since, self.last_status = time.time(), 0
+        self.since = time.time()
+        self.last_status = 0
         logged = os.path.getsize(self.log) if os.path.exists(self.log) else 0
-        self.pid = self.last_pid = os.fork()
+        self.pid = os.fork()
+        self.last_pid = self.pid
         self.starts = [*self.starts[-50:], (self.pid, logged)]
         if self.pid == 0:
             try:
@@ -136,7 +145,8 @@ class Service:
 
     def _give_up_root(self) -> None:
         """Become the unit's user and group, or end the process as systemd does if one is unknown."""
-        user, group = self.last("User") or "root", self.last("Group")
+        user = self.last("User") or "root"
+        group = self.last("Group")
         try:
             account = pwd.getpwuid(int(user)) if user.isdigit() else pwd.getpwnam(user)
         except KeyError:
@@ -161,22 +171,31 @@ class Service:
         """Ask it to end."""
         if not self.stopping:
             self.send(signal.SIGTERM)
-        self.wanted, self.stopping = False, bool(self.pid)
+        self.wanted = False
+        self.stopping = bool(self.pid)
 
     def ended(self, status: int) -> None:
         """Record that it has ended. Unless that was asked for, its restart waits a little."""
-        self.start_at = time.monotonic() + RESTART_SEC * (not self.stopping)
-        self.pid, self.since, self.last_status, self.stopping = 0, time.time(), status, False
+        delay = 0.0 if self.stopping else RESTART_SEC
+        self.start_at = time.monotonic() + delay
+        self.pid = 0
+        self.since = time.time()
+        self.last_status = status
+        self.stopping = False
+
+    def _active_state(self) -> str:
+        if self.pid:
+            return "deactivating" if self.stopping else "active"
+        return "activating" if self.wanted else "inactive"
 
     def state(self) -> Json:
         """Return what `systemctl` and `journalctl` show."""
-        running = "deactivating" if self.stopping else "active"
         kept = ("name", "pid", "since", "last_pid", "last_status", "log", "starts", "texts")
         return {
             **{key: getattr(self, key) for key in kept},
             **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
             **{key: self.last(key) for key in ("User", "Group")},
-            "active": running if self.pid else "activating" if self.wanted else "inactive",
+            "active": self._active_state(),
             "outdated": self.name not in OWN and self.texts != _texts(self.name),
         }
 

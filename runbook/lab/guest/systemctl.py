@@ -22,16 +22,23 @@ WITH_VALUE = {"--property": "-p", "--signal": "-s", "--lines": "-n", "--unit": "
 def parse(argv: list[str]) -> tuple[list[str], Options]:
     """Return the words, and the values of each option by its short name."""
     words: list[str] = []
-    options, rest = Options(), iter(argv)
+    options = Options()
+    rest = iter(argv)
     for word in rest:
         if word == "--":
             words += rest
         elif not word.startswith("-"):
             words.append(word)
         else:
-            name, value = word.partition("=")[::2] if word.startswith("--") else (word[:2], word[2:])
+            if word.startswith("--"):
+                name, _, value = word.partition("=")
+            else:
+                name = word[:2]
+                value = word[2:]
             name = WITH_VALUE.get(name, name)
-            options.setdefault(name, []).append(value or (next(rest, "") if name in WITH_VALUE.values() else ""))
+            if not value and name in WITH_VALUE.values():
+                value = next(rest, "")
+            options.setdefault(name, []).append(value)
     return words, options
 
 
@@ -47,7 +54,8 @@ def unit(name: str) -> str:
 
 def act(verb: str, names: list[str], options: Options) -> int:
     """Start, stop, restart or signal units."""
-    code, wanted = 0, options.get("-s", ["TERM"])[-1]
+    code = 0
+    wanted = options.get("-s", ["TERM"])[-1]
     number = int(wanted) if wanted.isdigit() else signal.Signals["SIG" + wanted.removeprefix("SIG")]
     for name in names:
         if os.geteuid() != 0 and not ROOT:
@@ -64,7 +72,10 @@ def is_active(names: list[str], quiet: bool) -> int:
     codes = []
     for name in names:
         state = service("show", name)
-        codes.append(4 if state.get("unknown") else 0 if state["active"] == "active" else 3)
+        if state.get("unknown"):
+            codes.append(4)
+        else:
+            codes.append(0 if state["active"] == "active" else 3)
         if not quiet:
             print(state.get("active", "inactive"))
     return 0 if 0 in codes else max(codes, default=1)
@@ -94,18 +105,25 @@ def for_people(verb: str, names: list[str]) -> int:
 def _properties(state: Json) -> list[tuple[str, object]]:
     if state.get("unknown"):
         return [("LoadState", "not-found"), ("ActiveState", "inactive"), ("SubState", "dead"), ("MainPID", 0)]
-    paths, ended = list(state["texts"]), os.waitstatus_to_exitcode(state["last_status"])
+    paths = list(state["texts"])
+    ended = os.waitstatus_to_exitcode(state["last_status"])
     optional = ((path.lstrip("-"), "yes" if path.startswith("-") else "no") for path in state["EnvironmentFile"])
     return [
-        *(("LoadState", "loaded"), ("ActiveState", state["active"]), ("UnitFileState", "enabled")),
-        *(("SubState", "running" if state["pid"] else "dead"), ("MainPID", state["pid"])),
+        ("LoadState", "loaded"),
+        ("ActiveState", state["active"]),
+        ("UnitFileState", "enabled"),
+        ("SubState", "running" if state["pid"] else "dead"),
+        ("MainPID", state["pid"]),
         ("NeedDaemonReload", "yes" if state["outdated"] else "no"),
-        *(("FragmentPath", "".join(paths[:1])), ("DropInPaths", " ".join(paths[1:]))),
+        ("FragmentPath", "".join(paths[:1])),
+        ("DropInPaths", " ".join(paths[1:])),
         *((key, state[key]) for key in ("User", "Group")),
         ("Environment", " ".join(state["Environment"])),
         *(("EnvironmentFiles", f"{path} (ignore_errors={ignored})") for path, ignored in optional),
         *(("ExecStart", f"{{ path={line.split()[0]} ; argv[]={line} }}") for line in state["ExecStart"]),
-        *(("ExecMainPID", state["last_pid"]), ("ExecMainCode", 1 + (ended < 0)), ("ExecMainStatus", abs(ended))),
+        ("ExecMainPID", state["last_pid"]),
+        ("ExecMainCode", 2 if ended < 0 else 1),
+        ("ExecMainStatus", abs(ended)),
     ]
 
 
@@ -129,7 +147,8 @@ def main(argv: list[str]) -> int:
     if verb in ("status", "cat"):
         return for_people(verb, names)
     if verb == "show":
-        return show(names, [name for text in options.get("-p", []) for name in text.split(",")], "--value" in options)
+        properties = [name for text in options.get("-p", []) for name in text.split(",")]
+        return show(names, properties, "--value" in options)
     if verb == "daemon-reload":
         ask({"op": "reload"})
     elif verb == "is-enabled":
@@ -143,7 +162,7 @@ def main(argv: list[str]) -> int:
 def journalctl(argv: list[str]) -> int:
     """Print the end of a unit's log. With `_PID=`, only what that process wrote."""
     words, options = parse(argv)
-    fields = dict(word.partition("=")[::2] for word in words)
+    fields = {name: value for name, _, value in (word.partition("=") for word in words)}
     state = service("show", options.get("-u", [fields.get("_SYSTEMD_UNIT", "")])[-1])
     if not state.get("unknown") and os.path.exists(state["log"]):
         with open(state["log"], "rb") as log:
@@ -152,7 +171,8 @@ def journalctl(argv: list[str]) -> int:
             ends = [*(begin for _, begin in state["starts"][1:]), len(text)]
             parts = {str(pid): text[begin:end] for (pid, begin), end in zip(state["starts"], ends, strict=False)}
             text = parts.get(fields["_PID"], b"")
-        sys.stdout.buffer.writelines(text.splitlines(keepends=True)[-int(options.get("-n", ["0"])[-1]) :])
+        line_count = int(options.get("-n", ["0"])[-1])  # 0: all
+        sys.stdout.buffer.writelines(text.splitlines(keepends=True)[-line_count:])
     return 0
 
 

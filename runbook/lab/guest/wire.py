@@ -17,8 +17,10 @@ STANDALONE = f"{UNITS}/kubelet.service.d/20-etcd-service-manager.conf"
 """With this drop-in of kubeadm's guide for external etcd, the kubelet has no API server."""
 STATE = f"{ROOT}/run/runbook-lab/containers"  # the containers, as JSON files
 BOOTING = 5.0  # seconds within which a booting host begins to listen
-RUNNING, EXITED = "CONTAINER_RUNNING", "CONTAINER_EXITED"
-READY, NOTREADY = "SANDBOX_READY", "SANDBOX_NOTREADY"
+RUNNING = "CONTAINER_RUNNING"
+EXITED = "CONTAINER_EXITED"
+READY = "SANDBOX_READY"
+NOTREADY = "SANDBOX_NOTREADY"
 Json = dict[str, Any]
 
 
