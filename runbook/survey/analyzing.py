@@ -12,8 +12,8 @@ from runbook.survey.cause import Need, Problem, Severity
 from runbook.survey.facts import Facts, NotChecked
 
 ANALYZER_FAILED = "analyzer-failed"
-_OF_THE_CONTROL_PLANE = ("no-leader", "no-quorum", "leases-stale", "request-fails", "endpoint-unreachable")
-_masked = lru_cache(1024)(redact)
+_CONTROL_PLANE_EFFECTS = ("no-leader", "no-quorum", "leases-stale", "request-fails", "endpoint-unreachable")
+_redact_cached = lru_cache(1024)(redact)
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class Analysis:
     not_checked: tuple[NotChecked, ...] = ()
 
     @cached_property
-    def _below(self) -> list[set[int]]:
+    def _effects_by_index(self) -> list[set[int]]:
         """For each problem, the places of all that follow from it, directly or not."""
         effects_by_index = [
             {index for index, other in enumerate(self.problems) if problem.explains(other)} for problem in self.problems
@@ -45,9 +45,14 @@ class Analysis:
     @cached_property
     def roots(self) -> tuple[Problem, ...]:
         """The problems that no other one explains. If two explain each other, neither hides the other."""
-        below = self._below
-        hidden = {effect for cause, effects in enumerate(below) for effect in effects if cause not in below[effect]}
-        return tuple(one for at, one in enumerate(self.problems) if at not in hidden)
+        effects_by_index = self._effects_by_index
+        hidden = {
+            effect
+            for cause, effects in enumerate(effects_by_index)
+            for effect in effects
+            if cause not in effects_by_index[effect]
+        }
+        return tuple(problem for index, problem in enumerate(self.problems) if index not in hidden)
 
     def is_root(self, problem: Problem) -> bool:
         """Return True if no other problem explains this one."""
@@ -55,8 +60,8 @@ class Analysis:
 
     def below(self, root: Problem) -> list[Problem]:
         """Return the consequences of a root cause."""
-        found = (self.problems[at] for at in sorted(self._below[self.problems.index(root)]))
-        return [one for one in found if not self.is_root(one)]
+        effects = (self.problems[index] for index in sorted(self._effects_by_index[self.problems.index(root)]))
+        return [effect for effect in effects if not self.is_root(effect)]
 
     def prevented_by(self, root: Problem) -> frozenset[Need]:
         """Return what a root cause prevents on its host, itself or by what it directly explains."""
@@ -66,32 +71,39 @@ class Analysis:
 
 def analyze(facts: Facts, analyzers: Sequence[Analyzer]) -> Analysis:
     """Return what the analyzers find."""
-    found = dict.fromkeys(one for analyzer in analyzers for one in _guarded(analyzer, facts))
-    unsorted = Analysis(tuple(_settled(one, facts) for one in found if isinstance(one, Problem)))
+    results = dict.fromkeys(result for analyzer in analyzers for result in _run_analyzer(analyzer, facts))
+    unsorted = Analysis(tuple(_finish_problem(result, facts) for result in results if isinstance(result, Problem)))
 
-    def rank(one: Problem) -> tuple[object, ...]:
-        return not one.is_fault, not unsorted.is_root(one), one.cause.layer, one.id, one.host, one.service
+    def rank(problem: Problem) -> tuple[object, ...]:
+        return (
+            not problem.is_fault,
+            not unsorted.is_root(problem),
+            problem.cause.layer,
+            problem.id,
+            problem.host,
+            problem.service,
+        )
 
-    gaps = (one for one in found if isinstance(one, NotChecked))
-    of_disks = facts.etcd.not_checked if facts.etcd else ()
-    return Analysis(tuple(sorted(unsorted.problems, key=rank)), (*facts.not_checked, *of_disks, *gaps))
+    gaps = (result for result in results if isinstance(result, NotChecked))
+    disk_gaps = facts.etcd.not_checked if facts.etcd else ()
+    return Analysis(tuple(sorted(unsorted.problems, key=rank)), (*facts.not_checked, *disk_gaps, *gaps))
 
 
-def _guarded(analyzer: Analyzer, facts: Facts) -> Iterator[Problem | NotChecked]:
+def _run_analyzer(analyzer: Analyzer, facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield what an analyzer finds until it fails. The responder needs the other analyzers' findings all the same."""
     try:
         yield from analyzer.analyze(facts)
     except Exception as error:
-        said = brief(redact(f"{type(error).__name__}: {error}"), 200)
-        why = f"the analyzer {analyzer.analyze.__name__} failed, which is a bug in runbook: {said}"
+        error_text = brief(redact(f"{type(error).__name__}: {error}"), 200)
+        why = f"the analyzer {analyzer.analyze.__name__} failed, which is a bug in runbook: {error_text}"
         yield NotChecked(ANALYZER_FAILED, "", why)
 
 
-def _settled(problem: Problem, facts: Facts) -> Problem:
+def _finish_problem(problem: Problem, facts: Facts) -> Problem:
     """Return the problem with masked evidence. On a worker it is in no way's path, and only a risk while most work."""
-    problem = replace(problem, evidence=_masked(problem.evidence), quote=_masked(problem.quote))
+    problem = replace(problem, evidence=_redact_cached(problem.evidence), quote=_redact_cached(problem.quote))
     if not facts.is_worker(problem.host):
         return problem
     severity = problem.severity if facts.most_workers_fail else Severity.RISK
-    shared = tuple(id_ for id_ in problem.consequences if id_ not in _OF_THE_CONTROL_PLANE)
+    shared = tuple(id_ for id_ in problem.consequences if id_ not in _CONTROL_PLANE_EFFECTS)
     return replace(problem, severity=severity, prevents=frozenset(), cured_by=(), consequences=shared)

@@ -40,13 +40,13 @@ class Flaw:
         return f"{self.path} {self.says}"
 
 
-def flaws(found: Certificates) -> Iterator[Flaw]:
+def flaws(certificates: Certificates) -> Iterator[Flaw]:
     """Yield the flaws of all files. A file with several roles has them for each."""
-    for file in found.files:
-        yield from _of_content(file)
+    for file in certificates.files:
+        yield from _find_content_flaws(file)
         if file.not_after:
-            yield from _of_dates(file, found.now)
-        yield from _of_issuer(file, found)
+            yield from _find_validity_flaws(file, certificates.now)
+        yield from _find_issuer_flaws(file, certificates)
 
 
 def stops_kubelet(flaw: Flaw) -> bool:
@@ -58,7 +58,7 @@ def stops_kubelet(flaw: Flaw) -> bool:
     return flaw.file.service == KUBELET and flaw.cause in fatal
 
 
-def _of_content(file: Credential) -> Iterator[Flaw]:
+def _find_content_flaws(file: Credential) -> Iterator[Flaw]:
     is_kubeconfig = file.kind is Kind.KUBECONFIG
     for path in dict.fromkeys(file.lost if file.needed else ()):
         if path == file.path or file.kind is not Kind.AUTHORITY:  # a CA's key may be kept elsewhere
@@ -67,8 +67,8 @@ def _of_content(file: Credential) -> Iterator[Flaw]:
         yield Flaw(causes.KUBECONFIG_INVALID if is_kubeconfig else causes.UNREADABLE, file, file.path, file.unreadable)
     elif file.key_fits is False and file.own_key and file.role == TOKEN_KEY:
         if posixpath.splitext(file.path)[0] == posixpath.splitext(file.key)[0]:  # a rotation names further files
-            says = f"does not match {file.path}, so the tokens of service accounts are rejected"
-            yield Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, says)
+            description = f"does not match {file.path}, so the tokens of service accounts are rejected"
+            yield Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, description)
     elif file.key_fits is False and file.own_key:
         yield Flaw(causes.KEY_MISMATCH, file, file.key, f"does not match the certificate {file.path}")
     elif file.key_fits is False and file.kind is not Kind.AUTHORITY:  # a CA's key may have a passphrase
@@ -80,29 +80,29 @@ def of_names(file: Credential, hosts: Sequence[str]) -> Iterator[Flaw]:
     """Yield a flaw unless the certificate is valid for all these hosts."""
     if not file.not_after:
         return
-    if lacks := [host for host in hosts if not covers(file.names, host)]:
-        says = f"is not valid for {listed(lacks)}: that certificate is for {listed(file.names[:8]) or 'no name at all'}"
-        yield Flaw(causes.WRONG_NAMES, file, file.path, says)
+    if uncovered := [host for host in hosts if not covers(file.names, host)]:
+        description = f"is not valid for {listed(uncovered)}: that certificate is for {listed(file.names[:8]) or 'no name at all'}"
+        yield Flaw(causes.WRONG_NAMES, file, file.path, description)
 
 
-def _of_dates(file: Credential, now: int) -> Iterator[Flaw]:
-    left = file.not_after - now
-    soon = SOON
+def _find_validity_flaws(file: Credential, now: int) -> Iterator[Flaw]:
+    seconds_left = file.not_after - now
+    warning_seconds = SOON
     if file.role == KUBELET_CLIENT:  # a kubelet renews its own before the last tenth of its time
-        soon = min(SOON, (file.not_after - file.not_before) // 10)
-    if left <= 0:
-        yield Flaw(causes.EXPIRED, file, file.path, f"expired on {_date(file.not_after)}")
+        warning_seconds = min(SOON, (file.not_after - file.not_before) // 10)
+    if seconds_left <= 0:
+        yield Flaw(causes.EXPIRED, file, file.path, f"expired on {_format_date(file.not_after)}")
     elif file.not_before > now:
-        says = f"is not valid before {_date(file.not_before)}; the host's clock shows {_date(now)}"
-        yield Flaw(causes.PREMATURE, file, file.path, says)
-    elif left < soon:
-        says = f"expires in {plural(left // DAY, 'day')}, on {_date(file.not_after)}"
-        yield Flaw(causes.EXPIRES_SOON, file, file.path, says)
+        description = f"is not valid before {_format_date(file.not_before)}; the host's clock shows {_format_date(now)}"
+        yield Flaw(causes.PREMATURE, file, file.path, description)
+    elif seconds_left < warning_seconds:
+        description = f"expires in {plural(seconds_left // DAY, 'day')}, on {_format_date(file.not_after)}"
+        yield Flaw(causes.EXPIRES_SOON, file, file.path, description)
 
 
-def _of_issuer(file: Credential, found: Certificates) -> Iterator[Flaw]:
-    authorities = [one for one in found.files if one.path == file.ca]
-    keys = {key for one in authorities for key in one.public_keys}
+def _find_issuer_flaws(file: Credential, certificates: Certificates) -> Iterator[Flaw]:
+    authorities = [candidate for candidate in certificates.files if candidate.path == file.ca]
+    keys = {key for authority in authorities for key in authority.public_keys}
     if file.signed is False:
         yield Flaw(causes.WRONG_ISSUER, file, file.path, f"was not signed by the CA in {file.ca}")
     elif file.trusts_server:
@@ -111,13 +111,13 @@ def _of_issuer(file: Credential, found: Certificates) -> Iterator[Flaw]:
         yield Flaw(causes.WRONG_ISSUER, file, file.path, f"trusts another CA than {file.ca}")
 
 
-def _date(seconds: int) -> str:
+def _format_date(seconds: int) -> str:
     return utc(datetime.fromtimestamp(seconds, UTC))
 
 
 def shared(hosts: Mapping[str, Certificates], role: str) -> dict[str, Credential]:
     """Return each host's readable file in a role of SHARED. Without a member, the API server has etcd's CA."""
-    files = {name: found.of(role) for name, found in hosts.items()}
+    files = {name: certificates.of(role) for name, certificates in hosts.items()}
     if role == roles.ETCD_CA:
         files = {name: file or hosts[name].of(roles.API_ETCD_CA) for name, file in files.items()}
     return {name: file for name, file in files.items() if file and file.public_keys}
@@ -136,16 +136,16 @@ def strangers(hosts: Mapping[str, Certificates], role: str, serving: Collection[
 
 
 def _agrees_with_most(file: Credential, judges: Sequence[Credential]) -> bool:
-    agreeing = [judge for judge in judges if _agree(judge, file)]
+    agreeing = [judge for judge in judges if _have_same_key(judge, file)]
     return 2 * len(agreeing) > len(judges)
 
 
-def _agree(one: Credential, other: Credential) -> bool:
-    if one.key_sum and other.key_sum and one.key_sum != other.key_sum:
+def _have_same_key(first: Credential, second: Credential) -> bool:
+    if first.key_sum and second.key_sum and first.key_sum != second.key_sum:
         return False
-    if one.role == TOKEN_KEY and one.key_fits and other.key_fits:
-        return one.own_key in other.public_keys and other.own_key in one.public_keys
-    return not set(one.public_keys).isdisjoint(other.public_keys)
+    if first.role == TOKEN_KEY and first.key_fits and second.key_fits:
+        return first.own_key in second.public_keys and second.own_key in first.public_keys
+    return not set(first.public_keys).isdisjoint(second.public_keys)
 
 
 def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
@@ -157,7 +157,7 @@ def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
     if cause is causes.PREMATURE:
         return f"check the clock: {ssh_command(place, 'timedatectl')}; if it is right, renew the certificate"
     if cause in OF_DATES:
-        return _renewal(place, file)
+        return _advise_renewal(place, file)
     if cause is causes.WRONG_NAMES:
         return reissue(place, file.path) if file.renew and isinstance(place, Node) else BY_INSTALLER
     if cause is causes.TOKEN_KEY_DIFFERS:
@@ -170,26 +170,32 @@ def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
 def _advise_putting_back(place: Node | Worker, flaw: Flaw, file: Credential) -> str:
     """``file`` is the flaw's, with the kubelet's subject filled in."""
     cause = flaw.cause
-    back = f"put the right {flaw.path} back on {place.name}"
+    put_back = f"put the right {flaw.path} back on {place.name}"
     if cause is causes.KEY_MISMATCH and flaw.path != file.path:
-        back += f", or the right {file.path} if that was replaced"
+        put_back += f", or the right {file.path} if that was replaced"
     if file.kind in (Kind.AUTHORITY, Kind.PUBLIC_KEY):
-        return f"{back}, from another control plane or a backup, or correct the flag that names it; create no new one"
+        return (
+            f"{put_back}, from another control plane or a backup, or correct the flag that names it; create no new one"
+        )
     if cause is causes.WRONG_ISSUER and file.role == KUBELET_CLIENT:
-        then = _renewal(place, file) if file.needed else "restart its kubelet"
-        away = f"move {file.path} away on {place.name}, because a kubelet prefers it to its kubelet.conf"
-        return f"if {file.ca} is the right CA, {away}; then {then}"
+        next_step = _advise_renewal(place, file) if file.needed else "restart its kubelet"
+        move_away = f"move {file.path} away on {place.name}, because a kubelet prefers it to its kubelet.conf"
+        return f"if {file.ca} is the right CA, {move_away}; then {next_step}"
     if cause is causes.WRONG_ISSUER:
-        back = f"if {file.ca} is the right CA for it, {back}"
+        put_back = f"if {file.ca} is the right CA for it, {put_back}"
     if file.service == KUBELET:
-        return f"{back}, or {_renewal(place, file)}"
+        return f"{put_back}, or {_advise_renewal(place, file)}"
     if not file.renew:
-        return f"{back}, or correct the setting that names it"
+        return f"{put_back}, or correct the setting that names it"
     if file.kind is Kind.KUBECONFIG:
         phase = f"kubeconfig {file.renew.removesuffix('.conf')}"
-        return f"{back}; without that file, `kubeadm init phase {phase}` with the cluster's --config writes a new one"
+        return (
+            f"{put_back}; without that file, `kubeadm init phase {phase}` with the cluster's --config writes a new one"
+        )
     phase = f"certs {file.renew}"
-    return f"{back}; without certificate and key, `kubeadm init phase {phase}` with the cluster's --config makes both"
+    return (
+        f"{put_back}; without certificate and key, `kubeadm init phase {phase}` with the cluster's --config makes both"
+    )
 
 
 def new_kubelet_config(place: Node | Worker, subject: str) -> str:
@@ -198,7 +204,7 @@ def new_kubelet_config(place: Node | Worker, subject: str) -> str:
     return f"make a new kubelet.conf for {place.name} with `{issue}` on a control plane, and restart its kubelet"
 
 
-def _renewal(place: Node | Worker, file: Credential) -> str:
+def _advise_renewal(place: Node | Worker, file: Credential) -> str:
     if file.kind is Kind.AUTHORITY:
         return "replace the CA; kubeadm does not renew CAs"
     if file.service == KUBELET:

@@ -80,8 +80,8 @@ def collect(
 ) -> Facts:
     """Return the facts of these hosts, added to those that are ``known``. ``tell`` is called with what is awaited."""
     facts = known or Facts()
-    new = (HostFacts(visit.target.host) for visit in visits if not facts.host(visit.target.name))
-    facts = replace(facts, hosts=(*facts.hosts, *new))
+    new_hosts = (HostFacts(visit.target.host) for visit in visits if not facts.host(visit.target.name))
+    facts = replace(facts, hosts=(*facts.hosts, *new_hosts))
     for cost in Cost:
         due = [collector for collector in collectors if collector.cost is cost]
         jobs = [Job(collector, replace(visit, known=facts)) for visit in visits for collector in due]
@@ -112,10 +112,10 @@ class Job:
         self.found: Any = None
         self.gap: NotChecked | None = None
         self.questions: Questions | None = None
-        self._running = self._if_needed(visit)
+        self._generator = self._collect_if_needed(visit)
         self.go_on(None)
 
-    def _if_needed(self, visit: Visit) -> Collecting[object]:
+    def _collect_if_needed(self, visit: Visit) -> Collecting[object]:
         if not self.collector.is_needed(visit):
             return None
         return (yield from self.collector.collect(visit))
@@ -132,7 +132,7 @@ class Job:
         if failed := [result for result in (answers or {}).values() if result.code == NO_ANSWER]:
             self._give_up(failed[0].tail(1))  # only that look: the collector may do without it
         try:
-            self.questions = next(self._running) if answers is None else self._running.send(answers)
+            self.questions = next(self._generator) if answers is None else self._generator.send(answers)
         except StopIteration as end:
             self.found = end.value
         except ParseError as error:
@@ -141,22 +141,22 @@ class Job:
             self._give_up(f"this is a bug in runbook: {type(error).__name__}: {error}")
 
     def _give_up(self, why: str) -> None:
-        said = f"{self.collector.subject} on {self.host}: {brief(redact(why), 300)}"
-        self.gap = NotChecked(self.collector.field.replace("_", "-"), self.host, said)
+        message = f"{self.collector.subject} on {self.host}: {brief(redact(why), 300)}"
+        self.gap = NotChecked(self.collector.field.replace("_", "-"), self.host, message)
 
 
 def _ask(hosts: Hosts, jobs: Sequence[Job]) -> None:
     """Make one round trip. A command that several collectors share runs once."""
-    wanted: dict[str, list[Command]] = {}
+    commands: dict[str, list[Command]] = {}
     results: dict[str, dict[Command, Result]] = {job.host: {} for job in jobs}
     for job in jobs:
         for command in (job.questions or {}).values():
             if command in job.answered:
                 results[job.host][command] = job.answered.pop(command)
-            elif command not in results[job.host] and command not in wanted.setdefault(job.host, []):
-                wanted[job.host].append(command)
-    if wanted:
-        for host, answers in ask_with_sequels(hosts.ask, wanted).items():
-            results[host].update(zip(wanted[host], answers, strict=True))
+            elif command not in results[job.host] and command not in commands.setdefault(job.host, []):
+                commands[job.host].append(command)
+    if commands:
+        for host, answers in ask_with_sequels(hosts.ask, commands).items():
+            results[host].update(zip(commands[host], answers, strict=True))
     for job in jobs:
         job.go_on({name: results[job.host][command] for name, command in (job.questions or {}).items()})

@@ -13,21 +13,23 @@ _STARTS_WITHIN = 60
 """Seconds. A process that has ended later did not fail at its start."""
 
 
-def cause_of(ended: Exit) -> Match | None:
+def cause_of(last_exit: Exit) -> Match | None:
     """Return the cause of an exit; None if the process was ended from outside."""
-    if ended.reason == OUT_OF_MEMORY:
+    if last_exit.reason == OUT_OF_MEMORY:
         return Match(LACKS_MEMORY, "the kernel killed it for lack of memory (OOMKilled)")
-    farewell = logs.first((*ended.log, *ended.fatal), Log.FAREWELL)
-    if farewell or ended.is_from_outside:
+    farewell = logs.first((*last_exit.log, *last_exit.fatal), Log.FAREWELL)
+    if farewell or last_exit.is_from_outside:
         return farewell
-    if ended.fatal:
-        return logs.first(ended.fatal, Log.SERVICE, Log.FATAL) or Match(UNKNOWN, logs.quoted(ended.fatal[-1]))
-    last = logs.quoted(ended.telling[-1]) if ended.telling else f"{ended.status}, and its log shows no error"
-    found = logs.first(ended.telling[-1:], Log.SERVICE)
-    if found and found.cause is DEPENDENCY_WAS_DOWN:  # a leader reports the loss of its Lease at any end
-        earlier = logs.first(ended.telling[-2:-1], Log.SERVICE)
-        return earlier if earlier and earlier.cause is CONTROLLER_FAILS else found
-    return found or logs.first(ended.telling, Log.SERVICE) or Match(UNKNOWN, last)
+    if last_exit.fatal:
+        return logs.first(last_exit.fatal, Log.SERVICE, Log.FATAL) or Match(UNKNOWN, logs.quoted(last_exit.fatal[-1]))
+    last_line = (
+        logs.quoted(last_exit.telling[-1]) if last_exit.telling else f"{last_exit.status}, and its log shows no error"
+    )
+    match = logs.first(last_exit.telling[-1:], Log.SERVICE)
+    if match and match.cause is DEPENDENCY_WAS_DOWN:  # a leader reports the loss of its Lease at any end
+        earlier = logs.first(last_exit.telling[-2:-1], Log.SERVICE)
+        return earlier if earlier and earlier.cause is CONTROLLER_FAILS else match
+    return match or logs.first(last_exit.telling, Log.SERVICE) or Match(UNKNOWN, last_line)
 
 
 def failure(service: Service, works: bool | None) -> Match | None:
@@ -35,21 +37,21 @@ def failure(service: Service, works: bool | None) -> Match | None:
 
     A service in a crash loop runs for moments. The exit is history once the new process works, or has outlived the old.
     """
-    ended = service.exit
-    if not ended:
+    last_exit = service.exit
+    if not last_exit:
         return None
-    found = cause_of(ended)
-    if not found:
+    match = cause_of(last_exit)
+    if not match:
         return None
     if not service.running:
-        return found
-    if works or service.age is None or ended.lasted is None or ended.lasted > _STARTS_WITHIN:
+        return match
+    if works or service.age is None or last_exit.lasted is None or last_exit.lasted > _STARTS_WITHIN:
         return None
-    if found.cause is DEPENDENCY_WAS_DOWN or is_corrected(service):
+    if match.cause is DEPENDENCY_WAS_DOWN or is_corrected(service):
         return None
     if works is None:
-        return found if service.restarts > 1 and service.age <= ended.lasted + 1 else None
-    return found if service.age <= 2 * ended.lasted + 3 else None
+        return match if service.restarts > 1 and service.age <= last_exit.lasted + 1 else None
+    return match if service.age <= 2 * last_exit.lasted + 3 else None
 
 
 def is_unchanged(service: Service) -> bool:
@@ -61,7 +63,7 @@ def is_unchanged(service: Service) -> bool:
 
 def is_corrected(service: Service) -> bool:
     """Return True if the service's manifest has changed since the start that has last ended."""
-    ended = service.exit
-    if not ended or ended.ago is None or service.changed_ago is None or service.copies:
+    last_exit = service.exit
+    if not last_exit or last_exit.ago is None or service.changed_ago is None or service.copies:
         return False
-    return service.changed_ago < ended.ago + (ended.lasted or 0)
+    return service.changed_ago < last_exit.ago + (last_exit.lasted or 0)

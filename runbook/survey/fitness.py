@@ -19,13 +19,13 @@ def lasting_problems(facts: Facts) -> list[Problem]:
     proven lack of access, because it depends on the plan how much of that remains.
     """
     return [
-        one
-        for one in analyze(facts, (failing_services, daemons, static_pod_path)).problems
-        if not one.cured_by
-        and one.cause not in (UNKNOWN, NO_CONTAINER, MANIFEST_COPY)
-        and one.cause.layer not in (Layer.ETCD, Layer.CERTIFICATES)
-        and not _is_lack_of_access(facts, one)
-        and "certificate" not in one.details
+        problem
+        for problem in analyze(facts, (failing_services, daemons, static_pod_path)).problems
+        if not problem.cured_by
+        and problem.cause not in (UNKNOWN, NO_CONTAINER, MANIFEST_COPY)
+        and problem.cause.layer not in (Layer.ETCD, Layer.CERTIFICATES)
+        and not _is_lack_of_access(facts, problem)
+        and "certificate" not in problem.details
     ]
 
 

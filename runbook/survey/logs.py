@@ -12,7 +12,7 @@ from runbook.survey.cause import Cause, Log
 
 QUOTED = 440
 """The most characters of a line that a problem quotes."""
-_SHORTLY = 6
+_LINES_BEFORE_EXIT = 6
 """How many lines before an exit may have its reason."""
 _NOISE = re.compile(
     "CrashLoopBackOff|code = NotFound|context canceled|operation was canceled|[Pp]ost-timeout activity|mirror pod"
@@ -27,12 +27,12 @@ _VAGUE = re.compile(
     r'|nodes? "[^"]*" not found|[Hh]ealth check'
 )
 """What follows from many causes."""
-_OF_OTHERS = re.compile(
+_UNRELATED = re.compile(
     "Unable to authenticate the request|TLS handshake error|(?i:openapi)|stale GroupVersion|failing or missing response"
     "|bootstrap-kubelet.conf: no such|nil pointer"
 )
 """What sounds precise, but is the trouble of a client or an add-on, or the end of an earlier error."""
-_OF_NETWORK = re.compile("connection refused|no route to host|i/o timeout|network is unreachable")
+_NETWORK_ERROR = re.compile("connection refused|no route to host|i/o timeout|network is unreachable")
 _PRECISE = re.compile(
     "x509: |tls: |[Ff]orbidden|Unauthorized|denied|mismatch|no such (?:file|host)|invalid|webhook|decod|decrypt"
     "|no space|space exceeded|too many|read-only|not permitted|could not find the requested"
@@ -64,7 +64,7 @@ def search(lines: Sequence[str], *logs: Log) -> Iterator[Match]:
     layer, the order is the catalogue's.
     """
     causes = (cause for cause in subjects.catalogue().values() if set(logs) & set(cause.found_in))
-    for cause in sorted(causes, key=lambda one: one.layer):
+    for cause in sorted(causes, key=lambda cause: cause.layer):
         for line in reversed(lines):
             if match := re.search(cause.pattern, line):
                 yield Match(cause, quoted(line, match.start()))
@@ -80,37 +80,37 @@ def weight(line: str) -> Weight:
     """Return how much a line says. One that no list knows counts for more than a known consequence."""
     if _NOISE.search(line):
         return Weight.NOISE
-    if _OF_OTHERS.search(line):
+    if _UNRELATED.search(line):
         return Weight.VAGUE
     if _PRECISE.search(line):
         return Weight.PRECISE
-    if _OF_NETWORK.search(line):
+    if _NETWORK_ERROR.search(line):
         return Weight.NETWORK
     return Weight.VAGUE if _VAGUE.search(line) else Weight.PLAIN
 
 
-def decisive(lines: Sequence[str], least: Weight = Weight.VAGUE) -> str:
+def decisive(lines: Sequence[str], min_weight: Weight = Weight.VAGUE) -> str:
     """Quote the last of the lines that say most; "" if none has this weight. A log's last line is often an effect."""
     best = max(reversed(lines), key=weight, default="")
-    return quoted(best) if weight(best) >= least else ""
+    return quoted(best) if weight(best) >= min_weight else ""
 
 
-def with_reason(last: str, log: Sequence[str]) -> str:
+def with_reason(last_words: str, log: Sequence[str]) -> str:
     """Return a process's last words. If they are vague, add the error shortly before them that says more."""
-    if weight(last) > Weight.VAGUE:
-        return last
-    reason = decisive(log[-_SHORTLY:], Weight.NETWORK)
-    return f"{last}; before that: {reason}" if reason and reason != last else last
+    if weight(last_words) > Weight.VAGUE:
+        return last_words
+    reason = decisive(log[-_LINES_BEFORE_EXIT:], Weight.NETWORK)
+    return f"{last_words}; before that: {reason}" if reason and reason != last_words else last_words
 
 
-def quoted(line: str, at: int | None = None) -> str:
-    """Shorten a line to its beginning, the part around ``at``, and its end, where Go has the cause."""
+def quoted(line: str, position: int | None = None) -> str:
+    """Shorten a line to its beginning, the part around ``position``, and its end, where Go has the cause."""
     if len(line) <= QUOTED:
         return line
     part = QUOTED // 4
-    if at is None or at >= len(line) - 3 * part:
+    if position is None or position >= len(line) - 3 * part:
         return f"{line[:part]}…{line[-3 * part :]}"
-    start = at - part // 2
+    start = position - part // 2
     if start <= part:
         return f"{line[: 3 * part]}…{line[-part:]}"
     return f"{line[:part]}…{line[start : start + 2 * part]}…{line[-part:]}"

@@ -21,7 +21,7 @@ from runbook.survey.facts.services import Services
 def cluster_of(facts: Facts, problems: Sequence[Problem] = ()) -> Cluster:
     """Return the control planes that have answered. ``problems`` show where etcd has refused its own data."""
     control_planes = [
-        _member(facts, host, host.place, problems) for host in facts.hosts if isinstance(host.place, Node)
+        _make_member(facts, host, host.place, problems) for host in facts.hosts if isinstance(host.place, Node)
     ]
     members = tuple(host for host in control_planes if host.node.is_member)
     clients = tuple(host for host in control_planes if not host.node.is_member)
@@ -35,13 +35,13 @@ def alarms(hosts: Sequence[HostFacts]) -> set[tuple[int, str]]:
     return {alarm for host in hosts if host.member and host.member.status for alarm in host.member.status.alarms}
 
 
-def _member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[Problem]) -> Member:
+def _make_member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[Problem]) -> Member:
     status = host.member.status if host.member else None
     process = process_of(facts, host.name)
     refusals = (
-        Refusal(one.id, one.details.get("line", one.evidence), process.is_switched_off)
-        for one in problems
-        if (one.host, one.service) == (host.name, ETCD) and one.id in BY_REFUSAL and not status
+        Refusal(problem.id, problem.details.get("line", problem.evidence), process.is_switched_off)
+        for problem in problems
+        if (problem.host, problem.service) == (host.name, ETCD) and problem.id in BY_REFUSAL and not status
     )
     return Member(
         node,
@@ -121,6 +121,6 @@ def process_of(facts: Facts, name: str) -> Process:
         is_stopped=etcd.running is False,
         is_switched_off=etcd.switched_off if etcd.is_unit else KUBELET in stopped,
         stopped_daemons=stopped,
-        has_pods=not all(one.is_unit for one in services.services),
+        has_pods=not all(service.is_unit for service in services.services),
         halt=etcd.halt if etcd.configured or etcd.moved_to else (),
     )

@@ -31,14 +31,14 @@ class MovedHost:
 
 def moved_hosts(facts: Facts) -> list[MovedHost]:
     """Return them. Settings with the address of a host that has not moved are a copy, and no sign of a move."""
-    moves = [move for host in facts.hosts for move in _of_host(facts, host)]
+    moves = [move for host in facts.hosts for move in _find_move(facts, host)]
     moved_names = {move.name for move in moves}
     staying = (host for host in facts.hosts if isinstance(host.place, Node) and host.name not in moved_names)
     taken = {address for host in staying for address in host.addresses}
     return [move for move in moves if move.old not in taken]
 
 
-def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
+def _find_move(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
     node = host.place
     addresses = host.addresses
     etcd = host.services.of(ETCD) if host.services else None
@@ -53,7 +53,7 @@ def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
         return
     if node.address not in map(normalize_host, etcd.listens):  # an address that is only advertised may be translated
         return
-    if has_listed_address and not _api_lacks_it(host, node):  # then the settings are what is wrong
+    if has_listed_address and not _is_advertised_by_api_server(host, node):  # then the settings are what is wrong
         return
     is_ipv6 = ":" in node.address
     if candidates := [address for address in addresses if (":" in address) == is_ipv6]:
@@ -65,7 +65,7 @@ def _is_routable_ip(address: str) -> bool:
     return bool(parse_ip_address(address)) and not is_self_address(address)
 
 
-def _api_lacks_it(host: HostFacts, node: Node) -> bool:
+def _is_advertised_by_api_server(host: HostFacts, node: Node) -> bool:
     services = host.services.services if host.services else ()
     return any(service.advertises == node.address for service in services if service.name != ETCD)
 

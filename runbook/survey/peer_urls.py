@@ -43,14 +43,18 @@ class _Url(NamedTuple):
 def differences(facts: Facts, cluster: Cluster) -> Iterator[Difference]:
     """Yield them for the members with usable data. A host that is halfway through a move needs more than a new URL."""
     entries = {entry.id: entry for entry in cluster.roster if entry.peer_urls}
-    moving = {move.name for move in moved_hosts(facts) if not move.is_edited or _certifies(facts, move.name, move.old)}
+    moving = {
+        move.name
+        for move in moved_hosts(facts)
+        if not move.is_edited or _has_certificate_for(facts, move.name, move.old)
+    }
     for member in cluster.members:
         host = facts.host(member.name)
         entry = entries.get(member.id)
         if not (host and entry) or member.broken or member.name in moving:
             continue
         if _parse(entry.peer_urls) != _parse(member.node.peer_urls):
-            yield Difference(member, entry, _reach(host, entry))
+            yield Difference(member, entry, _judge_reachability(host, entry))
 
 
 def against_quorum(facts: Facts, cluster: Cluster) -> list[Difference]:
@@ -68,7 +72,7 @@ def against_quorum(facts: Facts, cluster: Cluster) -> list[Difference]:
     return suspects if all_run or len(usable) - len(unreachable) < cluster.majority else []
 
 
-def _certifies(facts: Facts, name: str, address: str) -> bool:
+def _has_certificate_for(facts: Facts, name: str, address: str) -> bool:
     """Return True if the host's certificates have this address, or were not read."""
     host = facts.host(name)
     if not (host and host.certificates):
@@ -80,15 +84,17 @@ def _parse(urls: tuple[str, ...]) -> set[_Url]:
     return {_Url(url.partition(":")[0].lower(), *(host_and_port(url, 0) or (url, 0))) for url in urls}
 
 
-def _reach(host: HostFacts, entry: Listed) -> Reach:
+def _judge_reachability(host: HostFacts, entry: Listed) -> Reach:
     listeners = _parse(host.node.peer_urls) | _parse(host.services.listen_peer_urls if host.services else ())
     reach = Reach.NO
     for url in _parse(entry.peer_urls):
-        bound = {listener.host for listener in listeners if (listener.scheme, listener.port) == (url.scheme, url.port)}
-        if not bound or is_self_address(url.host):
+        listening_hosts = {
+            listener.host for listener in listeners if (listener.scheme, listener.port) == (url.scheme, url.port)
+        }
+        if not listening_hosts or is_self_address(url.host):
             continue
-        if url.host in bound or (url.host in host.addresses and bound & {"0.0.0.0", "::"}):  # noqa: S104
+        if url.host in listening_hosts or (url.host in host.addresses and listening_hosts & {"0.0.0.0", "::"}):  # noqa: S104
             return Reach.YES
-        if not all(map(parse_ip_address, (url.host, *bound))):
+        if not all(map(parse_ip_address, (url.host, *listening_hosts))):
             reach = Reach.UNKNOWN
     return reach

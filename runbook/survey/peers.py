@@ -18,7 +18,7 @@ from runbook.survey.facts.member import Connection, MemberState
 REFUSED = "refused although etcd listens on this port: probably a firewall"
 
 
-def _ports(members: Sequence[Node]) -> Iterator[Connection]:
+def _list_peer_ports(members: Sequence[Node]) -> Iterator[Connection]:
     for node in members:
         for host, port in filter(None, (host_and_port(url, 2380) for url in node.peer_urls)):
             yield Connection(node.name, host, str(port))
@@ -26,7 +26,7 @@ def _ports(members: Sequence[Node]) -> Iterator[Connection]:
 
 def question(members: Sequence[Node]) -> Command:
     """Return the command that tries all their peer ports at once."""
-    words = (word for one in _ports(members) for word in (one.host, one.port))
+    words = (word for connection in _list_peer_ports(members) for word in (connection.host, connection.port))
     return replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *words), parallel=True)
 
 
@@ -35,14 +35,14 @@ def connections(members: Sequence[Node], answer: Result | None) -> tuple[Connect
     if not answer or answer.code == NO_ANSWER or answer.out.strip() == "none":
         return ()
     rows = tried_ports(answer)
-    found = []
-    for one in _ports(members):
-        error = _error(rows.get((one.host, one.port)))
-        found.append(replace(one, error=error, refused="refused" in error))
-    return tuple(found)
+    attempts = []
+    for connection in _list_peer_ports(members):
+        error = _parse_error(rows.get((connection.host, connection.port)))
+        attempts.append(replace(connection, error=error, refused="refused" in error))
+    return tuple(attempts)
 
 
-def _error(words: list[str] | None) -> str:
+def _parse_error(words: list[str] | None) -> str:
     if words is None or words[0] == str(TIMED_OUT):
         return f"no answer in {CONNECT_TIMEOUT} s"
     if words[0] == "0":
@@ -55,11 +55,16 @@ def blocked(name: str, members: Mapping[str, MemberState]) -> Iterator[Connectio
 
     A dead member refuses connections. So a refusal only counts if its etcd answers, or another host can connect.
     """
-    connected = {(one.host, one.port) for state in members.values() for one in state.peers if not one.error}
-    for one in members[name].peers:
-        if not one.error or one.member == name or one.member not in members:
+    connected = {
+        (connection.host, connection.port)
+        for state in members.values()
+        for connection in state.peers
+        if not connection.error
+    }
+    for connection in members[name].peers:
+        if not connection.error or connection.member == name or connection.member not in members:
             continue
-        if not one.refused:
-            yield one
-        elif members[one.member].status or (one.host, one.port) in connected:
-            yield replace(one, error=REFUSED)
+        if not connection.refused:
+            yield connection
+        elif members[connection.member].status or (connection.host, connection.port) in connected:
+            yield replace(connection, error=REFUSED)

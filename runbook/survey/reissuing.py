@@ -13,8 +13,8 @@ from runbook.survey.certificate_flaws import BY_INSTALLER, shared, strangers
 from runbook.survey.facts import certificates as roles
 from runbook.survey.facts.certificates import Certificates, Credential, Kind
 
-_OF_MEMBER = (roles.ETCD_SERVER, roles.ETCD_PEER)
-PAIRS = (*_OF_MEMBER, roles.API_SERVING, roles.API_ETCD_CLIENT, roles.API_KUBELET_CLIENT, roles.FRONT_PROXY_CLIENT)
+_MEMBER_ROLES = (roles.ETCD_SERVER, roles.ETCD_PEER)
+PAIRS = (*_MEMBER_ROLES, roles.API_SERVING, roles.API_ETCD_CLIENT, roles.API_KUBELET_CLIENT, roles.FRONT_PROXY_CLIENT)
 """The roles of the pairs that the services use."""
 
 
@@ -23,9 +23,9 @@ def authorities(node: Node) -> tuple[str, ...]:
     return (roles.ETCD_CA, roles.CA, roles.FRONT_PROXY_CA) if node.is_api_host else (roles.ETCD_CA,)
 
 
-def _is_kubeadms(node: Node, file: Credential) -> bool:
+def _has_kubeadm_layout(node: Node, file: Credential) -> bool:
     """Return True if certificate and key are where the repair writes them, and etcd has one CA."""
-    if file.role in _OF_MEMBER:
+    if file.role in _MEMBER_ROLES:
         usual_pairs = kubeadm_certificates.of_member(posixpath.dirname(node.paths.etcd_ca))
         is_usual = any((pair.path, pair.ca) == (file.path, file.ca) for pair in usual_pairs)
     else:
@@ -47,39 +47,43 @@ def replaced(name: str, donors: Mapping[str, str], hosts: Mapping[str, Certifica
 
 def obstacles(node: Node, donors: Mapping[str, str], hosts: Mapping[str, Certificates]) -> Iterator[tuple[str, str]]:
     """Yield what is in the way, each with its remedy. ``donors`` names the host that gives each CA, by role."""
-    own = hosts[node.name]
-    if foreign := [one.path for one in own.files if one.role in PAIRS and not _is_kubeadms(node, one)]:
+    certificates = hosts[node.name]
+    if foreign := [
+        file.path for file in certificates.files if file.role in PAIRS and not _has_kubeadm_layout(node, file)
+    ]:
         yield f"runbook issues only kubeadm's files, but the services use {listed(foreign)}", BY_INSTALLER
         return
-    bring = "list a host with the cluster's CAs and their keys first in spec.nodes, or put them back from a bundle"
+    provide_ca = "list a host with the cluster's CAs and their keys first in spec.nodes, or put them back from a bundle"
     for role, donor in donors.items():
         files = shared(hosts, role)
-        if not (given := files.get(donor)):
-            yield f"{donor} has no readable certificate of the CA `{role}`", bring
+        if not (donor_ca := files.get(donor)):
+            yield f"{donor} has no readable certificate of the CA `{role}`", provide_ca
             continue
         judges = [name for name in files if name != node.name] if donor != node.name else []
-        signs = (files[name].own_key for name in (donor, node.name) if name in files and files[name].own_key)
+        signing_keys = (files[name].own_key for name in (donor, node.name) if name in files and files[name].own_key)
         if donor in strangers(hosts, role, judges):
-            yield f"most hosts do not share {given.path} of {donor}, so it may not be the cluster's CA", bring
-        elif next(signs, "") != given.public_keys[0]:
-            yield f"{given.key} on {donor} is missing, or is not the key of that CA", bring
-        elif given.not_after <= own.now:
-            yield f"{given.path} on {donor} has expired itself", "replace the CA; kubeadm does not renew CAs"
-        elif role == roles.CA and (others := _trusting_another(own, given)):
-            saw = f"{listed(others)} on {node.name} trust another CA than {given.path} on {donor}"
+            yield f"most hosts do not share {donor_ca.path} of {donor}, so it may not be the cluster's CA", provide_ca
+        elif next(signing_keys, "") != donor_ca.public_keys[0]:
+            yield f"{donor_ca.key} on {donor} is missing, or is not the key of that CA", provide_ca
+        elif donor_ca.not_after <= certificates.now:
+            yield f"{donor_ca.path} on {donor} has expired itself", "replace the CA; kubeadm does not renew CAs"
+        elif role == roles.CA and (others := _find_kubeconfigs_with_other_ca(certificates, donor_ca)):
+            saw = f"{listed(others)} on {node.name} trust another CA than {donor_ca.path} on {donor}"
             yield saw, f"put the right CA back; if the host was set up for another cluster, replace it after {RESET}"
 
 
-def _trusting_another(own: Certificates, authority: Credential) -> list[str]:
-    configs = (one for one in own.files if one.kind is Kind.KUBECONFIG and one.role != roles.PERSONAL)
-    return [one.path for one in configs if one.public_keys and set(one.public_keys).isdisjoint(authority.public_keys)]
+def _find_kubeconfigs_with_other_ca(certificates: Certificates, authority: Credential) -> list[str]:
+    configs = (file for file in certificates.files if file.kind is Kind.KUBECONFIG and file.role != roles.PERSONAL)
+    return [
+        file.path for file in configs if file.public_keys and set(file.public_keys).isdisjoint(authority.public_keys)
+    ]
 
 
 def donors_for(node: Node, hosts: Mapping[str, Certificates]) -> dict[str, str]:
     """Return a host for each CA that agrees with the majority, if possible one with the key."""
-    found = {}
+    donors = {}
     for role in authorities(node):
         files = shared(hosts, role)
         agreeing = [name for name in files if name not in strangers(hosts, role)]
-        found[role] = next((name for name in agreeing if files[name].key_fits), node.name)
-    return found
+        donors[role] = next((name for name in agreeing if files[name].key_fits), node.name)
+    return donors

@@ -29,7 +29,7 @@ FINDING = 3.0
 NOT_INSTALLED = (126, 127)
 NO_TOOL = "no usable etcdctl on the host or in its etcd container"
 """Why a member could not be asked; it may still be running."""
-_SHORT = {
+_SHORT_REASONS = {
     "connection refused": "connection refused",
     "was refused": "connection refused",
     "context deadline exceeded": "no answer in time",
@@ -65,9 +65,9 @@ def error_of(result: Result) -> str:
         return ""
     if result.code == TIMED_OUT:
         return "no answer in time"
-    of_curl = [line for line in result.err.splitlines() if line.startswith("curl:")]
-    said = Result(result.code, err=of_curl[0] if of_curl else result.err).tail(1)
-    return cut(printable(said), 500) or f"exit code {result.code}"
+    curl_errors = [line for line in result.err.splitlines() if line.startswith("curl:")]
+    last_line = Result(result.code, err=curl_errors[0] if curl_errors else result.err).tail(1)
+    return cut(printable(last_line), 500) or f"exit code {result.code}"
 
 
 def may_run(host: HostFacts, service: str) -> bool:
@@ -91,23 +91,23 @@ def speaks_for_cluster(visit: Visit) -> bool:
         status = statuses.get(host.name)
         return (sizes[status.cluster_id], status.revision) if status else (0, 0)
 
-    able = [host for host in visit.known.hosts if host.api and host.api.ready and not host.api.admin_error]
-    return bool(able) and max(able, key=rank).name == visit.target.name
+    ready_hosts = [host for host in visit.known.hosts if host.api and host.api.ready and not host.api.admin_error]
+    return bool(ready_hosts) and max(ready_hosts, key=rank).name == visit.target.name
 
 
 def log_of(host: HostFacts, service: str) -> tuple[NextStep, ...]:
     """Return the command that shows a service's log, if its supervisor has named one."""
-    found = host.services and host.services.of(service)
-    if not (found and found.show_log):
+    observed = host.services and host.services.of(service)
+    if not (observed and observed.show_log):
         return ()
-    return (Look(ssh_command(host.place, *found.show_log), f"shows the log of {service}"),)
+    return (Look(ssh_command(host.place, *observed.show_log), f"shows the log of {service}"),)
 
 
 def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
     """Return a short reason why a tool had no answer; its standard error is often a long line of JSON."""
     if result.code in NOT_INSTALLED:
         return without_tool
-    for phrase, reason in _SHORT.items():
+    for phrase, reason in _SHORT_REASONS.items():
         if phrase in result.err.lower():
             return reason
     return error_of(result)[:200] or "unexpected answer"
@@ -115,8 +115,8 @@ def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
 
 def state_in(answer: Result) -> MemberState:
     """Parse a member's own status."""
-    found = etcd.statuses(answer)
-    return MemberState(found[0], answer=answer) if found else MemberState(None, reason_of(answer), answer=answer)
+    statuses = etcd.statuses(answer)
+    return MemberState(statuses[0], answer=answer) if statuses else MemberState(None, reason_of(answer), answer=answer)
 
 
 def roster_in(answer: Result) -> Roster:

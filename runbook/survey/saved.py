@@ -40,17 +40,17 @@ def read(path: Path) -> Facts:
         document = untrusted.load(content)
     except ValueError as error:
         raise invalid(path, f"it is not JSON: {brief(error)}") from error
-    named = document.get(formats.KEY) if isinstance(document, dict) else None
-    if later := formats.FACTS.later(named):
-        raise _later(path, later)
-    if named != str(formats.FACTS):
+    named_format = document.get(formats.KEY) if isinstance(document, dict) else None
+    if later := formats.FACTS.later(named_format):
+        raise _later_release_error(path, later)
+    if named_format != str(formats.FACTS):
         raise invalid(path, f"it does not have the format {formats.FACTS}")
     unknown: list[str] = []
     try:
         facts: Facts = from_plain(Facts, document.get("facts"), unknown, "facts", FORMS)
     except ParseError as error:
         later = formats.later_writer(document.get("runbook"))
-        raise _later(path, later) if later else invalid(path, brief(error, 300)) from error
+        raise _later_release_error(path, later) if later else invalid(path, brief(error, 300)) from error
     if not facts.hosts:
         raise invalid(path, "it has no host")
     if not unknown:
@@ -70,9 +70,9 @@ def invalid(path: Path, why: str) -> UsageError:
     )
 
 
-def _later(path: Path, said: str) -> UsageError:
+def _later_release_error(path: Path, description: str) -> UsageError:
     return UsageError(
-        f"{path} is {said}",
+        f"{path} is {description}",
         reference="facts-later-release",
         true="no host was contacted",
         means="this release would misread the file",

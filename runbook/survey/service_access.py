@@ -25,7 +25,7 @@ def problems(view: ServiceView) -> Iterator[Problem]:
     if not (access := view.service.access):
         return
     if access.unknown_user or access.unknown_group:
-        yield _unknown_account(view, access)
+        yield _report_unknown_account(view, access)
     denials = [denial for denial in access.denials if denial.lack is not Lack.OWN]
     lost = [denial for denial in denials if _is_lost_data_directory(view, denial)]
     if others := [denial for denial in denials if denial not in lost]:
@@ -50,7 +50,7 @@ def _is_above_data(view: ServiceView, denial: Denial) -> bool:
     return denial.is_of_data or (is_home and is_within(view.host.place.paths.data_dir, denial.needed))
 
 
-def _unknown_account(view: ServiceView, access: Access) -> Problem:
+def _report_unknown_account(view: ServiceView, access: Access) -> Problem:
     if name := access.unknown_user:
         kind = "user"
         words: tuple[str, ...] = ("useradd", "--system", "--no-user-group", "--", name)
@@ -66,12 +66,12 @@ def _unknown_account(view: ServiceView, access: Access) -> Problem:
 def denied(view: ServiceView, access: Access, denials: Sequence[Denial]) -> Problem:
     """Return one problem for these denials, with one command line for all."""
     service = view.service
-    denials = _outermost(denials)
-    obstacles = some([_described(denial) for denial in denials], 3)
+    denials = _pick_one_per_path(denials)
+    obstacles = some([_describe_denial(denial) for denial in denials], 3)
     evidence = f"{service.name} runs as the user {access.user} on {view.host.name}, but {obstacles}"
     commands: list[tuple[str, ...]] = []
     for denial in denials:
-        commands += _mending(access, denial)
+        commands += _commands_to_grant(access, denial)
     advice = "create what is missing" if all(denial.lack is Lack.EXIST for denial in denials) else "give it access"
     lacks_data = not access.has_log or any(_is_lost_data_directory(view, denial) for denial in denials)
     if lacks_data and not service.running and not view.is_left_alone:
@@ -80,7 +80,7 @@ def denied(view: ServiceView, access: Access, denials: Sequence[Denial]) -> Prob
             commands.insert(0, ("systemctl", "stop", service.origin))
         else:
             advice += " just before the restore, because etcd may then start an empty cluster"
-    command = " && ".join(ssh_command(view.host.place, *words) for words in _merged(commands))
+    command = " && ".join(ssh_command(view.host.place, *words) for words in _merge_commands(commands))
     return _with_command(view, view.at_next_start(PERMISSION_DENIED, evidence, f"{advice}: {command}"), command)
 
 
@@ -89,7 +89,7 @@ def _with_command(view: ServiceView, problem: Problem, command: str) -> Problem:
     return replace(problem, prevents=frozenset({need}), steps=(NextStep(command),), details={COMMAND: command})
 
 
-def _outermost(denials: Sequence[Denial]) -> list[Denial]:
+def _pick_one_per_path(denials: Sequence[Denial]) -> list[Denial]:
     """Return one denial for each path. etcd's directories come first, because their remedy covers most."""
     by_path: dict[str, Denial] = {}
     for denial in sorted(denials, key=lambda denial: not denial.is_of_data):
@@ -97,7 +97,7 @@ def _outermost(denials: Sequence[Denial]) -> list[Denial]:
     return sorted(by_path.values(), key=lambda denial: denial.path)
 
 
-def _described(denial: Denial) -> str:
+def _describe_denial(denial: Denial) -> str:
     if denial.lack is Lack.EXIST:
         return f"{denial.path} is missing"
     if denial.lack is Lack.CREATE:
@@ -107,35 +107,35 @@ def _described(denial: Denial) -> str:
     return f"cannot {_VERBS[denial.lack]} {denial.path} (owner {denial.uid}:{denial.gid}, mode {denial.mode})"
 
 
-def _mending(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
+def _commands_to_grant(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
     """Yield commands that end with their path. They let nobody else read a file, and take none from another service."""
-    new = ("-o", str(access.uid), "-g", str(access.gid))
-    of_owner = denial.mode.zfill(3)[-3]
-    of_group = denial.mode.zfill(3)[-2]
+    owner_options = ("-o", str(access.uid), "-g", str(access.gid))
+    owner_mode = denial.mode.zfill(3)[-3]
+    group_mode = denial.mode.zfill(3)[-2]
     if denial.lack is Lack.EXIST:
-        yield "install", "-d", "-m", "700", *new, denial.path
+        yield "install", "-d", "-m", "700", *owner_options, denial.path
     elif denial.lack is Lack.CREATE:
-        yield "install", "-m", "600", *new, "/dev/null", denial.path
+        yield "install", "-m", "600", *owner_options, "/dev/null", denial.path
     elif denial.is_of_data:
-        yield from _mending_data(access, denial)
+        yield from _commands_to_grant_data(access, denial)
     elif denial.lack is Lack.RUN:
         yield "chmod", "a+rx", denial.path
     else:
         right = {Lack.ENTER: "x", Lack.READ: "r", Lack.WRITE: "w"}.get(denial.lack, "r")
         if denial.uid == access.uid:
             yield "chmod", f"u+{right}", denial.path
-        elif denial.lack is Lack.ENTER and of_group != "0":
+        elif denial.lack is Lack.ENTER and group_mode != "0":
             yield "chmod", "a+x", denial.path
         elif denial.lack is not Lack.ENTER and denial.uid == 0:
             yield "chown", str(access.uid), denial.path
-            if of_owner not in "67":
+            if owner_mode not in "67":
                 yield "chmod", f"u+{right}", denial.path
         else:
             yield "chgrp", str(access.gid), denial.path
             yield "chmod", f"g+{right}", denial.path
 
 
-def _mending_data(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
+def _commands_to_grant_data(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
     """A data directory such as /data may hold the files of other programs, which must keep their owners."""
     directory = denial.needed
     recursive: tuple[str, ...] = ("-R",)
@@ -151,7 +151,7 @@ def _mending_data(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
         yield "chmod", *recursive, "u+rwX", directory
 
 
-def _merged(commands: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
+def _merge_commands(commands: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
     """Join the commands that differ only in their path."""
     paths: dict[tuple[str, ...], list[str]] = {}
     for command in dict.fromkeys(commands):

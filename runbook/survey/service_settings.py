@@ -22,23 +22,32 @@ from runbook.survey.service_view import ServiceView
 
 _APPLIED_WITHIN = 90
 """Seconds in which the kubelet reads a changed manifest, and an API server ends."""
-_KINDS = {"none": "is missing", "empty": "is an empty file", "directory": "is a directory", "file": "is a file"}
+_FILE_STATES = {"none": "is missing", "empty": "is an empty file", "directory": "is a directory", "file": "is a file"}
 
 
 def problems(view: ServiceView) -> Iterator[Problem]:
     """Yield them all."""
-    for look in (_manifest, _copies, refused_flags, _files, service_access.problems, _addresses, _network, _probes):
-        yield from look(view)
+    for judge in (
+        _judge_manifest,
+        _report_manifest_copies,
+        refused_flags,
+        _judge_files,
+        service_access.problems,
+        _judge_listen_addresses,
+        _judge_network,
+        _judge_probes,
+    ):
+        yield from judge(view)
 
 
-def _manifest(view: ServiceView) -> Iterator[Problem]:
+def _judge_manifest(view: ServiceView) -> Iterator[Problem]:
     service = view.service
     host = view.host.name
     matches = logs.search(view.complaints, Log.POD)
     refusal = next((match for match in matches if match.cause is causes.MANIFEST_REFUSED), None)
     should_be_applied = service.copies or view.is_left_alone or (service.changed_ago or 0) > _APPLIED_WITHIN
     if not service.configured and not service.copies:
-        yield _missing(view)
+        yield _report_missing_manifest(view)
     elif service.invalid or refusal:
         yield _report_invalid_manifest(view, refusal)
     elif service.differences and should_be_applied:
@@ -60,7 +69,7 @@ def _report_invalid_manifest(view: ServiceView, refusal: logs.Match | None) -> P
     return view.at_next_start(causes.MANIFEST_REFUSED, evidence, remedy).quoting(why)
 
 
-def _missing(view: ServiceView) -> Problem:
+def _report_missing_manifest(view: ServiceView) -> Problem:
     """A repair takes the manifests from where etcd's was moved, and gives a host that joins all that it lacks."""
     service = view.service
     host = view.host.name
@@ -105,15 +114,15 @@ def _advise_new_manifest(view: ServiceView) -> str:
     return remedy
 
 
-def _copies(view: ServiceView) -> Iterator[Problem]:
-    own = view.service
+def _report_manifest_copies(view: ServiceView) -> Iterator[Problem]:
+    service = view.service
     host = view.host.name
-    for path in own.copies:
+    for path in service.copies:
         yield causes.MANIFEST_COPY.seen(
             host,
-            f"{path} on {host} starts {own.name}, whatever is done to {posixpath.basename(own.origin)}",
-            service=own.name,
-            remedy=f"move {path} on {host} {'out of that directory' if own.configured else f'to {own.origin}'}",
+            f"{path} on {host} starts {service.name}, whatever is done to {posixpath.basename(service.origin)}",
+            service=service.name,
+            remedy=f"move {path} on {host} {'out of that directory' if service.configured else f'to {service.origin}'}",
             severity=Severity.FAULT if view.is_down else Severity.RISK,
         )
 
@@ -131,7 +140,7 @@ def refused_flags(view: ServiceView) -> Iterator[Problem]:
         yield replace(report(FLAG_INVALID, evidence, remedy).quoting(error), details={"line": error})
 
 
-def _files(view: ServiceView) -> Iterator[Problem]:
+def _judge_files(view: ServiceView) -> Iterator[Problem]:
     """The analyzer of certificates reports those that it knows, because it can say how to get them back."""
     service = view.service
     credentials = view.host.certificates.files if view.host.certificates else ()
@@ -142,7 +151,7 @@ def _files(view: ServiceView) -> Iterator[Problem]:
     for file in service.missing:
         if not file.is_mounted:
             if file.path in last_words:
-                yield _not_mounted(view, file)
+                yield _report_unmounted_file(view, file)
         elif file.is_volume or not (file.path in reported or file.path.startswith(volumes)):
             yield _report_missing_file(view, file)
 
@@ -150,7 +159,7 @@ def _files(view: ServiceView) -> Iterator[Problem]:
 def _report_missing_file(view: ServiceView, file: MissingFile) -> Problem:
     service = view.service
     host = view.host.name
-    state = _KINDS.get(file.found, f"is no {file.wanted}")
+    state = _FILE_STATES.get(file.found, f"is no {file.wanted}")
     evidence = f"{file.path} on {host} {state}, but {service.name} needs that {file.wanted} for {file.named_by}"
     remedy = f"put {file.path} back on {host}, or correct its path in {service.origin}"
     problem = view.at_next_start(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, evidence, remedy)
@@ -162,14 +171,14 @@ def _report_missing_file(view: ServiceView, file: MissingFile) -> Problem:
     )
 
 
-def _not_mounted(view: ServiceView, file: MissingFile) -> Problem:
-    own = view.service
+def _report_unmounted_file(view: ServiceView, file: MissingFile) -> Problem:
+    service = view.service
     host = view.host.name
-    says = f"{own.name} fails on {host}: no such file {file.path}, which {file.named_by} names"
+    evidence = f"{service.name} fails on {host}: no such file {file.path}, which {file.named_by} names"
     if file.found == "none":
-        return view.fault(FILE_MISSING, f"{says}; the host lacks it too")
-    remedy = f"add a hostPath volume and a volumeMount for {file.path} to {own.origin} on {host}"
-    return view.fault(FILE_MISSING, f"{says}; the host has it, but it is not mounted into the pod", remedy)
+        return view.fault(FILE_MISSING, f"{evidence}; the host lacks it too")
+    remedy = f"add a hostPath volume and a volumeMount for {file.path} to {service.origin} on {host}"
+    return view.fault(FILE_MISSING, f"{evidence}; the host has it, but it is not mounted into the pod", remedy)
 
 
 def _is_foreign(view: ServiceView, host: str) -> bool:
@@ -188,74 +197,78 @@ def lost_addresses(view: ServiceView) -> list[str]:
     return [address for address in view.service.listens if _is_foreign(view, address)]
 
 
-def _addresses(view: ServiceView) -> Iterator[Problem]:
-    own = view.service
+def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
+    service = view.service
     host = view.host
     addresses = lost_addresses(view)
     lost = listed(addresses)
     if not lost or not host.machine:
         return
-    says = f"{own.name} on {host.name} listens on {lost}, but the host does not have that address"
+    evidence = f"{service.name} on {host.name} listens on {lost}, but the host does not have that address"
     remedy = f"give {host.name} the address {lost} back; the certificates and the member list name it too"
     is_in_peer_url = any(address in url for address in addresses for url in _peer_urls(view))
-    if own.name != ETCD or not is_in_peer_url:
-        remedy = f"correct {own.origin} on {host.name}, or give the host the address {lost}"
-    follows = ["peer-unreachable", "probe-fails", "killed-repeatedly"]
-    has_moved = any(one.name == host.name for one in moved_hosts(view.facts))
+    if service.name != ETCD or not is_in_peer_url:
+        remedy = f"correct {service.origin} on {host.name}, or give the host the address {lost}"
+    consequences = ["peer-unreachable", "probe-fails", "killed-repeatedly"]
+    has_moved = any(move.name == host.name for move in moved_hosts(view.facts))
     for other in view.facts.hosts:
         if not has_moved and other.machine and set(other.machine.addresses) & set(addresses):
-            remedy = f"correct {own.origin} on {host.name}: it names another host's address, and may be a copy"
-            follows.append("certificate-names")
-    found = view.at_next_start(ADDRESS_MISSING, f"{says}: it has {listed(host.addresses[:3]) or 'none'}", remedy)
+            remedy = f"correct {service.origin} on {host.name}: it names another host's address, and may be a copy"
+            consequences.append("certificate-names")
+    problem = view.at_next_start(ADDRESS_MISSING, f"{evidence}: it has {listed(host.addresses[:3]) or 'none'}", remedy)
     yield replace(
-        found,
-        prevents=frozenset({Need.START_ETCD if own.name == ETCD else Need.START_API}),
-        consequences=(*found.consequences, *follows),
+        problem,
+        prevents=frozenset({Need.START_ETCD if service.name == ETCD else Need.START_API}),
+        consequences=(*problem.consequences, *consequences),
     )
 
 
-def _network(view: ServiceView) -> Iterator[Problem]:
-    own = view.service
+def _judge_network(view: ServiceView) -> Iterator[Problem]:
+    service = view.service
     host = view.host.name
-    if not own.has_host_network and view.is_down:
-        yield view.fault(causes.NO_HOST_NETWORK, f"{own.origin} on {host} lacks `hostNetwork: true`")
+    if not service.has_host_network and view.is_down:
+        yield view.fault(causes.NO_HOST_NETWORK, f"{service.origin} on {host} lacks `hostNetwork: true`")
     # kubeadm probes the address that it advertises. If both are foreign, the address may be translated.
-    endpoints = (host_and_port(probe.url, 0) for probe in own.probes if probe.url)
+    endpoints = (host_and_port(probe.url, 0) for probe in service.probes if probe.url)
     probed = {address for address, _ in filter(None, endpoints)}
-    if probed and own.advertises not in probed and _is_foreign(view, own.advertises):
-        says = f"{own.origin} on {host} has --advertise-address={own.advertises}, which is not the host's address"
-        yield causes.ADVERTISED_ADDRESS.seen(host, says, service=own.name)
+    if probed and service.advertises not in probed and _is_foreign(view, service.advertises):
+        evidence = (
+            f"{service.origin} on {host} has --advertise-address={service.advertises}, which is not the host's address"
+        )
+        yield causes.ADVERTISED_ADDRESS.seen(host, evidence, service=service.name)
 
 
 def _peer_urls(view: ServiceView) -> tuple[str, ...]:
     return view.host.place.peer_urls if isinstance(view.host.place, Node) else ()
 
 
-def _probes(view: ServiceView) -> Iterator[Problem]:
-    own = view.service
-    for probe in own.probes:
-        if why := _why_it_fails(view, probe):
-            says = f"the {probe.kind} of {own.name} on {view.host.name} asks {probe.url}, {why}"
-            says += f"; the kubelet kills it after {duration(probe.kills_after)}"
+def _judge_probes(view: ServiceView) -> Iterator[Problem]:
+    service = view.service
+    for probe in service.probes:
+        if why := _explain_probe_failure(view, probe):
+            evidence = f"the {probe.kind} of {service.name} on {view.host.name} asks {probe.url}, {why}"
+            evidence += f"; the kubelet kills it after {duration(probe.kills_after)}"
             remedy = ""
             if probe.listens_by and not probe.is_served:
-                remedy = f"correct {probe.listens_by} in {own.origin} on {view.host.name}; if that is right, the probes"
-            yield view.fault(causes.PROBE_FAILS, says, remedy)
+                remedy = (
+                    f"correct {probe.listens_by} in {service.origin} on {view.host.name}; if that is right, the probes"
+                )
+            yield view.fault(causes.PROBE_FAILS, evidence, remedy)
             return
 
 
-def _why_it_fails(view: ServiceView, probe: HealthProbe) -> str:
+def _explain_probe_failure(view: ServiceView, probe: HealthProbe) -> str:
     """A container that has outlived its probe has passed it. An API server forbids all until it has read its roles."""
-    own = view.service
-    if (own.age or 0) > probe.kills_after + _APPLIED_WITHIN and not probe.status:
+    service = view.service
+    if (service.age or 0) > probe.kills_after + _APPLIED_WITHIN and not probe.status:
         return ""
     if not probe.is_served:
         return f"but it has {probe.listens_by}" if probe.listens_by else "where its flags do not make it listen"
-    was_killed = own.exit and own.exit.is_from_outside and own.restarts > 1
-    at = host_and_port(probe.url, 0)
-    if at and _is_foreign(view, at[0]) and (was_killed or at[0] != own.advertises):
+    was_killed = service.exit and service.exit.is_from_outside and service.restarts > 1
+    endpoint = host_and_port(probe.url, 0)
+    if endpoint and _is_foreign(view, endpoint[0]) and (was_killed or endpoint[0] != service.advertises):
         return "but the host does not have that address"
-    has_started = own.name == ETCD or (own.age or 0) > 60 or was_killed
+    has_started = service.name == ETCD or (service.age or 0) > 60 or was_killed
     if probe.status in (400, 401, 404) or (probe.status == 403 and has_started and view.works is not False):
         return f"and gets the status {probe.status}"
     return ""

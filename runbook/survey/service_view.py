@@ -17,7 +17,7 @@ from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET, Complaint
 from runbook.survey.facts.services import Services
 
-_WITH_CRICTL = (IMAGE_MISSING, MANIFEST_NOT_APPLIED)
+_REMEDIED_WITH_CRICTL = (IMAGE_MISSING, MANIFEST_NOT_APPLIED)
 _NEEDS = {ETCD: frozenset(Need) - {Need.START_API}, API_SERVER: frozenset({Need.START_API, Need.STOP_SERVICES})}
 """What a problem of this service can prevent."""
 
@@ -56,13 +56,13 @@ class ServiceView:
     @property
     def complaints(self) -> list[str]:
         """What the kubelet has said about its pod since the manifest's last change, and since its last container."""
-        own = self.service
-        if own.is_unit or not self.host.kubelet:
+        service = self.service
+        if service.is_unit or not self.host.kubelet:
             return []
         return [
             complaint.line
             for complaint in self.host.kubelet.complaints
-            if complaint.service == own.name and self._is_current(complaint)
+            if complaint.service == service.name and self._is_current(complaint)
         ]
 
     def _is_current(self, complaint: Complaint) -> bool:
@@ -75,33 +75,41 @@ class ServiceView:
 
     def fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
         """Return a problem that keeps the service down. It explains and prevents only what depends on this service."""
-        own = self.service
+        service = self.service
         host = self.host
-        log = Look(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
-        settings = self.all.config_file if own.name == ETCD and self.all.config_file else own.origin
-        first = f"; before crictl, type `{own.before_crictl}`" if own.before_crictl and cause in _WITH_CRICTL else ""
-        found = cause.seen(
+        log = Look(ssh_command(host.place, *service.show_log), f"shows the log of {service.name} on {host.name}")
+        settings = self.all.config_file if service.name == ETCD and self.all.config_file else service.origin
+        crictl_hint = (
+            f"; before crictl, type `{service.before_crictl}`"
+            if service.before_crictl and cause in _REMEDIED_WITH_CRICTL
+            else ""
+        )
+        problem = cause.seen(
             host.name,
             evidence,
-            service=own.name,
-            remedy=remedy or f"on {host.name}, {cause.remedy} (see {settings}){first}",
+            service=service.name,
+            remedy=remedy or f"on {host.name}, {cause.remedy} (see {settings}){crictl_hint}",
             severity=Severity.FAULT,
-            prevents=cause.prevents & _NEEDS.get(own.name, {Need.STOP_SERVICES}),
-            steps=(log_of_unit(host, KUBELET) if in_kubelet_log and not own.is_unit else log,),
-            explains=tuple(one for one in (*cause.explains, *OF_SERVICE[own.name]) if one != cause.id),
+            prevents=cause.prevents & _NEEDS.get(service.name, {Need.STOP_SERVICES}),
+            steps=(log_of_unit(host, KUBELET) if in_kubelet_log and not service.is_unit else log,),
+            explains=tuple(
+                cause_id for cause_id in (*cause.explains, *OF_SERVICE[service.name]) if cause_id != cause.id
+            ),
         )
-        return replace(found, of_unit=own.is_unit)
+        return replace(problem, of_unit=service.is_unit)
 
     def at_next_start(self, cause: Cause, evidence: str, remedy: str = "") -> Problem:
         """Return a problem with which the service cannot start. While it still works, that is only a risk."""
-        found = replace(self.fault(cause, evidence, remedy), steps=())
+        problem = replace(self.fault(cause, evidence, remedy), steps=())
         if self.is_down:
-            return found
-        return replace(found, severity=Severity.RISK, evidence=f"{evidence}; it still runs, but would not start again")
+            return problem
+        return replace(
+            problem, severity=Severity.RISK, evidence=f"{evidence}; it still runs, but would not start again"
+        )
 
 
 def services(facts: Facts) -> Iterator[ServiceView]:
     """Yield the services of all hosts. Those of a fenced host are meant to be stopped, and are left out."""
     for host in facts.hosts:
         if host.services and not host.services.fenced:
-            yield from (ServiceView(facts, host, host.services, one) for one in host.services.services)
+            yield from (ServiceView(facts, host, host.services, service) for service in host.services.services)

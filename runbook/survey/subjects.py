@@ -15,27 +15,27 @@ from runbook.survey.collecting import Collector
 _Part = TypeVar("_Part")
 
 
-def _defined(package: str, kind: type[_Part]) -> Iterator[_Part]:
+def _find_instances(package: str, kind: type[_Part]) -> Iterator[_Part]:
     parent = importlib.import_module(f"runbook.survey.{package}")
     for module in pkgutil.iter_modules(parent.__path__, f"{parent.__name__}."):
-        yield from (one for one in vars(importlib.import_module(module.name)).values() if isinstance(one, kind))
+        yield from (value for value in vars(importlib.import_module(module.name)).values() if isinstance(value, kind))
 
 
 @functools.cache
 def catalogue() -> Mapping[str, Cause]:
     """Return every cause by its ID. Raises ValueError if two have the same."""
-    found: dict[str, Cause] = {}
-    for cause in _defined("causes", Cause):
-        if found.setdefault(cause.id, cause) is not cause:
+    causes: dict[str, Cause] = {}
+    for cause in _find_instances("causes", Cause):
+        if causes.setdefault(cause.id, cause) is not cause:
             raise ValueError(f"two causes have the ID {cause.id}")
-    return found
+    return causes
 
 
 def collectors() -> tuple[Collector, ...]:
     """Return every collector."""
-    return tuple(dict.fromkeys(_defined("collectors", Collector)))
+    return tuple(dict.fromkeys(_find_instances("collectors", Collector)))
 
 
 def analyzers() -> tuple[Analyzer, ...]:
     """Return every analyzer."""
-    return tuple(dict.fromkeys(_defined("analyzers", Analyzer)))
+    return tuple(dict.fromkeys(_find_instances("analyzers", Analyzer)))

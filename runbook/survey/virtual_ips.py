@@ -40,11 +40,11 @@ class VirtualLogin:
 
 def question(node: Node, config: HostConfig, machine: Machine) -> Command | None:
     """Return the command that resolves names on the host; None if the addresses alone give the answer."""
-    holders = _holders(config, machine)
+    holders = _find_holders(config, machine)
     if not holders or node.ssh.is_local or normalize_host(node.host) in _peer_hosts(config):
         return None
     names = [name for name in holders if not parse_ip_address(name)]
-    destinations = _destinations(node)
+    destinations = _resolve_destinations(node)
     if not any(map(parse_ip_address, destinations)):  # behind a jump host, only the far side may know the name
         names += sorted(destinations)
     return read_only_script(RESOLVE, *names, timeout=10) if names else None
@@ -52,10 +52,10 @@ def question(node: Node, config: HostConfig, machine: Machine) -> Command | None
 
 def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) -> VirtualLogin | None:
     """Return the virtual IP through which the node is reached. ``resolved`` is the output of :func:`question`."""
-    holders = _holders(config, machine)
+    holders = _find_holders(config, machine)
     if not holders or node.ssh.is_local:
         return None
-    destinations = _destinations(node)
+    destinations = _resolve_destinations(node)
     for line in resolved.splitlines():
         name, _, address = line.partition(" ")
         if name in holders:
@@ -74,10 +74,10 @@ def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) ->
 def is_in_doubt(node: Node, config: HostConfig, machine: Machine) -> bool:
     """Return True if a static pod of kube-vip shows no address, and the login goes to a further address of the host."""
     has_pod = any(KUBE_VIP in service for service in config.services)
-    if not has_pod or node.ssh.is_local or KUBE_VIP in _holders(config, machine).values():
+    if not has_pod or node.ssh.is_local or KUBE_VIP in _find_holders(config, machine).values():
         return False
     further_addresses = set(machine.own_addresses) - {_own_address(config, machine, {})}
-    return bool(further_addresses & _destinations(node))
+    return bool(further_addresses & _resolve_destinations(node))
 
 
 def _own_address(config: HostConfig, machine: Machine, virtual: Mapping[str, str]) -> str:
@@ -93,14 +93,14 @@ def _peer_hosts(config: HostConfig) -> list[str]:
     return [host_of(url) for url in config.member.peer_urls] if config.member else []
 
 
-def _holders(config: HostConfig, machine: Machine) -> dict[str, str]:
+def _find_holders(config: HostConfig, machine: Machine) -> dict[str, str]:
     """Return the program that holds each virtual IP. kube-vip may be given a DNS name for its address."""
     holders = {normalize_host(address): KEEPALIVED for address in machine.keepalived_ips}
-    of_kube_vip = (*config.virtual_ips, *machine.kube_vip_addresses)
-    return holders | {normalize_host(address): KUBE_VIP for address in of_kube_vip if address}
+    kube_vip_addresses = (*config.virtual_ips, *machine.kube_vip_addresses)
+    return holders | {normalize_host(address): KUBE_VIP for address in kube_vip_addresses if address}
 
 
-def _destinations(node: Node) -> set[str]:
+def _resolve_destinations(node: Node) -> set[str]:
     """Return the name and the addresses to which the SSH configuration and DNS lead, as far as they answer."""
     names = {node.host}
     with contextlib.suppress(TimeoutError):

@@ -32,7 +32,7 @@ _DENIED = re.compile("denied (?:the )?request")
 _REFUSED = re.compile(r"\((?:Forbidden|Invalid|BadRequest|NotFound|AlreadyExists|MethodNotAllowed)\)|is invalid")
 """The API server has judged the object. Any other error of a write is a failure."""
 _UNVERIFIED = "curl: (60)"
-_FLAG_BACK = (
+_RESTORE_ENCRYPTION_FLAG = (
     "give the API server --encryption-provider-config and its volume again; add both to kubeadm-config too, or "
     "`kubeadm upgrade` drops them"
 )
@@ -56,14 +56,16 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
             evidence = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
             explains = (causes.API_NOT_READY.id,)
             yield causes.ADMIN_FORBIDDEN.seen(host.name, evidence, service=API_SERVER, explains=explains)
-        yield from _without_etcd(facts, host, api)
+        yield from _judge_etcd_connection(facts, host, api)
 
 
 def _judge_secrets(host: HostFacts, api: ApiState) -> Iterator[Problem | NotChecked]:
     error = api.secret_error
     if api.lacks_keys_flag:
         evidence = f"{API_SERVER} on {host.name} has no --encryption-provider-config for its Secrets: {error}"
-        yield causes.SECRETS_UNREADABLE.seen(host.name, evidence, service=API_SERVER, remedy=_FLAG_BACK).quoting(error)
+        yield causes.SECRETS_UNREADABLE.seen(
+            host.name, evidence, service=API_SERVER, remedy=_RESTORE_ENCRYPTION_FLAG
+        ).quoting(error)
     elif error:
         evidence = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {error}"
         yield causes.SECRETS_UNREADABLE.seen(host.name, evidence, service=API_SERVER).quoting(error)
@@ -71,34 +73,38 @@ def _judge_secrets(host: HostFacts, api: ApiState) -> Iterator[Problem | NotChec
         yield NotChecked("secrets", host.name, f"whether {host.name} decrypts Secrets: it did not list them")
 
 
-def _without_etcd(facts: Facts, host: HostFacts, api: ApiState) -> Iterator[Problem]:
+def _judge_etcd_connection(facts: Facts, host: HostFacts, api: ApiState) -> Iterator[Problem]:
     """A host with a member may use only that one, so the others do not count for it."""
     members = [host] if isinstance(host.place, Node) and host.place.is_member else facts.hosts
-    serving = [one.member.status for one in members if one.member and one.member.status and one.member.has_leader]
+    serving = [
+        member_host.member.status
+        for member_host in members
+        if member_host.member and member_host.member.status and member_host.member.has_leader
+    ]
     prevents = TO_RUN_API if api.wrong_port else frozenset()
-    if serving and not serving[0].is_learner and api.etcd and all(one.error for one in api.etcd):
-        tried = api.etcd[0]
-        said = f"{API_SERVER} on {host.name} cannot reach etcd at {tried.what} (--etcd-servers): {tried.error}"
-        said += f"; etcd serves at {serving[0].endpoint}"
+    if serving and not serving[0].is_learner and api.etcd and all(connection.error for connection in api.etcd):
+        attempt = api.etcd[0]
+        evidence = f"{API_SERVER} on {host.name} cannot reach etcd at {attempt.what} (--etcd-servers): {attempt.error}"
+        evidence += f"; etcd serves at {serving[0].endpoint}"
         remedy = ""
-        if flaw := _lacks_name(host, tried):
-            said = f"{API_SERVER} on {host.name} rejects etcd's certificate: {flaw.path} {flaw.says}"
+        if flaw := _find_name_flaw(host, attempt):
+            evidence = f"{API_SERVER} on {host.name} rejects etcd's certificate: {flaw.path} {flaw.says}"
             remedy = f"correct --etcd-servers, or mend that certificate: {certificate_flaws.remedy(host.place, flaw)}"
-        yield causes.CANNOT_REACH_ETCD.seen(host.name, said, service=API_SERVER, remedy=remedy, prevents=prevents)
+        yield causes.CANNOT_REACH_ETCD.seen(host.name, evidence, service=API_SERVER, remedy=remedy, prevents=prevents)
     elif api.wrong_port:
-        said = f"{API_SERVER} on {host.name} has {api.etcd[0].what} in --etcd-servers, but no member uses that port"
+        evidence = f"{API_SERVER} on {host.name} has {api.etcd[0].what} in --etcd-servers, but no member uses that port"
         remedy = f"correct --etcd-servers on {host.name}"
-        yield causes.WRONG_ETCD_PORT.seen(host.name, said, service=API_SERVER, remedy=remedy)
+        yield causes.WRONG_ETCD_PORT.seen(host.name, evidence, service=API_SERVER, remedy=remedy)
 
 
-def _lacks_name(host: HostFacts, tried: Attempt) -> certificate_flaws.Flaw | None:
+def _find_name_flaw(host: HostFacts, attempt: Attempt) -> certificate_flaws.Flaw | None:
     """Return the flaw of a member's certificate that is not for the address at which its own API server asks it."""
     file = host.certificates.of(ETCD_SERVER) if host.certificates else None
-    asked = host_and_port(tried.what, 0)
-    own = ("localhost", *host.machine.addresses) if host.machine else ()
-    if not (file and asked and asked[0] in own and tried.error.startswith(_UNVERIFIED)):
+    endpoint = host_and_port(attempt.what, 0)
+    local_addresses = ("localhost", *host.machine.addresses) if host.machine else ()
+    if not (file and endpoint and endpoint[0] in local_addresses and attempt.error.startswith(_UNVERIFIED)):
         return None
-    return next(certificate_flaws.of_names(file, [asked[0]]), None)
+    return next(certificate_flaws.of_names(file, [endpoint[0]]), None)
 
 
 @Analyzer
@@ -106,15 +112,15 @@ def writes(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Judge the dry runs. Several of them fail for one reason, which is named once."""
     host = next((host for host in facts.hosts if host.requests), None)
     if not (host and host.requests):
-        if any(one.api for one in facts.hosts):
+        if any(candidate.api for candidate in facts.hosts):
             yield NotChecked("requests", "", "writes, Nodes and Leases: no API server has answered the admin")
         return
-    found: dict[tuple[str, ...], Problem | NotChecked] = {}
+    results: dict[tuple[str, ...], Problem | NotChecked] = {}
     for attempt in host.requests.attempts:
         if attempt.error:
-            one = _of_write(facts, host, host.requests, attempt)
-            found.setdefault((one.id, *admission.FAILED.findall(attempt.error)[:1]), one)
-    yield from found.values()
+            result = _judge_write(facts, host, host.requests, attempt)
+            results.setdefault((result.id, *admission.FAILED.findall(attempt.error)[:1]), result)
+    yield from results.values()
 
 
 @Analyzer
@@ -123,44 +129,49 @@ def backends(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if not (requests := host.requests):
             continue
-        if named := listed(f"{one.what} ({one.error})" for one in requests.unavailable[:5]):
-            yield causes.API_SERVICE_UNAVAILABLE.seen("", f"these APIServices are not available: {named}")
+        if unavailable := listed(
+            f"{api_service.what} ({api_service.error})" for api_service in requests.unavailable[:5]
+        ):
+            yield causes.API_SERVICE_UNAVAILABLE.seen("", f"these APIServices are not available: {unavailable}")
         if idle := [f"{hook.name} (Service {hook.service})" for hook in requests.fail_closed if hook.lacks_pods]:
-            said = f"these webhooks have no ready pod, so the writes that they check fail: {listed(idle[:5])}"
-            yield causes.WEBHOOK_WITHOUT_PODS.seen("", said)
+            evidence = f"these webhooks have no ready pod, so the writes that they check fail: {listed(idle[:5])}"
+            yield causes.WEBHOOK_WITHOUT_PODS.seen("", evidence)
         if requests.kubelet_error and host.kubelet and host.kubelet.daemon.is_active:
-            said = f"`kubectl logs` fails, because {API_SERVER} cannot ask the kubelet on {host.name}"
+            evidence = f"`kubectl logs` fails, because {API_SERVER} cannot ask the kubelet on {host.name}"
             is_closed = host.kubelet.daemon.has_settled and _KUBELET_IS_CLOSED.search(requests.kubelet_error)
             severity = Severity.FAULT if is_closed or _KUBELET_FORBIDS.search(requests.kubelet_error) else Severity.RISK
             yield causes.KUBELET_UNREACHABLE.seen(
-                host.name, f"{said}: {requests.kubelet_error}", severity=severity
+                host.name, f"{evidence}: {requests.kubelet_error}", severity=severity
             ).quoting(requests.kubelet_error)
 
 
-def _of_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attempt) -> Problem | NotChecked:
+def _judge_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attempt) -> Problem | NotChecked:
     error = attempt.error
     kubeconfig = host.place.paths.kubeconfig
-    said = f"no {attempt.what} can be created (a dry run on {host.name}): "
+    evidence = f"no {attempt.what} can be created (a dry run on {host.name}): "
     refused = NotChecked(REFUSED_WRITE, "", f"a whole write: the dry run of a {attempt.what} ended with: {error}")
-    if found := logs.first([error], Log.WRITE):
-        return found.cause.seen("", said + found.line).quoting(found.line)
+    if match := logs.first([error], Log.WRITE):
+        return match.cause.seen("", evidence + match.line).quoting(match.line)
     if _DENIED.search(error):
         return refused
     if failed := admission.FAILED.search(error):
-        named = [hook.configuration for hook in requests.fail_closed if hook.name == failed[1]]
-        commands = (shlex.split(admission.suspend_command(kubeconfig, one, [failed[1]])) for one in named)
+        configurations = [hook.configuration for hook in requests.fail_closed if hook.name == failed[1]]
+        commands = (
+            shlex.split(admission.suspend_command(kubeconfig, configuration, [failed[1]]))
+            for configuration in configurations
+        )
         note = "lets requests pass without the webhook's checks; set Fail again afterwards"
         steps = tuple(NextStep(ssh_command(host.place, *words), note) for words in commands)
-        return causes.WEBHOOK_FAILS.seen("", said + error[failed.start() :], steps=steps)
+        return causes.WEBHOOK_FAILS.seen("", evidence + error[failed.start() :], steps=steps)
     if re.search(causes.ADMIN_FORBIDDEN.pattern, error):
-        said = f"{posixpath.basename(kubeconfig)} on {host.name} has no rights: {error}"
-        return causes.ADMIN_FORBIDDEN.seen("", said, steps=_bind_admins(facts))
+        evidence = f"{posixpath.basename(kubeconfig)} on {host.name} has no rights: {error}"
+        return causes.ADMIN_FORBIDDEN.seen("", evidence, steps=_steps_to_bind_admins(facts))
     if re.search(causes.REQUEST_FAILS.pattern, error) or not _REFUSED.search(error):
-        return causes.REQUEST_FAILS.seen("", said + error, steps=log_of(host, API_SERVER))
+        return causes.REQUEST_FAILS.seen("", evidence + error, steps=log_of(host, API_SERVER))
     return refused
 
 
-def _bind_admins(facts: Facts) -> tuple[NextStep, ...]:
+def _steps_to_bind_admins(facts: Facts) -> tuple[NextStep, ...]:
     """Return the command that gives kubeadm's admin its rights. Only the first control plane has the file for it."""
     for host in facts.hosts:
         if host.certificates and (file := host.certificates.of("super-admin.conf")) and file.exists:

@@ -27,21 +27,28 @@ from runbook.survey.facts.certificates import ADMIN, PERSONAL, Certificates, Cre
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.facts.nodes import Pulse
 
-_IN_LOG = ("certificate-unusable", "dependency-was-down")
-_OF_CLIENT = ("credentials-rejected", "endpoint-certificate", "kubeconfig-stale")
+_LOG_EFFECTS = ("certificate-unusable", "dependency-was-down")
+_CLIENT_EFFECTS = ("credentials-rejected", "endpoint-certificate", "kubeconfig-stale")
 _NO_SERVER = "kubeconfig-server-unreachable"
-_OF_NODE = ("node-not-ready", "workers-not-ready")
-_OF_API = (*_IN_LOG, *_OF_CLIENT, *_OF_NODE, "api-not-ready", "api-cannot-reach-etcd", "etcd-unreachable")
-_FOLLOWS = {
-    ETCD: (*_IN_LOG, "api-not-ready", "api-cannot-reach-etcd", "etcd-unreachable", "no-leader", "no-quorum"),
-    API_SERVER: (*_OF_API, "leases-stale"),
-    KUBELET: ("kubelet-fails", "kubelet-credentials", "certificate-unusable", _NO_SERVER, *_OF_NODE),
-    **dict.fromkeys(CONTROLLERS, (*_IN_LOG, "leases-stale")),
-    "": _OF_CLIENT,
+_NODE_EFFECTS = ("node-not-ready", "workers-not-ready")
+_API_EFFECTS = (
+    *_LOG_EFFECTS,
+    *_CLIENT_EFFECTS,
+    *_NODE_EFFECTS,
+    "api-not-ready",
+    "api-cannot-reach-etcd",
+    "etcd-unreachable",
+)
+_EFFECTS_BY_SERVICE = {
+    ETCD: (*_LOG_EFFECTS, "api-not-ready", "api-cannot-reach-etcd", "etcd-unreachable", "no-leader", "no-quorum"),
+    API_SERVER: (*_API_EFFECTS, "leases-stale"),
+    KUBELET: ("kubelet-fails", "kubelet-credentials", "certificate-unusable", _NO_SERVER, *_NODE_EFFECTS),
+    **dict.fromkeys(CONTROLLERS, (*_LOG_EFFECTS, "leases-stale")),
+    "": _CLIENT_EFFECTS,
 }
-_OF_PAIRS = (causes.WRONG_NAMES, causes.WRONG_ISSUER, causes.KEY_MISMATCH, causes.UNREADABLE, causes.MISSING)
-_REISSUED = (*reissuing.PAIRS, roles.ETCD_CLIENT, "etcd-healthcheck-client")
-_CERTAIN = (causes.EXPIRED, causes.KUBELET_EXPIRED, causes.PREMATURE, causes.TOKEN_KEY_DIFFERS)
+_KEY_PAIR_CAUSES = (causes.WRONG_NAMES, causes.WRONG_ISSUER, causes.KEY_MISMATCH, causes.UNREADABLE, causes.MISSING)
+_REISSUED_ROLES = (*reissuing.PAIRS, roles.ETCD_CLIENT, "etcd-healthcheck-client")
+_ALWAYS_FAULTS = (causes.EXPIRED, causes.KUBELET_EXPIRED, causes.PREMATURE, causes.TOKEN_KEY_DIFFERS)
 """With these, something fails even if the service looks well."""
 
 
@@ -49,16 +56,16 @@ _CERTAIN = (causes.EXPIRED, causes.KUBELET_EXPIRED, causes.PREMATURE, causes.TOK
 def own_files(facts: Facts) -> Iterator[Problem]:
     """Yield one problem for each cause on a host, whatever the number of its files."""
     for host in facts.hosts:
-        if not (found := host.certificates):
+        if not (certificates := host.certificates):
             continue
         groups: dict[Cause, list[Flaw]] = {}
-        for flaw in flaws(found):
+        for flaw in flaws(certificates):
             if flaw.file.role != roles.PERSONAL:
                 groups.setdefault(_cause_of(flaw), []).append(flaw)
         for cause, group in groups.items():
-            problem = _problem(facts, host, cause, group)
+            problem = _report_flaws(facts, host, cause, group)
             if cause.cured_by:
-                yield _with_renewal(facts, problem, host, found, group)
+                yield _with_renewal(facts, problem, host, certificates, group)
             else:
                 yield _with_reissue(facts, problem, host, group)
 
@@ -80,8 +87,8 @@ def _can_stop_service(flaw: Flaw) -> bool:
     return flaw.cause is not causes.EXPIRES_SOON
 
 
-def _problem(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw]) -> Problem:
-    failing = [flaw for flaw in group if _can_stop_service(flaw) and _fails(facts, host, flaw.file)]
+def _report_flaws(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw]) -> Problem:
+    failing = [flaw for flaw in group if _can_stop_service(flaw) and _is_user_failing(facts, host, flaw.file)]
     first = (failing or group)[0]
     if first.cause in OF_DATES:
         first = min(group, key=lambda flaw: (flaw.file.kind is not Kind.AUTHORITY, flaw.file.not_after))
@@ -97,34 +104,36 @@ def _problem(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw])
         do = f"mend {listed(others)} in the same way as {posixpath.basename(first.path)}: {do}"
     if cause is causes.EXPIRES_SOON and first.file.kind is not Kind.AUTHORITY and isinstance(host.place, Node):
         do = cause.remedy
-    follows = (one for flaw in failing for one in _FOLLOWS[flaw.file.service])
+    effects = (effect for flaw in failing for effect in _EFFECTS_BY_SERVICE[flaw.file.service])
     return cause.seen(
         host.name,
         evidence,
         service=first.file.service,
         remedy=do,
-        severity=Severity.FAULT if failing or cause in _CERTAIN else Severity.RISK,
-        prevents=frozenset(need for flaw in group for need in _prevented(cause, flaw, fails=flaw in failing)),
-        explains=tuple(dict.fromkeys((*cause.explains, *follows))),
+        severity=Severity.FAULT if failing or cause in _ALWAYS_FAULTS else Severity.RISK,
+        prevents=frozenset(
+            need for flaw in group for need in _find_prevented_needs(cause, flaw, fails=flaw in failing)
+        ),
+        explains=tuple(dict.fromkeys((*cause.explains, *effects))),
         details={"paths": listed(paths)},
         margin=first.file.not_after if first.cause in OF_DATES else 0,
     )
 
 
 def _with_renewal(
-    facts: Facts, problem: Problem, host: HostFacts, found: Certificates, group: Sequence[Flaw]
+    facts: Facts, problem: Problem, host: HostFacts, certificates: Certificates, group: Sequence[Flaw]
 ) -> Problem:
     """Return the problem with the cure that a repair has for it. None renews a worker's certificate."""
     if not isinstance(host.place, Node):
         return replace(problem, cured_by=())
-    units = {one.name for one in host.services.services if one.is_unit} if host.services else set()
+    units = {service.name for service in host.services.services if service.is_unit} if host.services else set()
     # With its key, an etcd starts at once. So one with wrong data is left to a person.
     is_left_to_person = _has_wrong_data(facts, host) or units or not host.place.is_api_host
     if problem.cause is causes.KEY_LOST and is_left_to_person:
         return replace(problem, cured_by=(), prevents=frozenset({Need.START_ETCD}))
     lacks_kubeadm = API_SERVER in units or (facts.etcd and facts.etcd.setup != BY_KUBEADM)
-    if found.not_renewable or lacks_kubeadm or any(flaw.file.kind is Kind.AUTHORITY for flaw in group):
-        why = f" ({'; '.join(found.not_renewable)})" if found.not_renewable else ""
+    if certificates.not_renewable or lacks_kubeadm or any(flaw.file.kind is Kind.AUTHORITY for flaw in group):
+        why = f" ({'; '.join(certificates.not_renewable)})" if certificates.not_renewable else ""
         return replace(problem, remedy=problem.remedy + why, details={**problem.details, causes.BY_HAND: "true"})
     return replace(problem, remedy=problem.cause.remedy)
 
@@ -132,9 +141,9 @@ def _with_renewal(
 def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequence[Flaw]) -> Problem:
     """Mark a problem that new pairs would end. They are its cure only where no right file can have been mislaid."""
     node = host.place
-    hosts = {one.name: one.certificates for one in facts.hosts if one.certificates}
-    of_pairs = problem.cause in _OF_PAIRS and all(flaw.file.role in _REISSUED for flaw in group)
-    if not (isinstance(node, Node) and (of_pairs or problem.cause is causes.OTHER_CA)):
+    hosts = {other.name: other.certificates for other in facts.hosts if other.certificates}
+    concerns_key_pairs = problem.cause in _KEY_PAIR_CAUSES and all(flaw.file.role in _REISSUED_ROLES for flaw in group)
+    if not (isinstance(node, Node) and (concerns_key_pairs or problem.cause is causes.OTHER_CA)):
         return problem
     api = host.services.of(API_SERVER) if host.services else None
     if (api and api.is_unit) or any(reissuing.obstacles(node, reissuing.donors_for(node, hosts), hosts)):
@@ -144,8 +153,8 @@ def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequen
         return problem
     problem = replace(problem, details={**problem.details, causes.REISSUABLE: "true"})
     # Names also look wrong if the settings have an address that is not the host's.
-    is_at_home = host.machine and (node.address in host.machine.addresses or not parse_ip_address(node.address))
-    if problem.is_fault and problem.cause in (causes.WRONG_NAMES, causes.OTHER_CA) and is_at_home:
+    has_its_address = host.machine and (node.address in host.machine.addresses or not parse_ip_address(node.address))
+    if problem.is_fault and problem.cause in (causes.WRONG_NAMES, causes.OTHER_CA) and has_its_address:
         remedy = f"give {host.name} new certificates from the cluster's CAs, with the repair `reissueCertificates`"
         return replace(problem, cured_by=(Cure.REISSUE,), remedy=remedy)
     return problem
@@ -156,7 +165,7 @@ def _has_wrong_data(facts: Facts, host: HostFacts) -> bool:
     return any(member.name == host.name and member.has_wrong_data for member in members)
 
 
-def _prevented(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[Need]:
+def _find_prevented_needs(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[Need]:
     """Yield what a flaw prevents. One that a renewal cures only has to come first."""
     file = flaw.file
     if cause.cured_by or not _can_stop_service(flaw):
@@ -177,7 +186,7 @@ def _prevented(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[Need]:
         yield Need.REACH_PEERS
 
 
-def _fails(facts: Facts, host: HostFacts, file: Credential) -> bool:
+def _is_user_failing(facts: Facts, host: HostFacts, file: Credential) -> bool:
     """Return True if what uses the file does not work."""
     routes = host.routes.direct if host.routes else ()
     if file.service == ETCD:
@@ -187,72 +196,72 @@ def _fails(facts: Facts, host: HostFacts, file: Credential) -> bool:
         has_ended = host.kubelet and (host.kubelet.daemon.failure or not host.kubelet.daemon.is_active)
         return bool(is_down or has_ended)
     if file.service in CONTROLLERS:
-        is_stale = any(one.lease is Pulse.STALE for one in facts.nodes.leaders if one.service == file.service)
+        is_stale = any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders if leader.service == file.service)
         return is_stale or bool(host.services and file.service in host.services.stopped)
     is_refused = bool(host.api and host.api.admin_error)
     if file.service == API_SERVER:
         return is_refused or not (host.api and host.api.ready)
-    is_unusable = bool(file.lost or file.unreadable) or any(one.error for one in routes if one.path == file.path)
+    is_unusable = bool(file.lost or file.unreadable) or any(route.error for route in routes if route.path == file.path)
     return (file.needed and is_unusable) or (file.role == roles.ADMIN and is_refused)
 
 
 @Analyzer
 def shared_files(facts: Facts) -> Iterator[Problem]:
     """Compare the CAs and the key for tokens across the hosts. A host that serves other data is no judge."""
-    found = {host.name: host.certificates for host in facts.hosts if host.certificates}
-    members = [m for m in facts.etcd.members if not m.broken] if facts.etcd else []
-    of_etcd = [m.name for m in members if m.serves] or [m.name for m in members]
-    broken = {m.name for m in facts.etcd.broken} if facts.etcd else set()
-    of_api = [host.name for host in facts.hosts if host.api and host.name not in broken]
+    certificates = {host.name: host.certificates for host in facts.hosts if host.certificates}
+    members = [member for member in facts.etcd.members if not member.broken] if facts.etcd else []
+    etcd_judges = [member.name for member in members if member.serves] or [member.name for member in members]
+    broken = {member.name for member in facts.etcd.broken} if facts.etcd else set()
+    api_judges = [host.name for host in facts.hosts if host.api and host.name not in broken]
     for host in facts.hosts:
         groups: dict[Cause, list[Flaw]] = {}
         for role in SHARED:
-            file = shared(found, role).get(host.name)
-            judges = of_etcd if role in (roles.PEER_CA, roles.ETCD_CA) else of_api
-            if not file or host.name not in strangers(found, role, judges):
+            file = shared(certificates, role).get(host.name)
+            judges = etcd_judges if role in (roles.PEER_CA, roles.ETCD_CA) else api_judges
+            if not file or host.name not in strangers(certificates, role, judges):
                 continue
             flaw = Flaw(causes.OTHER_CA, file, file.path, "is another CA than the other hosts have")
             if role == roles.TOKEN_KEY:
-                says = f"and {file.path} differ from the other hosts', so the tokens of service accounts fail"
-                flaw = Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, says)
+                description = f"and {file.path} differ from the other hosts', so the tokens of service accounts fail"
+                flaw = Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, description)
             groups.setdefault(flaw.cause, []).append(flaw)
         for cause, group in groups.items():
-            yield _with_reissue(facts, _problem(facts, host, cause, group), host, group)
+            yield _with_reissue(facts, _report_flaws(facts, host, cause, group), host, group)
 
 
 @Analyzer
 def own_kubeconfig(facts: Facts) -> Iterator[Problem | NotChecked]:
     """A stale file is a fault for the login itself. A stock control plane has none, so its lack is only mentioned."""
     hosts = [(host, host.certificates) for host in facts.hosts if host.certificates and host.certificates.of(PERSONAL)]
-    for host, found in hosts:
-        admin = found.of(ADMIN)
-        of_login = found.of(PERSONAL)
-        for file in (one for one in found.files if one.role == PERSONAL and one.exists):
-            if admin and (says := _stale(host, found, file, admin)):
+    for host, certificates in hosts:
+        admin = certificates.of(ADMIN)
+        login_file = certificates.of(PERSONAL)
+        for file in (candidate for candidate in certificates.files if candidate.role == PERSONAL and candidate.exists):
+            if admin and (description := _explain_staleness(host, certificates, file, admin)):
                 yield KUBECONFIG_STALE.seen(
                     host.name,
-                    f"{file.path} on {host.name} {says}, so kubectl fails with it",
+                    f"{file.path} on {host.name} {description}, so kubectl fails with it",
                     remedy=f"on {host.name}, move {file.path} aside, and copy {admin.path} there for the same owner",
-                    severity=Severity.FAULT if file == of_login else Severity.RISK,
+                    severity=Severity.FAULT if file == login_file else Severity.RISK,
                 )
-    login_files = (found.of(PERSONAL) for _, found in hosts)
+    login_files = (certificates.of(PERSONAL) for _, certificates in hosts)
     if hosts and not any(file and file.exists for file in login_files):
         why = "your own kubeconfig: the login has no ~/.kube/config, so a plain kubectl there asks localhost:8080"
         yield NotChecked("own-kubeconfig", "", why)
 
 
-def _stale(host: HostFacts, found: Certificates, file: Credential, admin: Credential) -> str:
+def _explain_staleness(host: HostFacts, certificates: Certificates, file: Credential, admin: Credential) -> str:
     """Return what is wrong with the file; "" if it works, is for another cluster, or is just like the admin's."""
     same_ca = not set(file.public_keys).isdisjoint(admin.public_keys)
     if not (file.unreadable or same_ca or (file.server and file.server == admin.server)):
         return ""
     if (file.fingerprint, file.server, file.public_keys) == (admin.fingerprint, admin.server, admin.public_keys):
         return ""
-    said = [flaw.says for flaw in flaws(found) if flaw.file == file and flaw.cause is not EXPIRES_SOON]
+    reasons = [flaw.says for flaw in flaws(certificates) if flaw.file == file and flaw.cause is not EXPIRES_SOON]
     if host.routes and host.api and host.api.ready and not host.api.admin_error:
-        failed = (one for one in host.routes.direct if one.path == file.path and one.error)
-        said += [f"names the server {one.server} ({one.error})" for one in failed]
-    return next(iter(said), "")
+        failed = (route for route in host.routes.direct if route.path == file.path and route.error)
+        reasons += [f"names the server {route.server} ({route.error})" for route in failed]
+    return next(iter(reasons), "")
 
 
 @Analyzer

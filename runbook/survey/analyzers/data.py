@@ -39,64 +39,70 @@ OLD = timedelta(days=2)
 @Analyzer
 def unusable_data(facts: Facts) -> Iterator[Problem]:
     """Yield the members whose data must not be used again."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    remedy = causes.REPLACE_IT if c.viable else "restore the best data that is left"
-    if c.viable and not c.quorum:
+    remedy = causes.REPLACE_IT if cluster.viable else "restore the best data that is left"
+    if cluster.viable and not cluster.quorum:
         remedy = "replace that member once the others serve; restore only if their data is lost too"
-    elif not c.viable and any(m.silent and not m.broken for m in c.members):
+    elif not cluster.viable and any(member.silent and not member.broken for member in cluster.members):
         remedy = "first let triage read the other hosts; then restore the best data that is left"
-    for m in c.broken:
-        cause, says = _unusable(m, process_of(facts, m.name))
-        yield cause.seen(m.name, says, service=ETCD, remedy=remedy)
+    for member in cluster.broken:
+        cause, evidence = _explain_unusable(member, process_of(facts, member.name))
+        yield cause.seen(member.name, evidence, service=ETCD, remedy=remedy)
 
 
-def _unusable(m: Member, process: Process) -> tuple[Cause, str]:
+def _explain_unusable(member: Member, process: Process) -> tuple[Cause, str]:
     """Return why a broken member's data must not be used again, with a sentence."""
-    if not m.started:
-        says = f"the member {m.name} ({listed(m.node.peer_urls)}) was added, but has never started"
-        return causes.NEVER_STARTED, says
-    if process.lacks_settings and m.data is Data.MISSING:
+    if not member.started:
+        evidence = f"the member {member.name} ({listed(member.node.peer_urls)}) was added, but has never started"
+        return causes.NEVER_STARTED, evidence
+    if process.lacks_settings and member.data is Data.MISSING:
         if process.unit:
             lost = "a systemd service that can start,"
         elif process.was_reset:
             lost = "all files of kubeadm, as after `kubeadm reset`,"
         else:
             lost = "its manifests"
-        return causes.HOST_RESET, f"{m.name} answers, but has lost {lost} and its data"
-    if m.fault == COPIED:
-        return causes.COPY, f"etcd on {m.name} can only start under another member's ID: {m.why}"
-    cause, state = _STATES.get(m.data, (causes.DIFFERS, "has other data than the majority"))
-    if m.fault == EMPTIED:
+        return causes.HOST_RESET, f"{member.name} answers, but has lost {lost} and its data"
+    if member.fault == COPIED:
+        return causes.COPY, f"etcd on {member.name} can only start under another member's ID: {member.why}"
+    cause, state = _STATES.get(member.data, (causes.DIFFERS, "has other data than the majority"))
+    if member.fault == EMPTIED:
         state += ": its database is empty"
-    elif m.data is Data.DAMAGED and m.why:
-        state += f" ({m.why})"
-    return cause, f"{m.name} {state}"
+    elif member.data is Data.DAMAGED and member.why:
+        state += f" ({member.why})"
+    return cause, f"{member.name} {state}"
 
 
 @Analyzer
 def renamed_members(facts: Facts) -> Iterator[Problem]:
     """Yield the hosts whose name is in the member list twice. A repair could not tell which of the two to remove."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    called = {entry.id: entry.name for entry in c.roster}
-    for m, copy in permutations(c.members, 2):
-        if m.serves and copy.broken and called.get(m.id) == called.get(copy.id) == copy.name:
-            remedy = f"keep etcd on {copy.name} stopped; then restart it on {m.name}, which lists its own name again"
-            if len([one for one in c.voting if one.serves]) <= c.majority:
+    names_by_id = {entry.id: entry.name for entry in cluster.roster}
+    for member, copy in permutations(cluster.members, 2):
+        if member.serves and copy.broken and names_by_id.get(member.id) == names_by_id.get(copy.id) == copy.name:
+            remedy = (
+                f"keep etcd on {copy.name} stopped; then restart it on {member.name}, which lists its own name again"
+            )
+            if len([voter for voter in cluster.voting if voter.serves]) <= cluster.majority:
                 remedy += "; that interrupts the API for up to a minute"
-            says = f"etcd lists the member on {m.name} as {copy.name}, as after a start of {copy.name} on its data"
-            yield causes.RENAMED.seen(copy.name, says, remedy=remedy, steps=_stop_and_restart(facts, copy, m))
+            evidence = (
+                f"etcd lists the member on {member.name} as {copy.name}, as after a start of {copy.name} on its data"
+            )
+            yield causes.RENAMED.seen(
+                copy.name, evidence, remedy=remedy, steps=_steps_to_stop_and_restart(facts, copy, member)
+            )
 
 
-def _stop_and_restart(facts: Facts, copy: Member, original: Member) -> tuple[NextStep, ...]:
+def _steps_to_stop_and_restart(facts: Facts, copy: Member, original: Member) -> tuple[NextStep, ...]:
     stop = process_of(facts, copy.name).halt
-    own = process_of(facts, original.name)
-    restart = (*own.halt, f"systemctl start {shlex.quote(own.unit or KUBELET)}")
+    process = process_of(facts, original.name)
+    restart = (*process.halt, f"systemctl start {shlex.quote(process.unit or KUBELET)}")
     steps = ((copy, stop, "stops"), (original, restart, "restarts"))
     return tuple(
-        NextStep(ssh_command(m.node, "sh", "-c", "; ".join(lines)), f"{does} etcd on {m.name}")
-        for m, lines, does in steps
+        NextStep(ssh_command(member.node, "sh", "-c", "; ".join(lines)), f"{action} etcd on {member.name}")
+        for member, lines, action in steps
         if lines
     )
 
@@ -104,25 +110,27 @@ def _stop_and_restart(facts: Facts, copy: Member, original: Member) -> tuple[Nex
 @Analyzer
 def data_at_stake(facts: Facts) -> Iterator[Problem]:
     """Yield the data that a repair or a restore would pass over: it is elsewhere, or only a former member has it."""
-    for m in facts.etcd.members if facts.etcd else ():
-        if one := m.unexamined:
-            steps = (NextStep(one.command, one.does),) if one.command else ()
-            remedy = f"begin with the command that {one.does}; {one.remedy}" if steps else one.remedy
-            yield causes.ELSEWHERE.get(one.id, causes.UNEXAMINED).seen(m.name, one.says, remedy=remedy, steps=steps)
-        if m.misplaced:
-            yield causes.MISPLACED.seen(m.name, m.misplaced)
-        if m.own_writes:
-            yield causes.OWN_WRITES.seen(m.name, m.own_writes.says, remedy=m.own_writes.remedy)
+    for member in facts.etcd.members if facts.etcd else ():
+        if advice := member.unexamined:
+            steps = (NextStep(advice.command, advice.does),) if advice.command else ()
+            remedy = f"begin with the command that {advice.does}; {advice.remedy}" if steps else advice.remedy
+            yield causes.ELSEWHERE.get(advice.id, causes.UNEXAMINED).seen(
+                member.name, advice.says, remedy=remedy, steps=steps
+            )
+        if member.misplaced:
+            yield causes.MISPLACED.seen(member.name, member.misplaced)
+        if member.own_writes:
+            yield causes.OWN_WRITES.seen(member.name, member.own_writes.says, remedy=member.own_writes.remedy)
 
 
 @Analyzer
 def lacking_writes(facts: Facts) -> Iterator[Problem]:
     """Yield what the data or the log of a viable cluster lacks."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    if c.unexplained and not c.needs_restore:
-        yield causes.WENT_BACK.seen("", f"the members lack writes that are in {some(c.unexplained, 1)}")
-    if c.log_lacks_writes and c.sound and not c.cannot_grow:
+    if cluster.unexplained and not cluster.needs_restore:
+        yield causes.WENT_BACK.seen("", f"the members lack writes that are in {some(cluster.unexplained, 1)}")
+    if cluster.log_lacks_writes and cluster.sound and not cluster.cannot_grow:
         saw = "etcd's log lacks writes of its database, as after --force-new-cluster, so a new member would lack them"
         yield causes.LOG_LACKS_WRITES.seen("", saw)
 
@@ -130,58 +138,56 @@ def lacking_writes(facts: Facts) -> Iterator[Problem]:
 @Analyzer
 def doubts(facts: Facts) -> Iterator[Problem]:
     """Yield why it is unknown which data is the cluster's."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    if c.disputed:
-        hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
-        says = f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}"
-        yield causes.HASHES_DIFFER.seen("", says)
-    if c.last_history:
-        says = (
-            f"the disks have several histories, and only that of {listed(c.last_history.hosts)} has a usable database"
-        )
-        yield causes.OTHER_HISTORIES_LOST.seen("", says)
-    elif c.dispute:
-        rivals = " or that of ".join(listed(history) for history in c.histories)
+    if cluster.disputed:
+        hashes = listed(f"{member.name} has {member.hash}" for member in cluster.members if member.hash is not None)
+        evidence = f"the members' hashes differ at revision {cluster.compared}, and no majority agrees: {hashes}"
+        yield causes.HASHES_DIFFER.seen("", evidence)
+    if cluster.last_history:
+        evidence = f"the disks have several histories, and only that of {listed(cluster.last_history.hosts)} has a usable database"
+        yield causes.OTHER_HISTORIES_LOST.seen("", evidence)
+    elif cluster.dispute:
+        rivals = " or that of ".join(listed(history) for history in cluster.histories)
         remedy = f"do not start or replace any member; decide which data is right: that of {rivals}"
         yield causes.HISTORIES_COMPETE.seen(
-            "", f"split brain: {c.dispute}; nothing shows which data is right", remedy=remedy
+            "", f"split brain: {cluster.dispute}; nothing shows which data is right", remedy=remedy
         )
-    elif why := _may_be_empty(c):
+    elif why := _explain_empty_start(cluster):
         compare = "add --snapshot with any backup of this cluster: it shows whether this is the same cluster"
-        says = f"the cluster may have started empty: {why}"
-        yield causes.MAY_BE_EMPTY.seen("", says, remedy="" if c.snapshot.url else compare)
+        evidence = f"the cluster may have started empty: {why}"
+        yield causes.MAY_BE_EMPTY.seen("", evidence, remedy="" if cluster.snapshot.url else compare)
 
 
-def _may_be_empty(c: Cluster) -> str:
+def _explain_empty_start(cluster: Cluster) -> str:
     """Return why the cluster that serves may have started empty; "" if nothing suggests that."""
-    behind = (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0)
-    if behind and c.unconfigured:
-        return f"it has no {c.setup.name}, and is behind the snapshot"
-    if behind and c.quorum and c.setup != BY_KUBEADM:
+    is_behind = (cluster.snapshot.revision or 0) > max((member.revision for member in cluster.members), default=0)
+    if is_behind and cluster.unconfigured:
+        return f"it has no {cluster.setup.name}, and is behind the snapshot"
+    if is_behind and cluster.quorum and cluster.setup != BY_KUBEADM:
         return "it is behind the snapshot"
-    return f"it has never had a {c.setup.name}" if c.quorum and c.began_empty else ""
+    return f"it has never had a {cluster.setup.name}" if cluster.quorum and cluster.began_empty else ""
 
 
 @Analyzer
 def needed_objects(facts: Facts) -> Iterator[Problem]:
     """Yield the deletions that are faults."""
-    for one in facts.etcd.deletions if facts.etcd else ():
-        if one.is_fault:
-            what = "the ConfigMap kubeadm-config" if one.key else f"the namespace {one.namespace}"
-            when = one.time or f"revision {one.revision}"
+    for deletion in facts.etcd.deletions if facts.etcd else ():
+        if deletion.is_fault:
+            what = "the ConfigMap kubeadm-config" if deletion.key else f"the namespace {deletion.namespace}"
+            when = deletion.time or f"revision {deletion.revision}"
             yield causes.NEEDED_OBJECT_DELETED.seen("", f"{what} was deleted at about {when}")
 
 
-def _is_left_over(cluster: Cluster, rested: float) -> bool:
+def _is_left_over(cluster: Cluster, idle_seconds: float) -> bool:
     """Return True if a database that has rested for so many seconds is probably from before a restore.
 
     An outage can last for days. So during the first month, newer data must be known.
     """
     store = cluster.snapshot.store
-    has_later_backup = bool(store and store.newest and (store.listed - store.newest).total_seconds() < rested)
-    has_data = not cluster.began_empty and any(m.data is Data.INTACT for m in cluster.members)
-    return rested > (_DAY if has_later_backup or has_data else 30 * _DAY)
+    has_later_backup = bool(store and store.newest and (store.listed - store.newest).total_seconds() < idle_seconds)
+    has_data = not cluster.began_empty and any(member.data is Data.INTACT for member in cluster.members)
+    return idle_seconds > (_DAY if has_later_backup or has_data else 30 * _DAY)
 
 
 @Analyzer
@@ -190,20 +196,20 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
     if not (cluster := facts.etcd):
         return
     lacking = {
-        m.name: m.node.paths.data_dir
-        for m in cluster.members
-        if not m.unexamined and (m.data in (Data.MISSING, Data.EMPTY) or cluster.began_empty)
+        member.name: member.node.paths.data_dir
+        for member in cluster.members
+        if not member.unexamined and (member.data in (Data.MISSING, Data.EMPTY) or cluster.began_empty)
     }
     for view in services(facts):
-        own = view.service
+        service = view.service
         host = view.host
         former = host.disks.former if host.disks else None
-        if own.name != ETCD or host.name not in lacking or not former:
+        if service.name != ETCD or host.name not in lacking or not former:
             continue
-        setting = f"the hostPath of etcd's data in {own.origin}"
-        if own.is_unit:
+        setting = f"the hostPath of etcd's data in {service.origin}"
+        if service.is_unit:
             setting = str(process_of(facts, host.name).place_of("data-dir"))
-        says = (
+        evidence = (
             f"{setting} on {host.name} is {lacking[host.name]}, which lacks the cluster's data; "
             f"{former.directory} has a database of {size(former.size)}, last written {duration(former.ago)} ago"
         )
@@ -211,15 +217,15 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
             f"set {setting} on {host.name} back to {former.directory}, and then restart the API "
             "server; if that data is outdated, rename its directory instead"
         )
-        found = replace(view.fault(DATA_DIRECTORY_CHANGED, says, remedy), steps=())
-        members_with_data = [m for m in cluster.sound if m.name not in lacking]
+        problem = replace(view.fault(DATA_DIRECTORY_CHANGED, evidence, remedy), steps=())
+        members_with_data = [member for member in cluster.sound if member.name not in lacking]
         if len(members_with_data) >= cluster.majority:
-            if not any(m.name == host.name and m.id and m.started for m in cluster.members):
+            if not any(member.name == host.name and member.id and member.started for member in cluster.members):
                 continue  # that database is of a member that was removed
-            found = replace(found, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
+            problem = replace(problem, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
         if _is_left_over(cluster, former.ago):
-            found = replace(found, severity=Severity.RISK, prevents=frozenset(), cured_by=())
-        yield found
+            problem = replace(problem, severity=Severity.RISK, prevents=frozenset(), cured_by=())
+        yield problem
 
 
 @Analyzer

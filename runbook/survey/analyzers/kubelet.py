@@ -25,13 +25,13 @@ from runbook.survey.facts.certificates import KUBELET_CLIENT, KUBELET_CONFIG
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME, Daemon, Kubelet
 from runbook.survey.service_view import log_of_unit
 
-_STARTS = {ETCD: Need.START_ETCD, API_SERVER: Need.START_API}
+_NEED_BY_POD = {ETCD: Need.START_ETCD, API_SERVER: Need.START_API}
 _ASKS_AGAIN = 16 * 60
 """Seconds. A kubelet waits 15 minutes for a new certificate, logs an error, and asks again."""
 
 
 def _pods(host: HostFacts) -> list[Service]:
-    return [one for one in host.services.services if not one.is_unit] if host.services else []
+    return [service for service in host.services.services if not service.is_unit] if host.services else []
 
 
 def _kubelets(facts: Facts) -> Iterator[tuple[HostFacts, Kubelet]]:
@@ -48,68 +48,74 @@ def _consequences(host: HostFacts, *ids: str) -> tuple[str, ...]:
     return ids if host.services else (*ids, "workers-not-ready")
 
 
-def _problem(host: HostFacts, cause: Cause, says: str, unit: str = KUBELET) -> Problem:
+def _report_host_fault(host: HostFacts, cause: Cause, evidence: str, unit: str = KUBELET) -> Problem:
     """Return a problem with which no pod starts on this host."""
     return cause.seen(
         host.name,
-        says,
+        evidence,
         service=KUBELET if unit == KUBELET else RUNTIME,
         remedy=f"on {host.name}, {cause.remedy}",
-        prevents=frozenset(_STARTS[pod.name] for pod in _pods(host) if pod.name in _STARTS),
+        prevents=frozenset(_NEED_BY_POD[pod.name] for pod in _pods(host) if pod.name in _NEED_BY_POD),
         steps=(log_of_unit(host, unit),),
         explains=_consequences(host, *cause.explains, *OF_KUBELET),
     )
 
 
-def _stopped(host: HostFacts, unit: str, why: str = "") -> Problem:
+def _report_stopped(host: HostFacts, unit: str, why: str = "") -> Problem:
     what = KUBELET if unit == KUBELET else f"{RUNTIME} {unit}".strip()
-    found = _problem(host, causes.SERVICE_STOPPED, f"the {what} is stopped on {host.name}{why}", unit)
+    problem = _report_host_fault(host, causes.SERVICE_STOPPED, f"the {what} is stopped on {host.name}{why}", unit)
     steps = (NextStep(ssh_command(host.place, "systemctl", "start", unit), f"starts {unit} on {host.name}"),)
     # On a control plane, a start by hand might also start an etcd that has lost its data.
     return replace(
-        found, prevents=frozenset(), remedy=f"start the {what} on {host.name}", steps=() if host.services else steps
+        problem, prevents=frozenset(), remedy=f"start the {what} on {host.name}", steps=() if host.services else steps
     )
 
 
-def _of_daemon(host: HostFacts, daemon: Daemon, otherwise: Cause) -> Problem | None:
+def _judge_daemon(host: HostFacts, daemon: Daemon, fallback: Cause) -> Problem | None:
     unit = daemon.unit
     if daemon.frozen:
-        return _problem(host, causes.PROCESS_FROZEN, f"{unit} on {host.name} is suspended, as by SIGSTOP", unit)
+        return _report_host_fault(
+            host, causes.PROCESS_FROZEN, f"{unit} on {host.name} is suspended, as by SIGSTOP", unit
+        )
     if daemon.is_active:
         return None
     if daemon.load != "loaded":
-        return _problem(host, causes.SERVICE_UNUSABLE, f"{unit}.service on {host.name} is {daemon.load}", unit)
+        return _report_host_fault(
+            host, causes.SERVICE_UNUSABLE, f"{unit}.service on {host.name} is {daemon.load}", unit
+        )
     if not daemon.failure:
-        return _stopped(host, unit, ", and is disabled" if daemon.at_boot == "disabled" else "")
+        return _report_stopped(host, unit, ", and is disabled" if daemon.at_boot == "disabled" else "")
     last = daemon.last_words[-1:] or (daemon.failure,)
-    found = logs.first((*last, daemon.failure), Log.DAEMON) or logs.Match(otherwise, logs.quoted(last[0]))
-    if found.cause in (NO_SPACE, otherwise) and host.disks and any(disk.is_full for disk in host.disks.disks):
-        return _stopped(host, unit, f": {found.line}").quoting(found.line)
-    often = f" ({plural(daemon.restarts, 'restart')})" if daemon.restarts else ""
-    words = logs.with_reason(found.line, daemon.last_words)
-    return _problem(host, found.cause, f"{unit} on {host.name} ends at each start{often}: {words}", unit).quoting(words)
+    match = logs.first((*last, daemon.failure), Log.DAEMON) or logs.Match(fallback, logs.quoted(last[0]))
+    if match.cause in (NO_SPACE, fallback) and host.disks and any(disk.is_full for disk in host.disks.disks):
+        return _report_stopped(host, unit, f": {match.line}").quoting(match.line)
+    restarts = f" ({plural(daemon.restarts, 'restart')})" if daemon.restarts else ""
+    words = logs.with_reason(match.line, daemon.last_words)
+    return _report_host_fault(
+        host, match.cause, f"{unit} on {host.name} ends at each start{restarts}: {words}", unit
+    ).quoting(words)
 
 
-def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | None:
+def _judge_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | None:
     """Return why the runtime does not answer. An error of crictl alone is no fault: its settings may be wrong."""
     runtime = kubelet.runtime
     error = host.services.runtime_error if host.services else ""
     if not error and any(pod.age is not None or pod.exit for pod in _pods(host)):
         return None  # it has answered, whatever its unit is called
-    if runtime and (found := _of_daemon(host, runtime, causes.RUNTIME_FAILS)):
-        return found
+    if runtime and (problem := _judge_daemon(host, runtime, causes.RUNTIME_FAILS)):
+        return problem
     if not error:
         return None
     if not runtime:
-        return _stopped(host, "", f": {logs.quoted(error)}").quoting(logs.quoted(error))
-    said = logs.first([error], Log.DAEMON)
-    if not said or said.cause is not causes.RUNTIME_WITHOUT_CRI:
-        said = logs.first([*kubelet.current, *kubelet.daemon.last_words[-1:]], Log.KUBELET)
-    if said and said.cause in (causes.RUNTIME_WITHOUT_CRI, causes.RUNTIME_UNREACHABLE):
-        says = f"{runtime.unit} runs on {host.name}, but does not serve the kubelet: {said.line}"
+        return _report_stopped(host, "", f": {logs.quoted(error)}").quoting(logs.quoted(error))
+    match = logs.first([error], Log.DAEMON)
+    if not match or match.cause is not causes.RUNTIME_WITHOUT_CRI:
+        match = logs.first([*kubelet.current, *kubelet.daemon.last_words[-1:]], Log.KUBELET)
+    if match and match.cause in (causes.RUNTIME_WITHOUT_CRI, causes.RUNTIME_UNREACHABLE):
+        evidence = f"{runtime.unit} runs on {host.name}, but does not serve the kubelet: {match.line}"
         if kubelet.plugin_errors:  # the later plugins fail for lack of the first
-            says += f"; at its start it logged: {logs.quoted(kubelet.plugin_errors[0])}"
-        return _problem(host, said.cause, says, runtime.unit).quoting(said.line)
+            evidence += f"; at its start it logged: {logs.quoted(kubelet.plugin_errors[0])}"
+        return _report_host_fault(host, match.cause, evidence, runtime.unit).quoting(match.line)
     return NotChecked("containers", host.name, f"the containers on {host.name}: crictl fails: {logs.quoted(error)}")
 
 
@@ -118,30 +124,30 @@ def daemons(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield why a runtime or a kubelet does not run, and what would keep the kubelet from starting."""
     effects_of_runtime = (causes.KUBELET_FAILS, causes.RUNTIME_UNREACHABLE, causes.RUNTIME_WITHOUT_CRI)
     for host, kubelet in _kubelets(facts):
-        if runtime_finding := _of_runtime(host, kubelet):
+        if runtime_finding := _judge_runtime(host, kubelet):
             yield runtime_finding
         runtime_fails = isinstance(runtime_finding, Problem)
-        problem = _of_daemon(host, kubelet.daemon, causes.KUBELET_FAILS)
+        problem = _judge_daemon(host, kubelet.daemon, causes.KUBELET_FAILS)
         if problem and kubelet.daemon.failure and _was_reset(host):
-            problem = _stopped(host, KUBELET)
+            problem = _report_stopped(host, KUBELET)
         if problem and not (runtime_fails and problem.cause in effects_of_runtime):
-            yield _as_consequence(host, problem)
+            yield _blame_expired_certificate(host, problem)
         if not problem and not runtime_fails:
-            yield from _complaints(facts, host, kubelet)
+            yield from _judge_complaints(facts, host, kubelet)
         if _was_reset(host):
             continue
-        for cause, evidence in _at_next_start(host, kubelet):
+        for cause, evidence in _find_start_obstacles(host, kubelet):
             if not problem:
-                yield replace(_problem(host, cause, evidence), severity=Severity.RISK, steps=())
+                yield replace(_report_host_fault(host, cause, evidence), severity=Severity.RISK, steps=())
             elif cause is not problem.cause:
-                yield _problem(host, cause, evidence)
+                yield _report_host_fault(host, cause, evidence)
 
 
-def _as_consequence(host: HostFacts, problem: Problem) -> Problem:
+def _blame_expired_certificate(host: HostFacts, problem: Problem) -> Problem:
     """With an expired certificate, the kubelet's last words mislead: they ask for a file that only a new Node has."""
     is_vague = problem.cause in (causes.KUBELET_CREDENTIALS, causes.KUBELET_FAILS)
     if is_vague and _has_expired_kubelet_certificate(host):
-        return replace(_problem(host, causes.KUBELET_FAILS, problem.evidence), prevents=frozenset())
+        return replace(_report_host_fault(host, causes.KUBELET_FAILS, problem.evidence), prevents=frozenset())
     return problem
 
 
@@ -152,38 +158,38 @@ def _has_expired_kubelet_certificate(host: HostFacts) -> bool:
     return not paths.isdisjoint(host.certificates.expired)
 
 
-def _at_next_start(host: HostFacts, kubelet: Kubelet) -> Iterator[tuple[Cause, str]]:
-    says = f"the kubelet on {host.name} would not start"
+def _find_start_obstacles(host: HostFacts, kubelet: Kubelet) -> Iterator[tuple[Cause, str]]:
+    evidence = f"the kubelet on {host.name} would not start"
     if kubelet.config_error:
-        yield causes.KUBELET_CONFIG, f"{says} with {kubelet.config_file}: {kubelet.config_error}"
+        yield causes.KUBELET_CONFIG, f"{evidence} with {kubelet.config_file}: {kubelet.config_error}"
     if kubelet.refuses_swap and kubelet.version and host.machine and host.machine.swap_on:
-        yield causes.SWAP_ON, f"{says}, because swap is on: {listed(host.machine.swap_on)}"
+        yield causes.SWAP_ON, f"{evidence}, because swap is on: {listed(host.machine.swap_on)}"
 
 
-def _complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Problem]:
+def _judge_complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Problem]:
     """Every kubelet logs errors. They count only while its Node is down, or a pod is not started."""
-    down = next((node for node in facts.nodes.nodes if node.host == host.name and node.is_down), None)
+    failing_node = next((node for node in facts.nodes.nodes if node.host == host.name and node.is_down), None)
     lacks_pod = any(pod.configured and not pod.running for pod in _pods(host))
     lines = kubelet.current
-    for found in logs.search(lines, Log.KUBELET):
-        if found.cause is HOSTNAME_CHANGED:
-            yield _other_name(facts, host, kubelet, found.line)
-        elif down or (lacks_pod and found.cause.prevents):
-            says = f"the kubelet on {host.name} says: {found.line}"
-            problem = _problem(host, found.cause, says).quoting(found.line)
+    for match in logs.search(lines, Log.KUBELET):
+        if match.cause is HOSTNAME_CHANGED:
+            yield _report_name_mismatch(facts, host, kubelet, match.line)
+        elif failing_node or (lacks_pod and match.cause.prevents):
+            evidence = f"the kubelet on {host.name} says: {match.line}"
+            problem = _report_host_fault(host, match.cause, evidence).quoting(match.line)
             yield replace(
                 problem,
-                prevents=problem.prevents & found.cause.prevents,
-                consequences=_consequences(host, *found.cause.explains),
+                prevents=problem.prevents & match.cause.prevents,
+                consequences=_consequences(host, *match.cause.explains),
             )
-    if down and (error := logs.decisive(lines)):
-        why = f" ({down.why})" if down.ready == "False" and down.why else ""
-        says = f"the Node of {host.name} is not Ready{why}, and its kubelet logs: {error}"
+    if failing_node and (error := logs.decisive(lines)):
+        why = f" ({failing_node.why})" if failing_node.ready == "False" and failing_node.why else ""
+        evidence = f"the Node of {host.name} is not Ready{why}, and its kubelet logs: {error}"
         steps = (log_of_unit(host, KUBELET),)
-        yield causes.KUBELET_COMPLAINS.seen(host.name, says, service=KUBELET, steps=steps).quoting(error)
+        yield causes.KUBELET_COMPLAINS.seen(host.name, evidence, service=KUBELET, steps=steps).quoting(error)
 
 
-def _other_name(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> Problem:
+def _report_name_mismatch(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> Problem:
     """The log only shows that the kubelet's name and its certificate's differ. The Nodes show which one is wrong."""
     hostname = host.machine.hostname.lower() if host.machine else ""
     rotated = host.certificates.of(KUBELET_CLIENT) if host.certificates else None
@@ -193,21 +199,23 @@ def _other_name(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> P
     nodes = {node.name for node in facts.nodes.nodes}
     cause = HOSTNAME_CHANGED
     remedy = HOSTNAME_CHANGED.remedy
-    says = f"the hostname of {host.name} is {hostname or 'unknown'}, and its kubelet says: {line}"
+    evidence = f"the hostname of {host.name} is {hostname or 'unknown'}, and its kubelet says: {line}"
     reissue = new_kubelet_config(host.place, f"system:node:{hostname}")
     if rotated and rotated.exists:
         reissue = f"move {rotated.path} away; then {reissue}"
     if certified and certified != hostname and (hostname in nodes or hostname == host.name):
-        says = f"the kubelet of the Node {hostname} has a certificate for system:node:{certified}"
+        evidence = f"the kubelet of the Node {hostname} has a certificate for system:node:{certified}"
         cause = causes.KUBELET_NAME
         remedy = reissue
         if certified in nodes and hostname != host.name:
             remedy = f"set the hostname back to {certified} and restart the kubelet if it is that Node; else {reissue}"
     elif not certified or certified == hostname or kubelet.has_own_name:
-        says = f"the kubelet on {host.name} uses another name than its certificate has: {line}"
+        evidence = f"the kubelet on {host.name} uses another name than its certificate has: {line}"
         remedy = "make the certificate agree with --hostname-override, or else the hostname; then restart the kubelet"
-    found = replace(_problem(host, cause, says), remedy=f"on {host.name}, {remedy}", prevents=frozenset())
-    return replace(found, consequences=_consequences(host, *cause.explains), quote=line if line in says else "")
+    problem = replace(
+        _report_host_fault(host, cause, evidence), remedy=f"on {host.name}, {remedy}", prevents=frozenset()
+    )
+    return replace(problem, consequences=_consequences(host, *cause.explains), quote=line if line in evidence else "")
 
 
 @Analyzer
@@ -215,23 +223,23 @@ def rotation(facts: Facts) -> Iterator[Problem]:
     """Yield the kubelets of working Nodes that have asked for a client certificate in vain, and have got none since."""
     working = {node.host for node in facts.nodes.nodes if not node.is_down}
     for host, kubelet in _kubelets(facts):
-        found = host.certificates
-        if host.name not in working or not found:
+        certificates = host.certificates
+        if host.name not in working or not certificates:
             continue
-        own = found.of(KUBELET_CLIENT)
-        age = found.now - BACKDATED - (own.not_before if own else 0)
-        recent = (one.line for one in reversed(kubelet.complaints) if one.ago < min(age, _ASKS_AGAIN))
+        client_certificate = certificates.of(KUBELET_CLIENT)
+        age = certificates.now - BACKDATED - (client_certificate.not_before if client_certificate else 0)
+        recent = (complaint.line for complaint in reversed(kubelet.complaints) if complaint.ago < min(age, _ASKS_AGAIN))
         failed = [line for line in recent if re.search(causes.CANNOT_ROTATE.pattern, line)]
         failed = [line for line in failed if "kubelet-serving" not in line]
         # Its Node is Ready, so it reaches the API now. An error of the network is over, as after a boot.
         lasting = [logs.quoted(line) for line in failed if logs.weight(line) is not logs.Weight.NETWORK]
-        says = f"the kubelet on {host.name} works, but cannot rotate its certificate"
+        evidence = f"the kubelet on {host.name} works, but cannot rotate its certificate"
         if lasting:
-            yield causes.CANNOT_ROTATE.seen(host.name, f"{says}: {lasting[0]}", service=KUBELET).quoting(lasting[0])
-        elif failed and own and (own.lost or own.unreadable):
-            state = "is still missing" if own.lost else "is still unusable"
-            says = f"the kubelet on {host.name} has asked for a certificate, and {own.path} {state}"
-            yield causes.CANNOT_ROTATE.seen(host.name, says, service=KUBELET)
+            yield causes.CANNOT_ROTATE.seen(host.name, f"{evidence}: {lasting[0]}", service=KUBELET).quoting(lasting[0])
+        elif failed and client_certificate and (client_certificate.lost or client_certificate.unreadable):
+            state = "is still missing" if client_certificate.lost else "is still unusable"
+            evidence = f"the kubelet on {host.name} has asked for a certificate, and {client_certificate.path} {state}"
+            yield causes.CANNOT_ROTATE.seen(host.name, evidence, service=KUBELET)
 
 
 @Analyzer
@@ -243,18 +251,20 @@ def static_pod_path(facts: Facts) -> Iterator[Problem]:
         if path is None or not pods or (path and not path.startswith("/")):
             continue
         files = [pod.origin for pod in pods if pod.configured]
-        files = files or [one for pod in pods for one in pod.lookalikes if "/kubernetes/manifests/" in one]
+        files = files or [
+            lookalike for pod in pods for lookalike in pod.lookalikes if "/kubernetes/manifests/" in lookalike
+        ]
         if not files:
             continue
         directory = posixpath.dirname(files[0])
         if directory == posixpath.normpath(path):
             continue
-        says = f"staticPodPath in {kubelet.config_file} on {host.name} is {path or 'not set'}"
-        found = _problem(host, causes.STATIC_POD_PATH, f"{says}, but the manifests are in {directory}")
+        evidence = f"staticPodPath in {kubelet.config_file} on {host.name} is {path or 'not set'}"
+        problem = _report_host_fault(host, causes.STATIC_POD_PATH, f"{evidence}, but the manifests are in {directory}")
         if all(pod.running and facts.works(host, pod.name) is not False for pod in pods):
             # That directory may have links to the manifests.
-            found = replace(found, severity=Severity.RISK, prevents=frozenset())
-        yield found
+            problem = replace(problem, severity=Severity.RISK, prevents=frozenset())
+        yield problem
 
 
 @Analyzer
@@ -262,12 +272,16 @@ def cgroup_drivers(facts: Facts) -> Iterator[Problem]:
     """With two drivers, the kubelet ends its pods every few minutes, and no log says why."""
     for host, kubelet in _kubelets(facts):
         if kubelet.drivers_differ and kubelet.runtime and kubelet.runtime.unit == "containerd":
-            ended = [pod.name for pod in _pods(host) if pod.restarts > 2 and pod.exit and pod.exit.is_from_outside]
-            says = f"the kubelet on {host.name} has cgroupDriver systemd, but containerd lacks SystemdCgroup = true"
-            if ended:
-                yield _problem(host, causes.CGROUP_DRIVER, f"{says}; it keeps ending {listed(ended)}")
+            killed_pods = [
+                pod.name for pod in _pods(host) if pod.restarts > 2 and pod.exit and pod.exit.is_from_outside
+            ]
+            evidence = f"the kubelet on {host.name} has cgroupDriver systemd, but containerd lacks SystemdCgroup = true"
+            if killed_pods:
+                yield _report_host_fault(
+                    host, causes.CGROUP_DRIVER, f"{evidence}; it keeps ending {listed(killed_pods)}"
+                )
             else:
-                yield causes.CGROUP_DRIVER.seen(host.name, says, severity=Severity.RISK, prevents=frozenset())
+                yield causes.CGROUP_DRIVER.seen(host.name, evidence, severity=Severity.RISK, prevents=frozenset())
 
 
 @Analyzer
@@ -280,14 +294,16 @@ def next_boot(facts: Facts) -> Iterator[Problem]:
         if not (kubelet and machine):
             continue
         if kubelet.refuses_swap and machine.swap_at_boot:
-            says = (
+            evidence = (
                 f"/etc/fstab on {host.name} has `{machine.swap_at_boot[0]}`, and the kubelet does not start with swap"
             )
-            yield causes.SWAP_AT_BOOT.seen(host.name, says, service=KUBELET)
+            yield causes.SWAP_AT_BOOT.seen(host.name, evidence, service=KUBELET)
         names = {pod.node_name for pod in _pods(host) if pod.running and pod.node_name}
         if names and machine.hostname and machine.hostname.lower() not in names and not kubelet.has_own_name:
-            says = f"the hostname of {host.name} is {machine.hostname}, but its pods belong to the Node {min(names)}"
-            yield HOSTNAME_CHANGED.seen(host.name, says, service=KUBELET, severity=Severity.RISK)
+            evidence = (
+                f"the hostname of {host.name} is {machine.hostname}, but its pods belong to the Node {min(names)}"
+            )
+            yield HOSTNAME_CHANGED.seen(host.name, evidence, service=KUBELET, severity=Severity.RISK)
 
 
 def _report_disabled_units(host: HostFacts) -> Iterator[Problem]:

@@ -32,14 +32,14 @@ def disks(facts: Facts) -> Iterator[Problem]:
         mounts: dict[int | str, list[Disk]] = {}
         for disk in host.disks.disks if host.disks else ():
             mounts.setdefault(disk.number or disk.mount, []).append(disk)
-        yield from filter(None, (_of_file_system(facts, host, same) for same in mounts.values()))
+        yield from filter(None, (_judge_file_system(facts, host, directories) for directories in mounts.values()))
 
 
-def _of_file_system(facts: Facts, host: HostFacts, directories: Sequence[Disk]) -> Problem | None:
+def _judge_file_system(facts: Facts, host: HostFacts, directories: Sequence[Disk]) -> Problem | None:
     disk = next((directory for directory in directories if directory.defect), directories[0])
     uses = {directory.use for directory in directories if directory.defect == disk.defect}
     if not (disk.defect or disk.is_full):
-        return _nearly_full(host, disk) if Use.PODS in uses else None
+        return _report_if_nearly_full(host, disk) if Use.PODS in uses else None
     trouble = _describe_trouble(host, disk)
     cause = trouble.cause
 
@@ -94,7 +94,7 @@ def _describe_trouble(host: HostFacts, disk: Disk) -> _DiskTrouble:
     return _DiskTrouble(causes.DISK_FULL, f"{where} is full: {remaining}", command)
 
 
-def _nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
+def _report_if_nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.free < min(disk.size / 10, _PLENTY):
         return causes.DISK_NEARLY_FULL.seen(
@@ -110,17 +110,17 @@ def _nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
 @Analyzer
 def room_for_copy(facts: Facts) -> Iterator[Problem]:
     """Yield the members whose disk is not full, but too full for a copy of the largest database."""
-    known = {host.name: host.disks for host in facts.hosts if host.disks}
+    disks_by_host = {host.name: host.disks for host in facts.hosts if host.disks}
     sizes = [host.member.status.db_size for host in facts.hosts if host.member and host.member.status]
     if not sizes:
-        sizes = [one.database.size for one in known.values() if one.database]
+        sizes = [host_disks.database.size for host_disks in disks_by_host.values() if host_disks.database]
     needed = room_for_member(max(sizes, default=0))
-    for name, own in known.items():
-        for disk in own.of(Use.DATA):
+    for name, host_disks in disks_by_host.items():
+        for disk in host_disks.of(Use.DATA):
             if disk.free < needed and not (disk.is_full or disk.defect):
-                says = f"{disk.directory} on {name} has {size(disk.free)} free, and new data needs {size(needed)}"
+                evidence = f"{disk.directory} on {name} has {size(disk.free)} free, and new data needs {size(needed)}"
                 remedy = f"free space for {disk.directory} on {name}; delete none of etcd's files"
-                yield causes.NO_ROOM_FOR_COPY.seen(name, says, remedy=remedy, margin=disk.free)
+                yield causes.NO_ROOM_FOR_COPY.seen(name, evidence, remedy=remedy, margin=disk.free)
 
 
 @Analyzer
@@ -128,8 +128,10 @@ def memory(facts: Facts) -> Iterator[Problem]:
     """Yield the hosts on which the kernel is about to kill a process."""
     for host in facts.hosts:
         if (machine := host.machine) and 0 < machine.memory_available < _EVICTS_BELOW:
-            says = f"{host.name} has only {size(machine.memory_available)} of its {size(machine.memory)} of memory left"
-            yield causes.MEMORY_LOW.seen(host.name, says, margin=machine.memory_available)
+            evidence = (
+                f"{host.name} has only {size(machine.memory_available)} of its {size(machine.memory)} of memory left"
+            )
+            yield causes.MEMORY_LOW.seen(host.name, evidence, margin=machine.memory_available)
 
 
 @Analyzer
@@ -138,15 +140,15 @@ def clocks(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if not (host.machine and host.machine.clock_differs):
             continue
-        says = f"the clock of {host.name} is {host.machine.clock_differs}"
-        off = abs(host.machine.clock)
+        evidence = f"the clock of {host.name} is {host.machine.clock_differs}"
+        offset = abs(host.machine.clock)
         if host.machine.may_sign:
-            yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off)
-        elif off > BACKDATED and host.certificates and (host.certificates.expired or host.certificates.premature):
-            says += ", and by that clock its certificates are not valid"
-            yield causes.CLOCK_WRONG.seen(host.name, says, margin=-off, prevents=TO_START | {Need.SIGN})
+            yield causes.CLOCK_DIFFERS.seen(host.name, evidence, margin=-offset)
+        elif offset > BACKDATED and host.certificates and (host.certificates.expired or host.certificates.premature):
+            evidence += ", and by that clock its certificates are not valid"
+            yield causes.CLOCK_WRONG.seen(host.name, evidence, margin=-offset, prevents=TO_START | {Need.SIGN})
         else:
-            yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off, prevents=causes.CLOCK_WRONG.prevents)
+            yield causes.CLOCK_DIFFERS.seen(host.name, evidence, margin=-offset, prevents=causes.CLOCK_WRONG.prevents)
 
 
 @Analyzer
@@ -163,13 +165,15 @@ def kernel_log(facts: Facts) -> Iterator[Problem | NotChecked]:
             continue
         devices = {disk.device for disk in host.disks.disks if disk.device} if host.disks else set()
         names = devices | {re.sub(r"(?<=\d)p\d+$|(?<=d[a-z])\d+$", "", partition) for partition in devices}
-        for one in host.services.services if host.services else ():
-            process = one.name[:15]  # all that Linux keeps of a name
-            if one.exit and one.exit.code == KILLED_EXIT_CODE:
+        for service in host.services.services if host.services else ():
+            process = service.name[:15]  # all that Linux keeps of a name
+            if service.exit and service.exit.code == KILLED_EXIT_CODE:
                 names.add(process)
-            elif facts.works(host, one.name) is False:
+            elif facts.works(host, service.name) is False:
                 names.add(f"task {process}")
         lines = [line for line in host.machine.kernel_log if names & set(re.findall(r"(?:task )?[\w-]+", line))]
-        for found in logs.search(lines, Log.KERNEL):
-            says = f"the kernel of {host.name} has logged in the last ten minutes: {found.line}"
-            yield found.cause.seen(host.name, says, severity=Severity.RISK, prevents=frozenset()).quoting(found.line)
+        for match in logs.search(lines, Log.KERNEL):
+            evidence = f"the kernel of {host.name} has logged in the last ten minutes: {match.line}"
+            yield match.cause.seen(host.name, evidence, severity=Severity.RISK, prevents=frozenset()).quoting(
+                match.line
+            )

@@ -35,22 +35,31 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
     stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
     groups: dict[str, list[tuple[HostFacts, Connection]]] = {}
     for host in (host for host in facts.hosts if host.member):
-        for one in peers.blocked(host.name, members):
-            if one.refused and one.member in stopped:  # an etcd that crashes in a loop listens for a moment each time
+        for connection in peers.blocked(host.name, members):
+            if (
+                connection.refused and connection.member in stopped
+            ):  # an etcd that crashes in a loop listens for a moment each time
                 continue
-            is_cut_off = members[one.member].has_leader and not members[host.name].has_leader
-            groups.setdefault(host.name if is_cut_off else one.member, []).append((host, one))
+            is_cut_off = members[connection.member].has_leader and not members[host.name].has_leader
+            groups.setdefault(host.name if is_cut_off else connection.member, []).append((host, connection))
     for host in (host for host in facts.hosts if host.name in groups):
-        source, one = groups[host.name][0]
-        sources = listed(dict.fromkeys(start.name for start, other in groups[host.name] if other.member == one.member))
+        source, connection = groups[host.name][0]
+        sources = listed(
+            dict.fromkeys(start.name for start, other in groups[host.name] if other.member == connection.member)
+        )
         fails = may_run(host, ETCD) and not members[host.name].has_leader
         yield causes.PEER_UNREACHABLE.seen(
             host.name,
-            f"{sources} cannot connect to etcd's peer port on {one.member}, "
-            f"{with_port(one.host, one.port)}: {one.error}",
+            f"{sources} cannot connect to etcd's peer port on {connection.member}, "
+            f"{with_port(connection.host, connection.port)}: {connection.error}",
             service=ETCD,
             severity=Severity.FAULT if fails else Severity.RISK,
-            steps=(Look(ssh_command(source.place, "nc", "-vz", "-w", "3", one.host, one.port), "tests the port"),),
+            steps=(
+                Look(
+                    ssh_command(source.place, "nc", "-vz", "-w", "3", connection.host, connection.port),
+                    "tests the port",
+                ),
+            ),
         )
 
 
@@ -70,7 +79,7 @@ def peer_urls(facts: Facts) -> Iterator[Problem]:
         yield causes.PEER_URL_OUTDATED.seen(name, evidence, service=ETCD, severity=severity)
     for difference in differences(facts, cluster):
         if difference.member.name not in {*blocking, *moves}:
-            yield _correctable(facts, cluster, difference)
+            yield _report_correctable(facts, cluster, difference)
 
 
 def _describe(difference: Difference) -> str:
@@ -81,7 +90,7 @@ def _describe(difference: Difference) -> str:
     )
 
 
-def _correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Problem:
+def _report_correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Problem:
     """Return a difference that needs no restore. If the listed URL works, the setting is what is wrong."""
     member = difference.member
     entry = difference.entry
@@ -106,32 +115,34 @@ def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
     for host in facts.hosts:
         if not (member := host.member):
             continue
-        seen = member.metrics
-        if member.status and not seen:
+        counters = member.metrics
+        if member.status and not counters:
             yield NotChecked("etcd-metrics", host.name, f"etcd's metrics on {host.name}: curl did not get them")
-        if slowness := _slowness(member):
+        if slowness := _describe_slowness(member):
             fails = not member.has_leader or (host.api and not host.api.ready)
             fails = fails or any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders)
             severity = Severity.FAULT if fails and member.recent_sync >= STALLING else Severity.RISK
-            said = f"etcd's disk on {host.name} is slow: {slowness}; etcd wants 10 ms"
-            yield causes.DISK_SLOW.seen(host.name, said, service=ETCD, severity=severity)
-        if seen and seen.leader_changes >= RESTLESS * max(1, seen.uptime / 3600):
-            restless.append(f"{host.name} has seen {seen.leader_changes} leader changes in {duration(seen.uptime)}")
+            evidence = f"etcd's disk on {host.name} is slow: {slowness}; etcd wants 10 ms"
+            yield causes.DISK_SLOW.seen(host.name, evidence, service=ETCD, severity=severity)
+        if counters and counters.leader_changes >= RESTLESS * max(1, counters.uptime / 3600):
+            restless.append(
+                f"{host.name} has seen {counters.leader_changes} leader changes in {duration(counters.uptime)}"
+            )
     if restless:
         yield causes.LEADER_CHANGES.seen("", f"etcd on {restless[0]}", service=ETCD)
 
 
-def _slowness(member: MemberState) -> str:
+def _describe_slowness(member: MemberState) -> str:
     if member.logged_sync:
         return f"in the last half minute, the slow fsyncs of its log took {duration(member.logged_sync)} on average"
     if member.recent_sync >= STALLING:
         return f"an fsync of its log takes {duration(member.recent_sync)}"
-    if not (seen := member.metrics):
+    if not (counters := member.metrics):
         return ""
-    if seen.syncs_over_512ms >= max(5, seen.syncs / 100):
-        return f"{seen.syncs_over_512ms} of {seen.syncs} fsyncs of its log took more than 512 ms"
-    if seen.syncs_over_64ms >= max(20, seen.syncs / 10):
-        return f"{seen.syncs_over_64ms} of {seen.syncs} fsyncs of its log took more than 64 ms"
+    if counters.syncs_over_512ms >= max(5, counters.syncs / 100):
+        return f"{counters.syncs_over_512ms} of {counters.syncs} fsyncs of its log took more than 512 ms"
+    if counters.syncs_over_64ms >= max(20, counters.syncs / 10):
+        return f"{counters.syncs_over_64ms} of {counters.syncs} fsyncs of its log took more than 64 ms"
     return ""
 
 
@@ -141,8 +152,8 @@ def quota(facts: Facts) -> Iterator[Problem]:
     full = [host for host in facts.hosts if host.member and host.member.is_nearly_full]
     member = full[0].member if full else None
     if member and member.status and member.quota:
-        said = f"etcd's database on {listed(host.name for host in full)} has {size(member.status.db_size)}, "
-        said += f"and its quota is {size(member.quota)}"
+        evidence = f"etcd's database on {listed(host.name for host in full)} has {size(member.status.db_size)}, "
+        evidence += f"and its quota is {size(member.quota)}"
         usage = next((host.usage for host in full if host.usage), None)
         filled = f"; {usage.described(member.status.db_size)}" if usage else ""
-        yield causes.QUOTA_NEARLY_FULL.seen("", said + filled, service=ETCD)
+        yield causes.QUOTA_NEARLY_FULL.seen("", evidence + filled, service=ETCD)

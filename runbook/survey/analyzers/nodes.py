@@ -30,7 +30,7 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
     if without_network := [node for node in down if _lacks_network(node)]:
         is_fault = any(bool(node.host) if node.control_plane else most_workers_are_down for node in without_network)
         severity = Severity.FAULT if is_fault else Severity.RISK
-        yield causes.NETWORK_NOT_READY.seen("", _described(facts, without_network), severity=severity)
+        yield causes.NETWORK_NOT_READY.seen("", _describe_nodes(facts, without_network), severity=severity)
     down = [node for node in down if not _lacks_network(node)]
     workers = [node for node in down if not node.control_plane]
     if most_workers_are_down and workers:
@@ -40,14 +40,16 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
         if host := facts.host(node.host):
             yield _report_node(facts, host, node)
     if unsurveyed := [node for node in down if not facts.host(node.host)]:
-        yield causes.NODES_NOT_READY.seen("", _described(facts, unsurveyed))
+        yield causes.NODES_NOT_READY.seen("", _describe_nodes(facts, unsurveyed))
 
 
 def _report_workers(facts: Facts, workers: Sequence[NodeState]) -> Problem:
-    evidence = f"{len(workers)} of {len(facts.nodes.workers)} workers do not work: {_described(facts, workers)}"
+    evidence = f"{len(workers)} of {len(facts.nodes.workers)} workers do not work: {_describe_nodes(facts, workers)}"
     for node in workers:
         if host := facts.host(node.host):
-            return causes.WORKERS_NOT_READY.seen("", evidence, remedy=_read_log(host), steps=_log(host))
+            return causes.WORKERS_NOT_READY.seen(
+                "", evidence, remedy=_advise_reading_log(host), steps=_steps_to_show_log(host)
+            )
     return causes.WORKERS_NOT_READY.seen("", evidence)
 
 
@@ -55,11 +57,11 @@ def _report_node(facts: Facts, host: HostFacts, node: NodeState) -> Problem:
     is_fault = node.control_plane and not _is_behind_endpoint(facts, host)
     return causes.NODE_NOT_READY.seen(
         host.name,
-        _described(facts, [node]),
+        _describe_nodes(facts, [node]),
         service=KUBELET,
-        remedy=_read_log(host),
+        remedy=_advise_reading_log(host),
         severity=Severity.FAULT if is_fault else Severity.RISK,
-        steps=_log(host),
+        steps=_steps_to_show_log(host),
     )
 
 
@@ -71,21 +73,23 @@ def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
     starting = {host.name for host in facts.hosts if host.kubelet and not host.kubelet.daemon.has_settled}
     idle = [node for node in facts.nodes.nodes if node.is_idle and node.host not in starting]
     for host in dict.fromkeys(node.host for node in idle):
-        own = [node for node in idle if node.host == host]
-        first, *others = own
-        said = f"the Node {first.name} is Ready, but its kubelet has not taken up the Pending pod {first.ignored_pod}"
+        host_nodes = [node for node in idle if node.host == host]
+        first, *others = host_nodes
+        evidence = (
+            f"the Node {first.name} is Ready, but its kubelet has not taken up the Pending pod {first.ignored_pod}"
+        )
         if others:
-            said += f"; likewise {_named([node.name for node in others])}"
-        is_fault = facts.most_workers_fail or any(node.control_plane for node in own)
-        yield causes.KUBELET_IDLE.seen(host, said, service=KUBELET, severity=None if is_fault else Severity.RISK)
+            evidence += f"; likewise {_list_names([node.name for node in others])}"
+        is_fault = facts.most_workers_fail or any(node.control_plane for node in host_nodes)
+        yield causes.KUBELET_IDLE.seen(host, evidence, service=KUBELET, severity=None if is_fault else Severity.RISK)
 
 
 @Analyzer
 def placeholders(facts: Facts) -> Iterator[Problem]:
     """Such a Node is Ready, but only a person knows what the lost one had."""
     if names := [node.name for node in facts.nodes.nodes if node.placeholder]:
-        said = f"a salvage has put a cordoned placeholder in the place of the Node {_named(names)}"
-        yield causes.NODE_IS_PLACEHOLDER.seen("", said)
+        evidence = f"a salvage has put a cordoned placeholder in the place of the Node {_list_names(names)}"
+        yield causes.NODE_IS_PLACEHOLDER.seen("", evidence)
 
 
 def _lacks_network(node: NodeState) -> bool:
@@ -97,49 +101,49 @@ def _is_behind_endpoint(facts: Facts, host: HostFacts) -> bool:
     if not host.routes:
         return False
     admin = host.routes.of(ADMIN)
-    own = host.routes.of(KUBELET_CONFIG)
-    return bool(admin and own and admin.error and admin.server == own.server and facts.reaches(own.server))
+    kubelet = host.routes.of(KUBELET_CONFIG)
+    return bool(admin and kubelet and admin.error and admin.server == kubelet.server and facts.reaches(kubelet.server))
 
 
-def _read_log(host: HostFacts) -> str:
+def _advise_reading_log(host: HostFacts) -> str:
     return f"correct what the kubelet's log on {host.name} names"
 
 
-def _log(host: HostFacts) -> tuple[NextStep, ...]:
+def _steps_to_show_log(host: HostFacts) -> tuple[NextStep, ...]:
     return (Look(ssh_command(host.place, "journalctl", "-u", KUBELET, "-n", "50"), "shows the kubelet's log"),)
 
 
-def _named(names: Sequence[str]) -> str:
+def _list_names(names: Sequence[str]) -> str:
     return listed(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if names[SHOWN:] else "")
 
 
-def _described(facts: Facts, nodes: Sequence[NodeState]) -> str:
+def _describe_nodes(facts: Facts, nodes: Sequence[NodeState]) -> str:
     first, *others = sorted(nodes, key=lambda node: (not node.since, node.since))
     if first.ready == "True":
-        said = f"the Node {first.name} will be NotReady: its kubelet renewed no Lease in {facts.nodes.watched} s"
+        evidence = f"the Node {first.name} will be NotReady: its kubelet renewed no Lease in {facts.nodes.watched} s"
     else:
         since = f" since {stamp(first.since)}" if first.since else ""
-        said = f"the Node {first.name} is NotReady{since}: {first.why.rstrip('.') or 'it has never reported'}"
-    return f"{said}; likewise {_named([node.name for node in others])}" if others else said
+        evidence = f"the Node {first.name} is NotReady{since}: {first.why.rstrip('.') or 'it has never reported'}"
+    return f"{evidence}; likewise {_list_names([node.name for node in others])}" if others else evidence
 
 
 @Analyzer
 def conditions(facts: Facts) -> Iterator[Problem]:
     """Name the Nodes under pressure, and the kubelets without a Node."""
-    if pressed := [f"{node.name} ({listed(node.pressures)})" for node in facts.nodes.nodes if node.pressures]:
-        yield causes.NODE_PRESSURE.seen("", f"these Nodes are under pressure: {_named(pressed)}")
+    if under_pressure := [f"{node.name} ({listed(node.pressures)})" for node in facts.nodes.nodes if node.pressures]:
+        yield causes.NODE_PRESSURE.seen("", f"these Nodes are under pressure: {_list_names(under_pressure)}")
     if not any(host.nodes for host in facts.hosts):
         return
     registered = {node.host for node in facts.nodes.nodes}
     for host in facts.hosts:
         name = host.certificates.node_name if host.certificates else ""
         if name and host.kubelet and host.kubelet.daemon.is_active and host.name not in registered:
-            said = f"the kubelet on {host.name} runs, but the cluster has no Node {name}"
+            evidence = f"the kubelet on {host.name} runs, but the cluster has no Node {name}"
             if error := logs.decisive(host.kubelet.current):
-                said += f"; it logs: {error}"
+                evidence += f"; it logs: {error}"
             runs_no_pod = error and host.kubelet.daemon.has_settled and not facts.nodes.nodes
             severity = Severity.FAULT if runs_no_pod else Severity.RISK
-            yield causes.NODE_MISSING.seen(host.name, said, service=KUBELET, severity=severity).quoting(error)
+            yield causes.NODE_MISSING.seen(host.name, evidence, service=KUBELET, severity=severity).quoting(error)
 
 
 @Analyzer
@@ -148,9 +152,16 @@ def leaders(facts: Facts) -> Iterator[Problem | NotChecked]:
     for leader in facts.nodes.leaders:
         service = leader.service
         if leader.lease is Pulse.STALE:
-            host = next((one for one in facts.hosts if one.api and one.api.ready and may_run(one, service)), None)
-            said = f"no {service} has renewed its Lease in {facts.nodes.watched} s; the last renewal is of "
+            host = next(
+                (
+                    candidate
+                    for candidate in facts.hosts
+                    if candidate.api and candidate.api.ready and may_run(candidate, service)
+                ),
+                None,
+            )
+            evidence = f"no {service} has renewed its Lease in {facts.nodes.watched} s; the last renewal is of "
             steps = log_of(host, service) if host else ()
-            yield causes.LEASES_STALE.seen("", said + stamp(leader.renewed), service=service, steps=steps)
+            yield causes.LEASES_STALE.seen("", evidence + stamp(leader.renewed), service=service, steps=steps)
         elif not leader.renewed:
             yield NotChecked("leases", "", f"whether a {service} leads: its Lease was not found")

@@ -22,75 +22,77 @@ from runbook.survey.members import process_of
 @Analyzer
 def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield the hosts that were not read. One whose etcd serves only lacks a login."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    for m in (*c.members, *c.clients):
-        if not (m.silent and m.started):
+    for member in (*cluster.members, *cluster.clients):
+        if not (member.silent and member.started):
             continue
-        remedy = f"bring {m.name} back: check the power, the network and sshd"
-        why = m.why or "no answer"
-        if login := c.failed_login(m):
+        remedy = f"bring {member.name} back: check the power, the network and sshd"
+        why = member.why or "no answer"
+        if login := cluster.failed_login(member):
             remedy = login.remedy
             why = login.says
-        elif m.why == NOT_NAMED:
-            remedy = f"let triage log in to {m.name} too, with --host"
-        if not m.node.is_member:
-            says = f"the API server's host {m.name} could not be read: {why}"
-            yield causes.API_HOST_SILENT.seen(m.name, says, remedy=remedy)
-        elif m.serves or m.broken:
-            yield NotChecked("host", m.name, f"the host of {m.name}: {why}" + (f"; {remedy}" if login else ""))
+        elif member.why == NOT_NAMED:
+            remedy = f"let triage log in to {member.name} too, with --host"
+        if not member.node.is_member:
+            evidence = f"the API server's host {member.name} could not be read: {why}"
+            yield causes.API_HOST_SILENT.seen(member.name, evidence, remedy=remedy)
+        elif member.serves or member.broken:
+            yield NotChecked(
+                "host", member.name, f"the host of {member.name}: {why}" + (f"; {remedy}" if login else "")
+            )
         elif login:
-            says = f"triage could not log in to {m.name}, where etcd and its data may be well: {why}"
+            evidence = f"triage could not log in to {member.name}, where etcd and its data may be well: {why}"
             steps = (Look(login.command, login.does),) if login.command else ()
-            yield causes.LOGIN_REFUSED.seen(m.name, says, remedy=remedy, steps=steps)
+            yield causes.LOGIN_REFUSED.seen(member.name, evidence, remedy=remedy, steps=steps)
         else:
-            says = f"the data of {m.name} could not be read, and may be intact: {why}"
-            yield causes.HOST_SILENT.seen(m.name, says, remedy=remedy)
+            evidence = f"the data of {member.name} could not be read, and may be intact: {why}"
+            yield causes.HOST_SILENT.seen(member.name, evidence, remedy=remedy)
 
 
 @Analyzer
 def members(facts: Facts) -> Iterator[Problem]:
     """Yield the members that do not serve or vote, although their data may be usable."""
-    if not (c := facts.etcd):
+    if not (cluster := facts.etcd):
         return
-    for m in (*c.members, *c.clients):
-        if m.silent:
+    for member in (*cluster.members, *cluster.clients):
+        if member.silent:
             continue
-        if process_of(facts, m.name).is_fenced:
-            can_join = m.node.is_member and (c.quorum or m.broken)
-            says = f"{m.name} is fenced, so nothing starts there"
-            yield causes.FENCED.seen(m.name, says, service=ETCD, cured_by=None if can_join else ())
-        elif m.broken or not m.node.is_member:
+        if process_of(facts, member.name).is_fenced:
+            can_join = member.node.is_member and (cluster.quorum or member.broken)
+            evidence = f"{member.name} is fenced, so nothing starts there"
+            yield causes.FENCED.seen(member.name, evidence, service=ETCD, cured_by=None if can_join else ())
+        elif member.broken or not member.node.is_member:
             continue
-        elif not m.serves:
-            yield _without_leader(facts, c, m)
-        elif m.learner:
-            says = f"{m.name} is a learner: it has no vote, and refuses its API server's requests"
-            yield causes.LEARNER.seen(m.name, says, service=ETCD)
+        elif not member.serves:
+            yield _report_no_leader(facts, cluster, member)
+        elif member.learner:
+            evidence = f"{member.name} is a learner: it has no vote, and refuses its API server's requests"
+            yield causes.LEARNER.seen(member.name, evidence, service=ETCD)
 
 
-def _without_leader(facts: Facts, c: Cluster, m: Member) -> Problem:
+def _report_no_leader(facts: Facts, cluster: Cluster, member: Member) -> Problem:
     """Return a member that does not serve. If enough others run, those that are stopped do not account for that."""
-    awaited = _find_awaited(facts, c)
-    host = facts.host(m.name)
+    awaited = _find_awaited(facts, cluster)
+    host = facts.host(member.name)
     service = host.services.of(ETCD) if host and host.services else None
     if service and service.running is False:
-        says = f"etcd does not run on {m.name}"
+        evidence = f"etcd does not run on {member.name}"
         awaited = []
     else:
-        says = f"etcd on {m.name} {'has no leader' if m.answers else 'does not answer'}"
-        said = logs.decisive(service.log if service else ()) or (host.member.said if host and host.member else "")
-        says += f": {said}" if said else ""
-    log = ssh_command(m.node, *service.show_log) if service and service.show_log else ""
-    peers = f"that the other members can reach {listed(m.node.peer_urls)}, and " if c.voters > 1 else ""
+        evidence = f"etcd on {member.name} {'has no leader' if member.answers else 'does not answer'}"
+        error = logs.decisive(service.log if service else ()) or (host.member.said if host and host.member else "")
+        evidence += f": {error}" if error else ""
+    log = ssh_command(member.node, *service.show_log) if service and service.show_log else ""
+    peers = f"that the other members can reach {listed(member.node.peer_urls)}, and " if cluster.voters > 1 else ""
     return causes.NO_LEADER.seen(
-        m.name,
-        says,
+        member.name,
+        evidence,
         service=ETCD,
         remedy=f"read etcd's log; check {peers}that its disk is not slow",
-        steps=(Look(log, f"shows the log of etcd on {m.name}"),) if log else (),
-        details={causes.WAITS_FOR: " ".join(one.name for one in awaited)},
-        explains=None if c.stacked else (),  # otherwise its API server uses the other members too
+        steps=(Look(log, f"shows the log of etcd on {member.name}"),) if log else (),
+        details={causes.WAITS_FOR: " ".join(other.name for other in awaited)},
+        explains=None if cluster.stacked else (),  # otherwise its API server uses the other members too
     )
 
 
@@ -106,21 +108,23 @@ def _find_awaited(facts: Facts, cluster: Cluster) -> Sequence[Member]:
 @Analyzer
 def quorum(facts: Facts) -> Iterator[Problem]:
     """Yield what is wrong with the cluster as a whole."""
-    c = facts.etcd
-    if not c or not c.members:
+    cluster = facts.etcd
+    if not cluster or not cluster.members:
         return
-    if c.runs_elsewhere:
-        yield causes.NOT_NAMED.seen("", "; ".join(one.says for one in c.runs_elsewhere))
-    if c.awaits_removed and not c.viable:
-        left = names([m for m in c.voting if not m.broken])
-        says = f"{left} stopped before the removal of a member was on record, so a quorum needs {c.majority} votes"
-        yield causes.REMOVAL_UNRECORDED.seen("", says)
-    has_read_all = c.roster and not (c.runs_elsewhere or any(m.silent and m.started for m in c.voting))
-    if not (c.quorum or has_read_all):
+    if cluster.runs_elsewhere:
+        yield causes.NOT_NAMED.seen("", "; ".join(unnamed.says for unnamed in cluster.runs_elsewhere))
+    if cluster.awaits_removed and not cluster.viable:
+        survivors = names([member for member in cluster.voting if not member.broken])
+        evidence = f"{survivors} stopped before the removal of a member was on record, so a quorum needs {cluster.majority} votes"
+        yield causes.REMOVAL_UNRECORDED.seen("", evidence)
+    has_read_all = cluster.roster and not (
+        cluster.runs_elsewhere or any(member.silent and member.started for member in cluster.voting)
+    )
+    if not (cluster.quorum or has_read_all):
         yield causes.NO_QUORUM.seen("", "no member serves on the hosts that were read")
-    elif not c.quorum:
-        yield causes.NO_QUORUM.seen("", f"no member serves; a quorum needs {c.majority} of {c.voters}")
-    elif c.voters == 2:
+    elif not cluster.quorum:
+        yield causes.NO_QUORUM.seen("", f"no member serves; a quorum needs {cluster.majority} of {cluster.voters}")
+    elif cluster.voters == 2:
         yield causes.TWO_VOTERS.seen("", "the cluster has two voters, and stops if either fails")
 
 
@@ -128,14 +132,16 @@ def quorum(facts: Facts) -> Iterator[Problem]:
 def alarms(facts: Facts) -> Iterator[Problem]:
     """Yield etcd's alarms."""
     for alarm in facts.etcd.alarms if facts.etcd else ():
-        says = f"etcd refuses writes because of the alarm {alarm}"
+        evidence = f"etcd refuses writes because of the alarm {alarm}"
         if alarm == NOSPACE:
-            yield causes.QUOTA_EXCEEDED.seen("", f"{says}: its database has reached the quota{_content(facts)}")
+            yield causes.QUOTA_EXCEEDED.seen(
+                "", f"{evidence}: its database has reached the quota{_describe_usage(facts)}"
+            )
         else:
-            yield causes.CORRUPT_ALARM.seen("", says)
+            yield causes.CORRUPT_ALARM.seen("", evidence)
 
 
-def _content(facts: Facts) -> str:
+def _describe_usage(facts: Facts) -> str:
     """Return the end of a sentence that says what fills the database; "" if that is unknown."""
     for host in facts.hosts:
         if host.usage and host.member and host.member.status:
@@ -146,23 +152,23 @@ def _content(facts: Facts) -> str:
 @Analyzer
 def destructive_settings(facts: Facts) -> Iterator[Problem]:
     """Yield the settings that destroy data. They are no reason to start a member that is down."""
-    for m in facts.etcd.members if facts.etcd else ():
-        host = facts.host(m.name)
-        process = process_of(facts, m.name)
+    for member in facts.etcd.members if facts.etcd else ():
+        host = facts.host(member.name)
+        process = process_of(facts, member.name)
         dangers = host.services.dangers if host and host.services else ()
         if process.forces_new_cluster:
             dangers = dangers[1:]  # that flag comes first
             yield causes.FORCES_NEW_CLUSTER.seen(
-                m.name,
-                f"etcd on {m.name} has {process.place_of(FORCE)}, so its next start drops all others",
-                remedy=process.advise_against_force(m.name),
-                severity=Severity.FAULT if m.serves and not m.broken else Severity.RISK,
+                member.name,
+                f"etcd on {member.name} has {process.place_of(FORCE)}, so its next start drops all others",
+                remedy=process.advise_against_force(member.name),
+                severity=Severity.FAULT if member.serves and not member.broken else Severity.RISK,
             )
         for danger in dangers:
             # Only a pod has further dangers, such as its mounts.
             files = listed(process.place_of("proxy").files) if process.unit else process.settings_file
-            where = f"{files} on {m.name}"
-            yield causes.FLAG_DESTROYS_DATA.seen(m.name, f"{where}: {danger}", remedy=f"correct {where}")
+            where = f"{files} on {member.name}"
+            yield causes.FLAG_DESTROYS_DATA.seen(member.name, f"{where}: {danger}", remedy=f"correct {where}")
 
 
 @Analyzer

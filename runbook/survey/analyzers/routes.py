@@ -21,39 +21,46 @@ from runbook.survey.facts.client import ApiState, Route
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.facts.nodes import Pulse
 
-_BY_PATTERN = (KUBECONFIG_INVALID, causes.ENDPOINT_UNRESOLVED, causes.ENDPOINT_CERTIFICATE, causes.CREDENTIALS_REJECTED)
-_OF_NETWORK = (causes.ENDPOINT_UNREACHABLE, causes.ENDPOINT_UNRESOLVED)
+_CAUSES_WITH_PATTERN = (
+    KUBECONFIG_INVALID,
+    causes.ENDPOINT_UNRESOLVED,
+    causes.ENDPOINT_CERTIFICATE,
+    causes.CREDENTIALS_REJECTED,
+)
+_NETWORK_CAUSES = (causes.ENDPOINT_UNREACHABLE, causes.ENDPOINT_UNRESOLVED)
 """These may depend on where a client is. Some load balancers do not lead back to the hosts behind them."""
 
 
-def _cause_of(error: str) -> Cause:
-    return next((cause for cause in _BY_PATTERN if re.search(cause.pattern, error)), causes.ENDPOINT_UNREACHABLE)
+def _cause_of_error(error: str) -> Cause:
+    return next(
+        (cause for cause in _CAUSES_WITH_PATTERN if re.search(cause.pattern, error)), causes.ENDPOINT_UNREACHABLE
+    )
 
 
-def _cause_on(route: Route) -> Cause:
-    return causes.ENDPOINT_UNRESOLVED if route.resolves_to == () else _cause_of(route.error)
+def _cause_of_route(route: Route) -> Cause:
+    return causes.ENDPOINT_UNRESOLVED if route.resolves_to == () else _cause_of_error(route.error)
 
 
-def _why(route: Route) -> str:
+def _describe_error(route: Route) -> str:
     if route.resolves_to == ():
         return "its name does not resolve: the lookup in DNS and /etc/hosts finds no address"
     return f"{route.error} (the name resolves to {listed(route.resolves_to[:4])})" if route.resolves_to else route.error
 
 
-def _of_admins(facts: Facts) -> list[tuple[HostFacts, Route]]:
+def _list_admin_routes(facts: Facts) -> list[tuple[HostFacts, Route]]:
     return [(host, route) for host in facts.hosts if host.routes and (route := host.routes.of(ADMIN))]
 
 
-def _api_hosts_at(facts: Facts, host: HostFacts, route: Route) -> Iterator[tuple[Node, ApiState]]:
+def _find_api_hosts_behind(facts: Facts, host: HostFacts, route: Route) -> Iterator[tuple[Node, ApiState]]:
     """Yield the hosts with an API server to which the route leads straight, at whatever port."""
     name, _ = host_and_port(route.server, 443) or ("", 0)
     addresses = route.resolves_to or (name,)
     is_local = all(map(is_self_address, addresses))  # every host has 127.0.0.1
-    for one in [host] if is_local else facts.hosts:
-        if isinstance(one.place, Node) and one.api:
-            names = {one.name, one.place.host, *(one.machine.addresses if one.machine else ())}
+    for candidate in [host] if is_local else facts.hosts:
+        if isinstance(candidate.place, Node) and candidate.api:
+            names = {candidate.name, candidate.place.host, *(candidate.machine.addresses if candidate.machine else ())}
             if is_local or name in names or names.issuperset(addresses):
-                yield one.place, one.api
+                yield candidate.place, candidate.api
 
 
 def _port(route: Route) -> int:
@@ -63,16 +70,16 @@ def _port(route: Route) -> int:
 
 def _is_served(facts: Facts, host: HostFacts, route: Route) -> bool:
     """Return False if the route has to fail: no API server is ready, or it leads straight to one that is not."""
-    for node, api in _api_hosts_at(facts, host, route):
+    for node, api in _find_api_hosts_behind(facts, host, route):
         if node.api_server.secure_port == _port(route):
             return api.ready
-    return any(one.api and one.api.ready for one in facts.hosts)
+    return any(other.api and other.api.ready for other in facts.hosts)
 
 
-def _with_port(problem: Problem, facts: Facts, host: HostFacts, route: Route) -> Problem:
+def _with_port_remedy(problem: Problem, facts: Facts, host: HostFacts, route: Route) -> Problem:
     """Give a more exact remedy if the route leads to a control plane, but not to its API server's port."""
-    for node, _ in _api_hosts_at(facts, host, route):
-        if _cause_on(route) is causes.ENDPOINT_UNREACHABLE and node.api_server.secure_port != _port(route):
+    for node, _ in _find_api_hosts_behind(facts, host, route):
+        if _cause_of_route(route) is causes.ENDPOINT_UNREACHABLE and node.api_server.secure_port != _port(route):
             remedy = (
                 f"the API server on {node.name} listens on port {node.api_server.secure_port}: correct its "
                 f"--secure-port or the server in {route.path}, or start the load balancer that has port {_port(route)}"
@@ -85,65 +92,71 @@ def _with_port(problem: Problem, facts: Facts, host: HostFacts, route: Route) ->
 def endpoint(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield one problem for each endpoint and cause, with all hosts from which it fails."""
     groups: dict[tuple[Cause, str], list[tuple[HostFacts, Route]]] = {}
-    for host, route in _of_admins(facts):
-        cause = _cause_on(route)
+    for host, route in _list_admin_routes(facts):
+        cause = _cause_of_route(route)
         if route.error and (cause is not causes.ENDPOINT_UNREACHABLE or _is_served(facts, host, route)):
             groups.setdefault((cause, route.server), []).append((host, route))
     for (cause, _), group in groups.items():
-        yield _of_endpoint(facts, cause, group)
+        yield _report_endpoint(facts, cause, group)
     apis = [(host, host.api) for host in facts.hosts if host.api]
     if apis and not any(api.ready for _, api in apis):
         yield NotChecked("endpoint", "", "the API's endpoint: no API server behind it is ready")
-    named = {(cause, host.name) for (cause, _), group in groups.items() for host, _ in group}
+    reported = {(cause, host.name) for (cause, _), group in groups.items() for host, _ in group}
     for host, api in apis:
-        cause = _cause_of(api.admin_error)
-        if not api.admin_error or (cause, host.name) in named or _has_flaw(host, ADMIN):
+        cause = _cause_of_error(api.admin_error)
+        if not api.admin_error or (cause, host.name) in reported or _has_flaw(host, ADMIN):
             continue
-        said = f"{host.place.paths.kubeconfig} on {host.name} fails at the host's own API server: {api.admin_error}"
-        yield NotChecked("admin", host.name, said) if cause in _OF_NETWORK else cause.seen(host.name, said)
+        evidence = f"{host.place.paths.kubeconfig} on {host.name} fails at the host's own API server: {api.admin_error}"
+        yield NotChecked("admin", host.name, evidence) if cause in _NETWORK_CAUSES else cause.seen(host.name, evidence)
 
 
-def _has_flaw(host: HostFacts, whose: str) -> bool:
+def _has_flaw(host: HostFacts, role_or_service: str) -> bool:
     """Return True if a file of this role or service has a problem of its own, which says more than an error."""
-    found = flaws(host.certificates) if host.certificates else ()
-    return any(whose in (one.file.role, one.file.service) and one.cause is not EXPIRES_SOON for one in found)
+    all_flaws = flaws(host.certificates) if host.certificates else ()
+    return any(
+        role_or_service in (flaw.file.role, flaw.file.service) and flaw.cause is not EXPIRES_SOON for flaw in all_flaws
+    )
 
 
-def _of_endpoint(facts: Facts, cause: Cause, group: Sequence[tuple[HostFacts, Route]]) -> Problem:
+def _report_endpoint(facts: Facts, cause: Cause, group: Sequence[tuple[HostFacts, Route]]) -> Problem:
     route = group[0][1]
     names = listed(host.name for host, _ in group)
-    said = f"the endpoint {route.server} in {posixpath.basename(route.path)} fails from {names}: {_why(route)}"
-    if cause in _OF_NETWORK and facts.reaches(route.server):
-        return cause.seen("", f"{said}; other hosts reach the API all the same", severity=Severity.RISK)
-    return _with_port(cause.seen("", said), facts, *group[0])
+    evidence = (
+        f"the endpoint {route.server} in {posixpath.basename(route.path)} fails from {names}: {_describe_error(route)}"
+    )
+    if cause in _NETWORK_CAUSES and facts.reaches(route.server):
+        return cause.seen("", f"{evidence}; other hosts reach the API all the same", severity=Severity.RISK)
+    return _with_port_remedy(cause.seen("", evidence), facts, *group[0])
 
 
 @Analyzer
 def services(facts: Facts) -> Iterator[Problem]:
     """Judge the kubeconfigs of kubelets and controllers. One that fails as the admin's does has no cause of its own."""
-    of_admins = {(route.server, _cause_on(route)) for _, route in _of_admins(facts) if route.error}
+    admin_failures = {(route.server, _cause_of_route(route)) for _, route in _list_admin_routes(facts) if route.error}
     for host in facts.hosts:
         for route in host.routes.direct if host.routes else ():
-            cause = _cause_on(route)
+            cause = _cause_of_route(route)
             if not (route.service and route.error and _is_served(facts, host, route)):
                 continue
-            if (route.server, cause) in of_admins:
+            if (route.server, cause) in admin_failures:
                 continue
-            if cause not in _OF_NETWORK and _has_flaw(host, route.service):
+            if cause not in _NETWORK_CAUSES and _has_flaw(host, route.service):
                 continue
-            said = f"{route.service} on {host.name} cannot use {route.server}, which {route.path} names: {_why(route)}"
-            found = _of_service(facts, host, route, causes.SERVER_UNREACHABLE if cause in _OF_NETWORK else cause, said)
-            yield _with_port(found, facts, host, route)
+            evidence = f"{route.service} on {host.name} cannot use {route.server}, which {route.path} names: {_describe_error(route)}"
+            problem = _report_service(
+                facts, host, route, causes.SERVER_UNREACHABLE if cause in _NETWORK_CAUSES else cause, evidence
+            )
+            yield _with_port_remedy(problem, facts, host, route)
 
 
-def _of_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, said: str) -> Problem:
+def _report_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, evidence: str) -> Problem:
     """A kubelet that renews its Lease still has an older connection, or an older file."""
     if route.service != KUBELET:
-        return cause.seen(host.name, said, service=route.service, explains=("leases-stale", "dependency-was-down"))
+        return cause.seen(host.name, evidence, service=route.service, explains=("leases-stale", "dependency-was-down"))
     works = any(node.lease is Pulse.FRESH for node in facts.nodes.nodes if node.host == host.name)
     severity = Severity.RISK if works else Severity.FAULT
-    follows = ("node-not-ready", "workers-not-ready")
-    return cause.seen(host.name, said, service=KUBELET, severity=severity, explains=follows)
+    effects = ("node-not-ready", "workers-not-ready")
+    return cause.seen(host.name, evidence, service=KUBELET, severity=severity, explains=effects)
 
 
 @Analyzer
@@ -155,11 +168,11 @@ def proxies(facts: Facts) -> Iterator[Problem]:
         for route in routes.proxied:
             if not route.error or _has_flaw(host, route.role):
                 continue
-            if any(one.error for one in routes.direct if one.server == route.server):
+            if any(direct.error for direct in routes.direct if direct.server == route.server):
                 continue
-            said = f"{route.service or 'kubectl'} on {host.name} has HTTPS_PROXY from {route.proxy_from}, and "
-            said += f"{route.server} fails through the proxy {route.proxy}: {route.error}"
+            evidence = f"{route.service or 'kubectl'} on {host.name} has HTTPS_PROXY from {route.proxy_from}, and "
+            evidence += f"{route.server} fails through the proxy {route.proxy}: {route.error}"
             if route.service:
-                yield _of_service(facts, host, route, causes.PROXY, said)
+                yield _report_service(facts, host, route, causes.PROXY, evidence)
             else:
-                yield causes.PROXY.seen(host.name, said)
+                yield causes.PROXY.seen(host.name, evidence)

@@ -24,7 +24,7 @@ from runbook.survey.logs import Match, Weight
 from runbook.survey.requests import log_of
 from runbook.survey.service_view import ServiceView, services
 
-_SAYS_LITTLE = (causes.POD_STOPPED, causes.NO_CONTAINER, causes.KILLED_REPEATEDLY, of_exits.DEPENDENCY_WAS_DOWN)
+_VAGUE_CAUSES = (causes.POD_STOPPED, causes.NO_CONTAINER, causes.KILLED_REPEATEDLY, of_exits.DEPENDENCY_WAS_DOWN)
 _WHEN_LOCKED_OUT = (of_exits.UNKNOWN, of_exits.FILE_MISSING, PROGRAM_MISSING)
 """What systemd's words look like if the service's user is missing, or cannot get as far as its program."""
 _KUBELET_WAITS = 200
@@ -41,132 +41,148 @@ _LOOPS_WITHIN = 600
 def failing_services(facts: Facts) -> Iterator[Problem]:
     """Yield what is wrong with each service's settings, and with its process unless the settings say it better."""
     for view in services(facts):
-        of_settings = [*service_settings.problems(view), *_uncontained(view)]
-        yield from of_settings
-        found = _running(view) if view.service.running else _stopped(view)
-        if not found:
+        settings_problems = [*service_settings.problems(view), *_report_uncontained(view)]
+        yield from settings_problems
+        process_problem = _judge_running(view) if view.service.running else _judge_stopped(view)
+        if not process_problem:
             continue
-        named = [one.cause for one in of_settings if one.is_fault and one.cause is not causes.MANIFEST_COPY]
-        if found.cause in _WHEN_LOCKED_OUT and any(COMMAND in problem.details for problem in of_settings):
+        reported_causes = [
+            problem.cause
+            for problem in settings_problems
+            if problem.is_fault and problem.cause is not causes.MANIFEST_COPY
+        ]
+        if process_problem.cause in _WHEN_LOCKED_OUT and any(
+            COMMAND in problem.details for problem in settings_problems
+        ):
             continue
-        if found.cause not in named and not (named and found.cause in _SAYS_LITTLE):
-            yield _with_upgrade(view, found)
+        if process_problem.cause not in reported_causes and not (
+            reported_causes and process_problem.cause in _VAGUE_CAUSES
+        ):
+            yield _with_upgrade_hint(view, process_problem)
 
 
 @Analyzer
 def running_services(facts: Facts) -> Iterator[Problem]:
     """Yield the causes in the recent errors of services that run. Where a request fails too, it leads to that log."""
     for host in facts.hosts:
-        for one in host.logged or ():
-            if facts.works(host, one.service) is not False and (found := logs.first([one.line], Log.RUNNING)):
-                logged = "keeps logging" if one.goes_on else "has just logged"
-                yield found.cause.seen(
+        for error in host.logged or ():
+            if facts.works(host, error.service) is not False and (match := logs.first([error.line], Log.RUNNING)):
+                logged = "keeps logging" if error.goes_on else "has just logged"
+                yield match.cause.seen(
                     host.name,
-                    f"{one.service} on {host.name} {logged}: {found.line}",
-                    severity=Severity.FAULT if one.goes_on else Severity.RISK,
-                    steps=log_of(host, one.service),
-                ).quoting(found.line)
+                    f"{error.service} on {host.name} {logged}: {match.line}",
+                    severity=Severity.FAULT if error.goes_on else Severity.RISK,
+                    steps=log_of(host, error.service),
+                ).quoting(match.line)
 
 
-def _uncontained(view: ServiceView) -> Iterator[Problem]:
-    own = view.service
+def _report_uncontained(view: ServiceView) -> Iterator[Problem]:
+    service = view.service
     host = view.host
-    if pid := own.uncontained:
-        says = f"{own.name} runs on {host.name} as process {pid}, but the kubelet's runtime lists no container for it"
+    if pid := service.uncontained:
+        evidence = (
+            f"{service.name} runs on {host.name} as process {pid}, but the kubelet's runtime lists no container for it"
+        )
         look = Look(ssh_command(host.place, "cat", f"/proc/{pid}/cgroup"), "shows what has started it")
-        found = view.fault(causes.PROCESS_WITHOUT_CONTAINER, says)
-        yield replace(found, steps=(look,), remedy=f"on {host.name}, {found.cause.remedy}")
+        problem = view.fault(causes.PROCESS_WITHOUT_CONTAINER, evidence)
+        yield replace(problem, steps=(look,), remedy=f"on {host.name}, {problem.cause.remedy}")
 
 
-def _stopped(view: ServiceView) -> Problem | None:
-    own = view.service
+def _judge_stopped(view: ServiceView) -> Problem | None:
+    service = view.service
     host = view.host.name
-    failure = exits.failure(own, view.works)
-    if not (own.configured or own.copies):
+    failure = exits.failure(service, view.works)
+    if not (service.configured or service.copies):
         return None
     if refusal := logs.first(view.complaints, Log.POD):
-        return _refused(view, refusal)
-    if not own.has_image and not view.is_left_alone:
-        says = f"{own.name} does not start on {host}, which lacks the image {own.image}"
-        return replace(view.fault(causes.IMAGE_MISSING, says, in_kubelet_log=True), prevents=frozenset())
+        return _report_refusal(view, refusal)
+    if not service.has_image and not view.is_left_alone:
+        evidence = f"{service.name} does not start on {host}, which lacks the image {service.image}"
+        return replace(view.fault(causes.IMAGE_MISSING, evidence, in_kubelet_log=True), prevents=frozenset())
     if failure:
-        return _without_etcd(view) or _failed(view, failure)
-    if not view.is_left_alone and (found := _not_started(view) or _killed(view)):
-        return found
-    return view.fault(causes.POD_STOPPED, f"{own.name} was stopped on {host}, and shows no failure of its own")
+        return _judge_etcd_connection(view) or _report_failure(view, failure)
+    if not view.is_left_alone and (problem := _judge_not_started(view) or _judge_probe_kills(view)):
+        return problem
+    return view.fault(causes.POD_STOPPED, f"{service.name} was stopped on {host}, and shows no failure of its own")
 
 
-def _refused(view: ServiceView, refusal: Match) -> Problem:
-    own = view.service
-    what = f"the image {own.image}" if refusal.cause is causes.IMAGE_MISSING else own.name
-    says = f"the kubelet on {view.host.name} cannot start {what}: {refusal.line}"
-    found = view.fault(refusal.cause, says, in_kubelet_log=True).quoting(refusal.line)
+def _report_refusal(view: ServiceView, refusal: Match) -> Problem:
+    service = view.service
+    what = f"the image {service.image}" if refusal.cause is causes.IMAGE_MISSING else service.name
+    evidence = f"the kubelet on {view.host.name} cannot start {what}: {refusal.line}"
+    problem = view.fault(refusal.cause, evidence, in_kubelet_log=True).quoting(refusal.line)
     if refusal.cause is causes.SANDBOX_IMAGE_MISSING:  # it is the runtime's, and the same for each pod
-        image = f"the sandbox image {found.subject}".strip()
-        says = f"no pod starts on {view.host.name} without {image}: {refusal.line}"
-        found = replace(found, evidence=says, remedy=f"on {view.host.name}, {refusal.cause.remedy}")
+        image = f"the sandbox image {problem.subject}".strip()
+        evidence = f"no pod starts on {view.host.name} without {image}: {refusal.line}"
+        problem = replace(problem, evidence=evidence, remedy=f"on {view.host.name}, {refusal.cause.remedy}")
     if _is_over(view, refusal):
-        says = f"{own.name} on {view.host.name} did not start, for a reason that is gone: {refusal.line}"
-        return replace(view.fault(causes.POD_STOPPED, says).quoting(refusal.line), steps=found.steps)
-    return replace(found, may_be_over=own.has_image)
+        evidence = f"{service.name} on {view.host.name} did not start, for a reason that is gone: {refusal.line}"
+        return replace(view.fault(causes.POD_STOPPED, evidence).quoting(refusal.line), steps=problem.steps)
+    return replace(problem, may_be_over=service.has_image)
 
 
-def _not_started(view: ServiceView) -> Problem | None:
-    own = view.service
+def _judge_not_started(view: ServiceView) -> Problem | None:
+    service = view.service
     kubelet = view.host.kubelet
-    says = f"the kubelet on {view.host.name} does not start {own.name}"
+    evidence = f"the kubelet on {view.host.name} does not start {service.name}"
     if error := logs.decisive(view.complaints):
-        return view.fault(causes.NO_CONTAINER, f"{says}: {error}", in_kubelet_log=True).quoting(error)
-    if own.has_container:
+        return view.fault(causes.NO_CONTAINER, f"{evidence}: {error}", in_kubelet_log=True).quoting(error)
+    if service.has_container:
         return None
-    says = f"{says}: the host has no such container, neither running nor ended"
+    evidence = f"{evidence}: the host has no such container, neither running nor ended"
     remedy = ""
     if kubelet and (error := logs.decisive(kubelet.current, Weight.PLAIN)):
-        says += f"; the kubelet logs: {error}"
+        evidence += f"; the kubelet logs: {error}"
     if kubelet and kubelet.daemon.age is not None and kubelet.daemon.age < _KUBELET_WAITS:
         remedy = f"run triage again in a minute or two: the kubelet on {view.host.name} has only just started"
-    if own.name == ETCD and API_SERVER not in view.all.stopped and view.facts.works(view.host, API_SERVER) is False:
+    if service.name == ETCD and API_SERVER not in view.all.stopped and view.facts.works(view.host, API_SERVER) is False:
         remedy = (
             f"wait three minutes, or end the container of {API_SERVER} on {view.host.name}: while that runs "
             "without etcd, each of the kubelet's requests must time out first"
         )
-    return view.fault(causes.NO_CONTAINER, says, remedy, in_kubelet_log=True).quoting(error)
+    return view.fault(causes.NO_CONTAINER, evidence, remedy, in_kubelet_log=True).quoting(error)
 
 
-def _killed(view: ServiceView) -> Problem | None:
+def _judge_probe_kills(view: ServiceView) -> Problem | None:
     """Return a problem if the last container was ended at the age at which one of its probes would do that."""
-    own = view.service
-    ended = view.service.exit
-    if not ended or not ended.is_from_outside or ended.lasted is None or own.restarts < 2 or exits.is_corrected(own):
+    service = view.service
+    last_exit = view.service.exit
+    if (
+        not last_exit
+        or not last_exit.is_from_outside
+        or last_exit.lasted is None
+        or service.restarts < 2
+        or exits.is_corrected(service)
+    ):
         return None
-    probes = [probe for probe in own.probes if probe.kills_after <= ended.lasted <= probe.kills_after + 70]
-    if not probes or ended.code == 255 or (own.name == API_SERVER and not _etcd_has_served(view)):
+    probes = [probe for probe in service.probes if probe.kills_after <= last_exit.lasted <= probe.kills_after + 70]
+    if not probes or last_exit.code == 255 or (service.name == API_SERVER and not _has_etcd_served(view)):
         return None
-    if own.name == ETCD and not any(host.member and host.member.has_leader for host in view.facts.hosts):
+    if service.name == ETCD and not any(host.member and host.member.has_leader for host in view.facts.hosts):
         probes = [probe for probe in probes if probe.url.endswith("/livez") or len(view.facts.hosts) == 1]
     if not probes:  # it has only waited for a quorum
         return None
-    says = (
-        f"{own.name} on {view.host.name} has had {plural(own.restarts, 'restart')}, and was last killed after "
-        f"{duration(ended.lasted)}, as when its {probes[-1].kind} {probes[-1].url} fails"
+    evidence = (
+        f"{service.name} on {view.host.name} has had {plural(service.restarts, 'restart')}, and was last killed after "
+        f"{duration(last_exit.lasted)}, as when its {probes[-1].kind} {probes[-1].url} fails"
     )
-    if error := logs.decisive(ended.log, Weight.NETWORK):
-        says += f"; it had logged: {error}"
-    return view.fault(causes.KILLED_REPEATEDLY, says).quoting(error)
+    if error := logs.decisive(last_exit.log, Weight.NETWORK):
+        evidence += f"; it had logged: {error}"
+    return view.fault(causes.KILLED_REPEATEDLY, evidence).quoting(error)
 
 
-def _running(view: ServiceView) -> Problem | None:
+def _judge_running(view: ServiceView) -> Problem | None:
     service = view.service
     if service.frozen:
         evidence = f"the process of {service.name} on {view.host.name} is suspended, as by SIGSTOP"
         return view.fault(PROCESS_FROZEN, evidence)
     if failure := exits.failure(service, view.works):
-        return _failed(view, failure)
-    if view.works is False and (problem := _without_etcd(view)):
+        return _report_failure(view, failure)
+    if view.works is False and (problem := _judge_etcd_connection(view)):
         return problem
     problem = _judge_previous_exit(view)
     if view.works is False:
-        return problem or _with_errors(view)
+        return problem or _judge_logged_errors(view)
     if problem and not (_was_held_back(service) and _is_younger_than_previous(service)):
         return replace(problem, severity=Severity.RISK)
     return problem
@@ -179,8 +195,8 @@ def _judge_previous_exit(view: ServiceView) -> Problem | None:
     if last_exit:
         may_recur = last_exit.cause is of_machine.OUT_OF_MEMORY or _loops_slowly(view, last_exit)
         if may_recur and not exits.is_corrected(service):
-            return _failed(view, last_exit)
-    return _killed(view) if _is_younger_than_previous(service) else None
+            return _report_failure(view, last_exit)
+    return _judge_probe_kills(view) if _is_younger_than_previous(service) else None
 
 
 def _is_younger_than_previous(service: Service) -> bool:
@@ -194,133 +210,142 @@ def _was_held_back(service: Service) -> bool:
     return (service.exit.ago or 0) - (service.age or 0) >= _BACK_OFF
 
 
-def _loops_slowly(view: ServiceView, last: Match) -> bool:
+def _loops_slowly(view: ServiceView, failure: Match) -> bool:
     """Return True for a controller that keeps giving up after minutes. In between, it renews its Lease."""
-    own = view.service
-    ended = view.service.exit
-    if own.name not in CONTROLLERS or own.restarts <= 2 or not (ended and ended.fatal):
+    service = view.service
+    last_exit = view.service.exit
+    if service.name not in CONTROLLERS or service.restarts <= 2 or not (last_exit and last_exit.fatal):
         return False
-    is_own = last.cause is of_exits.UNKNOWN and _etcd_has_served(view)
-    return is_own and (own.age or 0) <= (ended.lasted or 0) < _LOOPS_WITHIN
+    is_own_fault = failure.cause is of_exits.UNKNOWN and _has_etcd_served(view)
+    return is_own_fault and (service.age or 0) <= (last_exit.lasted or 0) < _LOOPS_WITHIN
 
 
-def _with_errors(view: ServiceView) -> Problem | None:
+def _judge_logged_errors(view: ServiceView) -> Problem | None:
     """Quote a service that runs and does not work. Any other problem that accounts for that explains this one."""
-    own = view.service
-    if own.name == ETCD:
+    service = view.service
+    if service.name == ETCD:
         return None
-    error = logs.decisive(own.log)
+    error = logs.decisive(service.log)
     if not error:
         return None
     etcd = view.all.of(ETCD)
     attempts = view.host.api.etcd if view.host.api else ()
-    is_reachable = own.name == API_SERVER and any(not one.error for one in attempts)
-    if is_reachable and etcd and etcd.age is not None and etcd.age < min(_RECONNECTS, own.age or 0):
-        says = (
+    is_reachable = service.name == API_SERVER and any(not attempt.error for attempt in attempts)
+    if is_reachable and etcd and etcd.age is not None and etcd.age < min(_RECONNECTS, service.age or 0):
+        evidence = (
             f"{API_SERVER} on {view.host.name} is not ready yet: its etcd started again only {duration(etcd.age)} ago"
         )
-        return view.fault(of_exits.LOGS_ERRORS, says, "run triage again in a minute, when it has connected again")
-    how = f"is not ready: {view.host.api.said}" if own.name == API_SERVER and view.host.api else "renews no Lease"
-    says = f"{own.name} runs on {view.host.name}, but {how}; it logs: {error}"
-    return view.fault(of_exits.LOGS_ERRORS, says).quoting(error)
+        return view.fault(of_exits.LOGS_ERRORS, evidence, "run triage again in a minute, when it has connected again")
+    symptom = (
+        f"is not ready: {view.host.api.said}" if service.name == API_SERVER and view.host.api else "renews no Lease"
+    )
+    evidence = f"{service.name} runs on {view.host.name}, but {symptom}; it logs: {error}"
+    return view.fault(of_exits.LOGS_ERRORS, evidence).quoting(error)
 
 
-def _failed(view: ServiceView, failure: Match) -> Problem:
-    own = view.service
+def _report_failure(view: ServiceView, failure: Match) -> Problem:
+    service = view.service
     host = view.host.name
     cause = failure.cause
-    words = logs.with_reason(failure.line, own.exit.log if own.exit else ())
-    says = f"{own.name} fails on {host}: {words}"
-    if cause is of_machine.OUT_OF_MEMORY and own.memory_limit:
-        says += f"; its memory limit is {own.memory_limit}"
-    is_in_manifest = cause is of_exits.FLAG_INVALID and not (own.is_unit or view.all.config_file)
-    found = replace(
-        view.fault(cause, says).quoting(words), details={"line": failure.line}, may_be_over=not is_in_manifest
+    words = logs.with_reason(failure.line, service.exit.log if service.exit else ())
+    evidence = f"{service.name} fails on {host}: {words}"
+    if cause is of_machine.OUT_OF_MEMORY and service.memory_limit:
+        evidence += f"; its memory limit is {service.memory_limit}"
+    is_in_manifest = cause is of_exits.FLAG_INVALID and not (service.is_unit or view.all.config_file)
+    problem = replace(
+        view.fault(cause, evidence).quoting(words), details={"line": failure.line}, may_be_over=not is_in_manifest
     )
     if Cure.REPLACE in cause.cured_by:
-        return found
-    startable = replace(found, cured_by=(Cure.RESTART,), prevents=frozenset())
+        return problem
+    startable = replace(problem, cured_by=(Cure.RESTART,), prevents=frozenset())
     if _is_over(view, failure):
-        says = f"{own.name} on {host} ended for a reason that may be gone: {failure.line}"
-        return replace(startable, evidence=says, quote=failure.line, remedy=f"start {own.name} on {host} again")
+        evidence = f"{service.name} on {host} ended for a reason that may be gone: {failure.line}"
+        return replace(startable, evidence=evidence, quote=failure.line, remedy=f"start {service.name} on {host} again")
     is_of_first_start = re.search(of_exits.OF_FIRST_START, failure.line)
-    if is_in_manifest and not is_of_first_start and exits.is_unchanged(own):
-        return found
-    if cause is of_machine.NO_SPACE or (view.is_left_alone and not own.is_unit):
+    if is_in_manifest and not is_of_first_start and exits.is_unchanged(service):
+        return problem
+    if cause is of_machine.NO_SPACE or (view.is_left_alone and not service.is_unit):
         return replace(startable, is_only_retried=True)
     if is_of_first_start:  # with data, it starts as it is
-        return replace(found, prevents=frozenset())
+        return replace(problem, prevents=frozenset())
     if view.is_left_alone:
         start = "the systemd service is stopped, so start it once that is corrected, and run triage again"
-        found = replace(found, remedy=f"{found.remedy}; {start}")
+        problem = replace(problem, remedy=f"{problem.remedy}; {start}")
     is_expiry = cause is of_exits.CERTIFICATE_UNUSABLE and "expired" in failure.line
-    return replace(found, prevents=frozenset()) if view.is_left_alone or is_expiry else found
+    return replace(problem, prevents=frozenset()) if view.is_left_alone or is_expiry else problem
 
 
 def _is_over(view: ServiceView, failure: Match) -> bool:
     """Return True if there is evidence that the next start will not end in the same way."""
-    own = view.service
+    service = view.service
     host = view.host
     cause = failure.cause
     if cause is of_machine.NO_SPACE:
         return bool(host.disks and not any(disk.is_full for disk in host.disks.disks))
     if cause is causes.VOLUME_MISSING and re.search(r"is not a (?:file|directory)\b", failure.line):
-        return not own.missing
+        return not service.missing
     # While a service is tried again and again, something that the test does not see is in its way, such as SELinux.
-    if cause is of_machine.PERMISSION_DENIED and own.access and view.is_left_alone:
-        return not (own.access.untested or own.access.denials)
+    if cause is of_machine.PERMISSION_DENIED and service.access and view.is_left_alone:
+        return not (service.access.untested or service.access.denials)
     if cause is of_exits.CANNOT_JOIN and view.facts.etcd:  # only an etcd without a log tries to join
-        return any(m.name == host.name and m.data is Data.INTACT for m in view.facts.etcd.members)
+        return any(member.name == host.name and member.data is Data.INTACT for member in view.facts.etcd.members)
     if cause is of_machine.ADDRESS_MISSING and host.machine:
-        return any(f" {one}:" in failure.line or f"[{one}]:" in failure.line for one in host.machine.addresses)
+        return any(
+            f" {address}:" in failure.line or f"[{address}]:" in failure.line for address in host.machine.addresses
+        )
     is_of_settings = cause.layer is Layer.PODS or cause in (of_machine.OUT_OF_MEMORY, PROGRAM_MISSING)
-    return is_of_settings and failure == exits.failure(own, view.works) and exits.is_corrected(own)
+    return is_of_settings and failure == exits.failure(service, view.works) and exits.is_corrected(service)
 
 
-def _etcd_has_served(view: ServiceView) -> bool:
+def _has_etcd_served(view: ServiceView) -> bool:
     """Return True if etcd serves, and no member has started since the start of this service's failing process."""
-    own = view.service
+    service = view.service
     hosts = view.facts.hosts
-    since = own.age or 0
-    if own.exit and not (own.running and own.log):
-        since = (own.exit.ago or 0) + (own.exit.lasted or 0)
+    since = service.age or 0
+    if service.exit and not (service.running and service.log):
+        since = (service.exit.ago or 0) + (service.exit.lasted or 0)
     members = [(host.member, etcd) for host in hosts if host.services and (etcd := host.services.of(ETCD))]
     return bool(members) and all(state and state.has_leader and (etcd.age or 0) > since for state, etcd in members)
 
 
-def _doors(urls: tuple[str, ...]) -> set[int]:
+def _ports_of(urls: tuple[str, ...]) -> set[int]:
     return {address[1] for url in urls if (address := host_and_port(url, 0))}
 
 
-def _without_etcd(view: ServiceView) -> Problem | None:
+def _judge_etcd_connection(view: ServiceView) -> Problem | None:
     """Return why an API server does not reach etcd. Its last words are the same as when etcd is down."""
-    own = view.service
+    service = view.service
     host = view.host.name
     etcd = view.all.of(ETCD)
-    last = exits.cause_of(own.exit) if own.exit and not own.running else None
-    if own.name != API_SERVER or (last and last.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)):
+    failure = exits.cause_of(service.exit) if service.exit and not service.running else None
+    if service.name != API_SERVER or (
+        failure and failure.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)
+    ):
         return None
-    says = f"{API_SERVER} on {host} cannot reach --etcd-servers={','.join(own.etcd_urls)}"
-    is_local = own.etcd_urls and all(map(is_self_url, own.etcd_urls))
-    etcd_ports = _doors(etcd.etcd_urls) if etcd and is_local else set()
-    if etcd and etcd_ports and etcd_ports.isdisjoint(_doors(own.etcd_urls)):
-        return view.fault(of_exits.ETCD_UNREACHABLE, f"{says}: etcd listens on {listed(etcd.etcd_urls)}")
+    evidence = f"{API_SERVER} on {host} cannot reach --etcd-servers={','.join(service.etcd_urls)}"
+    is_local = service.etcd_urls and all(map(is_self_url, service.etcd_urls))
+    etcd_ports = _ports_of(etcd.etcd_urls) if etcd and is_local else set()
+    if etcd and etcd_ports and etcd_ports.isdisjoint(_ports_of(service.etcd_urls)):
+        return view.fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: etcd listens on {listed(etcd.etcd_urls)}")
     attempts = view.host.api.etcd if view.host.api else ()
-    if any(not one.error for one in attempts) or not _etcd_has_served(view):
+    if any(not attempt.error for attempt in attempts) or not _has_etcd_served(view):
         return None
-    log = own.exit.log if own.exit and not (own.running or exits.is_corrected(own)) else own.log
+    log = service.exit.log if service.exit and not (service.running or exits.is_corrected(service)) else service.log
     lines = [line for line in log if re.search(of_exits.ETCD_UNREACHABLE.pattern, line)]
     if not lines:
         return None
     line = logs.quoted(lines[-1])
-    return view.fault(of_exits.ETCD_UNREACHABLE, f"{says}: {line}").quoting(line)
+    return view.fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: {line}").quoting(line)
 
 
-def _with_upgrade(view: ServiceView, found: Problem) -> Problem:
+def _with_upgrade_hint(view: ServiceView, problem: Problem) -> Problem:
     """Say so if the service that fails has another version than its neighbours."""
-    own = view.service
-    others = {one.version for one in view.all.services if one.name not in (ETCD, own.name)} - {"", own.version}
-    if own.name == ETCD or not (own.version and others) or found.cured_by:
-        return found
-    more = f"it has {own.version} beside {listed(sorted(others))}, so an upgrade may be half done"
-    return replace(found, evidence=f"{found.evidence}; {more}")
+    service = view.service
+    others = {other.version for other in view.all.services if other.name not in (ETCD, service.name)} - {
+        "",
+        service.version,
+    }
+    if service.name == ETCD or not (service.version and others) or problem.cured_by:
+        return problem
+    hint = f"it has {service.version} beside {listed(sorted(others))}, so an upgrade may be half done"
+    return replace(problem, evidence=f"{problem.evidence}; {hint}")

@@ -28,9 +28,9 @@ def unfinished_upgrade(facts: Facts) -> Iterator[Problem]:
     last_backup, backup_host = max(backups, default=("", ""))
     if last_backup:
         remedy += f"; kubeadm last saved manifests in {last_backup} on {backup_host}"
-    kubernetes_versions = _places(facts, API_AND_CONTROLLERS)
-    etcd_versions = _places(facts, (ETCD,))
-    mismatches = [_mixed(versions) for versions in (kubernetes_versions, etcd_versions) if len(versions) > 1]
+    kubernetes_versions = _group_by_version(facts, API_AND_CONTROLLERS)
+    etcd_versions = _group_by_version(facts, (ETCD,))
+    mismatches = [_describe_mixture(versions) for versions in (kubernetes_versions, etcd_versions) if len(versions) > 1]
     if last_backup and len(kubernetes_versions) == 1:
         (version,) = kubernetes_versions
         configured = numbers(facts.kubeadm_version)
@@ -45,12 +45,14 @@ def unfinished_upgrade(facts: Facts) -> Iterator[Problem]:
 def _report_upgrades_stopped_at_etcd(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if host.services and (leftover := host.services.upgrade_left):
-            says = f"an upgrade is half done: on {host.name}, kubeadm has got as far as etcd, and not to {API_SERVER}"
+            evidence = (
+                f"an upgrade is half done: on {host.name}, kubeadm has got as far as etcd, and not to {API_SERVER}"
+            )
             remedy = f"unless it still runs, repeat `kubeadm upgrade`; to give it up, leave etcd, and remove {leftover}"
-            yield UPGRADE_UNFINISHED.seen("", says, remedy=remedy)
+            yield UPGRADE_UNFINISHED.seen("", evidence, remedy=remedy)
 
 
-def _places(facts: Facts, names: tuple[str, ...]) -> dict[str, list[str]]:
+def _group_by_version(facts: Facts, names: tuple[str, ...]) -> dict[str, list[str]]:
     """Return these services of all hosts, by their versions."""
     places: dict[str, list[str]] = {}
     for view in services(facts):
@@ -59,7 +61,7 @@ def _places(facts: Facts, names: tuple[str, ...]) -> dict[str, list[str]]:
     return places
 
 
-def _mixed(places: dict[str, list[str]]) -> str:
+def _describe_mixture(places: dict[str, list[str]]) -> str:
     *rarer, usual = sorted(places, key=lambda version: (len(places[version]), version))
     exceptions = [f"{version} for {listed(sorted(places[version]))}" for version in rarer]
     return "; ".join([*exceptions, f"{usual} for the rest"])
@@ -78,5 +80,7 @@ def kubelet_skew(facts: Facts) -> Iterator[Problem]:
             continue
         kubelet_series = series(host.kubelet.version)
         if kubelet_series and not 0 <= api_minor - kubelet_series[1] <= _OLDEST_KUBELET:
-            says = f"the kubelet on {host.name} has version {host.kubelet.version}, and the API server 1.{api_minor}"
-            yield KUBELET_SKEW.seen(host.name, says, service=KUBELET)
+            evidence = (
+                f"the kubelet on {host.name} has version {host.kubelet.version}, and the API server 1.{api_minor}"
+            )
+            yield KUBELET_SKEW.seen(host.name, evidence, service=KUBELET)

@@ -124,8 +124,11 @@ KUBELET_UNREACHABLE = Cause(
     remedy="open the kubelet's port 10250, approve its pending certificate request, or bind the user "
     "kube-apiserver-kubelet-client to the ClusterRole system:kubelet-api-admin, as the error says",
     severity=Severity.RISK,
-    follows_from=lambda own, other: (
-        other.host == own.host and other.is_fault and other.cause.layer <= Layer.KUBELET and not other.cause.is_fallback
+    follows_from=lambda problem, other: (
+        other.host == problem.host
+        and other.is_fault
+        and other.cause.layer <= Layer.KUBELET
+        and not other.cause.is_fallback
     ),
     symptoms=("error dialing backend", "Forbidden (user=kube-apiserver-kubelet-client"),
 )

@@ -47,44 +47,48 @@ def hides_data(problem: Problem) -> bool:
     return problem.cause.layer is Layer.HOST and Need.TRUST_DATA in problem.prevents
 
 
-def _new_data_cures(own: Problem, other: Problem) -> bool:
+def _is_cured_by_new_data(problem: Problem, other: Problem) -> bool:
     """Return True for what ends with the right data in place. Nobody should start a service there before that."""
     is_failure = other.is_fault and other.cause.layer is not Layer.HOST and not other.prevents
     ends = Cure.RESTART in other.cured_by or (other.service == ETCD and Cure.RENEW not in other.cured_by)
-    return (other.host == own.host and is_failure and ends) or ends_without_etcd(own, other)
+    return (other.host == problem.host and is_failure and ends) or ends_without_etcd(problem, other)
 
 
-def _keeps_others_out(own: Problem, other: Problem) -> bool:
-    return other.id == DIFFERS_FROM_PEERS or _new_data_cures(own, other)
+def _keeps_others_out(problem: Problem, other: Problem) -> bool:
+    return other.id == DIFFERS_FROM_PEERS or _is_cured_by_new_data(problem, other)
 
 
-_unusable = partial(
+_unusable_data_cause = partial(
     Cause,
     layer=Layer.ETCD,
     remedy="replace that member if the others have a quorum; otherwise restore the best data that is left",
     cured_by=NEW_DATA,
     explains=(*_WITHOUT_OBJECTS, CORRUPT_ALARM.id),
-    also_explains=_new_data_cures,
-    follows_from=lambda own, other: other.host == own.host and hides_data(other),
+    also_explains=_is_cured_by_new_data,
+    follows_from=lambda problem, other: other.host == problem.host and hides_data(other),
 )
-MISSING = _unusable(id="data-missing", title="A member has lost its data")
-DAMAGED = _unusable(id="data-damaged", title="A member's data fails the verification", also_explains=_keeps_others_out)
-DIFFERS = _unusable(id="data-differs", title="A member has other data than the rest", also_explains=_keeps_others_out)
-EMPTY = _unusable(
+MISSING = _unusable_data_cause(id="data-missing", title="A member has lost its data")
+DAMAGED = _unusable_data_cause(
+    id="data-damaged", title="A member's data fails the verification", also_explains=_keeps_others_out
+)
+DIFFERS = _unusable_data_cause(
+    id="data-differs", title="A member has other data than the rest", also_explains=_keeps_others_out
+)
+EMPTY = _unusable_data_cause(
     id="empty-cluster", title="A wiped member has started a new, empty cluster", symptoms=("No resources found",)
 )
-FOREIGN = _unusable(
+FOREIGN = _unusable_data_cause(
     id="other-cluster", title="A member has the data of another cluster", symptoms=("request cluster ID mismatch",)
 )
-COPY = _unusable(id="data-of-another-member", title="A member has a copy of another member's data directory")
-FORMER = _unusable(id="former-member", title="A host has the data of a member that was removed")
-NEVER_STARTED = _unusable(
+COPY = _unusable_data_cause(id="data-of-another-member", title="A member has a copy of another member's data directory")
+FORMER = _unusable_data_cause(id="former-member", title="A host has the data of a member that was removed")
+NEVER_STARTED = _unusable_data_cause(
     id="never-started", title="A member was added, but has never started", symptoms=("etcdserver: unhealthy cluster",)
 )
-HOST_RESET = _unusable(
+HOST_RESET = _unusable_data_cause(
     id="host-reset",
     title="A control plane has lost its settings and its data",
-    also_explains=lambda own, other: other.host == own.host and other.cause.layer is not Layer.HOST,
+    also_explains=lambda problem, other: other.host == problem.host and other.cause.layer is not Layer.HOST,
 )
 
 RENAMED = Cause(
@@ -146,33 +150,33 @@ OWN_WRITES = Cause(
     prevents=frozenset({Need.TRUST_DATA}),
 )
 
-_elsewhere = partial(
+_data_elsewhere_cause = partial(
     Cause,
     layer=Layer.HOST,
     prevents=frozenset({Need.TRUST_DATA}),
     explains=(*_WITHOUT_OBJECTS, NO_LEADER.id, MAY_BE_EMPTY.id, "permission-denied"),
-    also_explains=_new_data_cures,
+    also_explains=_is_cured_by_new_data,
 )
-UNMOUNTED = _elsewhere(
+UNMOUNTED = _data_elsewhere_cause(
     id="data-disk-unmounted", title="The disk for etcd's data is not mounted", remedy="stop etcd, and mount the disk"
 )
-UNEXAMINED = _elsewhere(
+UNEXAMINED = _data_elsewhere_cause(
     id="data-disk-unexamined",
     title="The disk of etcd's data cannot be examined",
     remedy="make sure that this disk is mounted, and that it answers",
 )
-ON_NO_VOLUME = _elsewhere(
+ON_NO_VOLUME = _data_elsewhere_cause(
     id="data-on-no-volume",
     title="The data directory is inside etcd's container, so it always starts empty",
     remedy="make --data-dir equal to the mountPath of the volume with the data",
 )
-USES_OTHER_DATA = _elsewhere(
+USES_OTHER_DATA = _data_elsewhere_cause(
     id="etcd-uses-other-data",
     layer=Layer.ETCD,
     title="The running etcd has another database open than its settings name",
     remedy="save that database before etcd stops, with the command that triage prints",
 )
-ELSEWHERE = {one.id: one for one in (UNMOUNTED, UNEXAMINED, ON_NO_VOLUME, USES_OTHER_DATA)}
+ELSEWHERE = {cause.id: cause for cause in (UNMOUNTED, UNEXAMINED, ON_NO_VOLUME, USES_OTHER_DATA)}
 MISPLACED = Cause(
     id="data-misplaced",
     layer=Layer.HOST,

@@ -20,9 +20,9 @@ def keeps_etcd_down(problem: Problem) -> bool:
     return problem.service == ETCD or bool(problem.prevents & needs) or NO_LEADER.id in problem.consequences
 
 
-def ends_without_etcd(own: Problem, other: Problem) -> bool:
+def ends_without_etcd(problem: Problem, other: Problem) -> bool:
     """Return True for an API server or a controller that gives no reason for its end but the lack of etcd."""
-    is_affected = own.host in ("", other.host) and "api-not-ready" in own.consequences
+    is_affected = problem.host in ("", other.host) and "api-not-ready" in problem.consequences
     return (
         is_affected
         and other.service in API_AND_CONTROLLERS
@@ -30,13 +30,16 @@ def ends_without_etcd(own: Problem, other: Problem) -> bool:
     )
 
 
-def _keeps_member_down(own: Problem, other: Problem) -> bool:
-    return keeps_etcd_down(other) and other.host in (own.host, *own.details.get(WAITS_FOR, "").split())
+def _keeps_member_down(problem: Problem, other: Problem) -> bool:
+    return keeps_etcd_down(other) and other.host in (problem.host, *problem.details.get(WAITS_FOR, "").split())
 
 
-def _is_left_stopped(own: Problem, other: Problem) -> bool:
+def _is_left_stopped(problem: Problem, other: Problem) -> bool:
     return (
-        other.host == own.host and other.service in COMPONENTS and Cure.RESTART in other.cured_by and not other.prevents
+        other.host == problem.host
+        and other.service in COMPONENTS
+        and Cure.RESTART in other.cured_by
+        and not other.prevents
     )
 
 

@@ -24,20 +24,20 @@ READ_SECRETS = load(__file__, "read_secrets", "survey.READ_SECRETS")
 FEW = 50
 MANY = 2000
 """How many Secrets are read. One that does not decrypt keeps a new API server from getting ready."""
-_QUOTED = re.compile(r'an error on the server \("(?:internal server error: )?(.*)"\) has prevented')
+_SERVER_ERROR = re.compile(r'an error on the server \("(?:internal server error: )?(.*)"\) has prevented')
 _REFUSED = 7
 """curl's exit code if nothing listens."""
 
 
 def _collect(visit: Visit) -> Collecting[ApiState]:
-    readiness = (yield {"ready": _readyz(visit.target, QUICK)})["ready"]
+    readiness = (yield {"ready": _readyz_question(visit.target, QUICK)})["ready"]
     closer_answers: Answers = {}
-    if not readiness.ok and (closer_questions := _closer_look(visit, readiness)):
+    if not readiness.ok and (closer_questions := _closer_questions(visit, readiness)):
         closer_answers = yield closer_questions
         readiness = closer_answers.get("ready", readiness)
     anonymous = closer_answers.get("anonymous", Result(1))
     is_ready = readiness.ok or anonymous.out.strip() == "ok"
-    failed_checks = () if is_ready else (_failed(readiness) or _failed(anonymous))
+    failed_checks = () if is_ready else (_parse_failed_checks(readiness) or _parse_failed_checks(anonymous))
 
     last_questions = _last_questions(visit, readiness, failed_checks, is_ready=is_ready)
     last_answers = (yield last_questions) if last_questions else {}
@@ -47,7 +47,7 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
     config = visit.config.api
     lacks_keys_flag = bool(secret_error and config and not config.flag("encryption-provider-config"))
     if is_ready:
-        is_fault_of_admin = not (has_timed_out(readiness) or _failed(readiness))
+        is_fault_of_admin = not (has_timed_out(readiness) or _parse_failed_checks(readiness))
         return ApiState(
             ready=True,
             admin_error=error_of(readiness) if is_fault_of_admin else "",
@@ -57,7 +57,9 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
         )
     tried_urls = [url for url in _etcd_urls(visit) if url in closer_answers]
     return ApiState(
-        said=_reasons(failed_checks, last_answers.get("reason")) if failed_checks else error_of(readiness),
+        said=_describe_failed_checks(failed_checks, last_answers.get("reason"))
+        if failed_checks
+        else error_of(readiness),
         failed_checks=failed_checks,
         etcd=tuple(Attempt(printable(url), _etcd_error(closer_answers[url])) for url in tried_urls),
         wrong_port=_names_other_ports(visit) and _all_etcd_urls_refuse(visit, closer_answers),
@@ -73,11 +75,11 @@ def _last_questions(
     questions = {}
     has_etcd = not any(check.startswith(ETCD) for check in failed_checks)
     if readiness.ok or (failed_checks and has_etcd):
-        questions["secrets"] = _secrets(target, FEW if is_ready else MANY)
+        questions["secrets"] = _secrets_question(target, FEW if is_ready else MANY)
     if failed_checks and (has_etcd or _may_have_etcd(visit)):
         questions["reason"] = kubectl(target, QUICK, "get", "--raw", f"/readyz/{failed_checks[0]}")
     if is_ready and not readiness.ok:  # the server may have got ready between the two requests
-        questions["ready"] = _readyz(target, PATIENT)
+        questions["ready"] = _readyz_question(target, PATIENT)
     return questions
 
 
@@ -85,7 +87,7 @@ def _all_etcd_urls_refuse(visit: Visit, answers: Answers) -> bool:
     return all(url in answers and answers[url].code == _REFUSED for url in _etcd_urls(visit))
 
 
-def _readyz(target: Target, seconds: float) -> Command:
+def _readyz_question(target: Target, seconds: float) -> Command:
     return side_by_side(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
 
 
@@ -93,25 +95,25 @@ def _may_have_etcd(visit: Visit) -> bool:
     return quorum_is_possible(visit) and (may_run(visit.own, ETCD) or not visit.target.plan.is_stacked)
 
 
-def _closer_look(visit: Visit, answer: Result) -> dict[str, Command]:
+def _closer_questions(visit: Visit, answer: Result) -> dict[str, Command]:
     """Return the questions about a server that was not ready. A client without a kubeconfig shows whose fault it is."""
     target = visit.target
     config = visit.config.api
-    asked = {}
+    questions = {}
     if not (_may_have_etcd(visit) or _names_other_ports(visit)):
         return {}
     if _may_have_etcd(visit) and may_run(visit.own, API_SERVER):
-        asked["ready"] = _readyz(target, PATIENT)
-        if not _failed(answer):
-            asked["anonymous"] = curl(f"https://{target.node.api_server.socket}/readyz", PATIENT - 2, "--insecure")
+        questions["ready"] = _readyz_question(target, PATIENT)
+        if not _parse_failed_checks(answer):
+            questions["anonymous"] = curl(f"https://{target.node.api_server.socket}/readyz", PATIENT - 2, "--insecure")
     flags = {"--cacert": "etcd-cafile", "--cert": "etcd-certfile", "--key": "etcd-keyfile"}
     tls: list[str] = []
     for option, flag in flags.items():
         if config and config.file(flag):
             tls += [option, config.file(flag)]
     for url in _etcd_urls(visit):
-        asked[url] = curl(f"{url}/health?serializable=true", QUICK, *tls, "-o", "/dev/null", "-w", "%{http_code}")
-    return asked
+        questions[url] = curl(f"{url}/health?serializable=true", QUICK, *tls, "-o", "/dev/null", "-w", "%{http_code}")
+    return questions
 
 
 def _etcd_urls(visit: Visit) -> list[str]:
@@ -121,12 +123,12 @@ def _etcd_urls(visit: Visit) -> list[str]:
 
 def _names_other_ports(visit: Visit) -> bool:
     """Return True if no member would listen on any port in --etcd-servers. Another host may be a load balancer."""
-    own = visit.config.member
-    if visit.target.node.is_member and not (own and own.readable and not own.unclear):
+    member = visit.config.member
+    if visit.target.node.is_member and not (member and member.readable and not member.unclear):
         return False
     urls = [url for node in visit.target.plan.members for url in node.client_urls]
-    if own:
-        urls += own.urls("listen-client-urls")
+    if member:
+        urls += member.urls("listen-client-urls")
     member_hosts = {host for node in visit.target.plan.members for host in (node.name, *addresses_of(node))}
     if not all(is_self_url(url) or host_of(url) in member_hosts for url in _etcd_urls(visit)):
         return False
@@ -147,20 +149,20 @@ def _etcd_error(answer: Result) -> str:
     return error_of(answer) if answer.err.startswith("curl:") else ""
 
 
-def _failed(answer: Result) -> tuple[str, ...]:
+def _parse_failed_checks(answer: Result) -> tuple[str, ...]:
     with contextlib.suppress(ParseError):
         return tuple(map(printable, kubernetes.readyz(answer.out + answer.err)))
     return ()
 
 
-def _reasons(failed: tuple[str, ...], single: Result | None) -> str:
+def _describe_failed_checks(failed_checks: tuple[str, ...], first_check: Result | None) -> str:
     """Describe the failed checks. Their list withholds the reasons, which a question for a single check gets."""
-    said = f"these checks of /readyz fail: {listed(failed[:5])}"
-    reason = _QUOTED.search(error_of(single)) if single else None
-    return f"{said} ({reason[1]})" if reason else said
+    summary = f"these checks of /readyz fail: {listed(failed_checks[:5])}"
+    reason = _SERVER_ERROR.search(error_of(first_check)) if first_check else None
+    return f"{summary} ({reason[1]})" if reason else summary
 
 
-def _secrets(target: Target, count: int) -> Command:
+def _secrets_question(target: Target, count: int) -> Command:
     request = kubectl(target, PATIENT, "get", "--raw", f"/api/v1/secrets?limit={count}")
     return side_by_side(
         read_only_script(READ_SECRETS, SECRETS_UNREADABLE.pattern, *request.unmasked_argv(), timeout=PATIENT)

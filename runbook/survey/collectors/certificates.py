@@ -35,16 +35,16 @@ def authorities(node: Node) -> list[Credential]:
     return [Credential(role=role, path=path, kind=Kind.AUTHORITY) for role, path in cas.items()]
 
 
-def fingerprints(node: Node, found: Certificates) -> dict[str, str]:
+def fingerprints(node: Node, host_certificates: Certificates) -> dict[str, str]:
     """Return the fingerprints of the readable CAs, by file below the PKI directory."""
-    read = {file.path: file.fingerprint for file in found.files if file.fingerprint}
+    by_path = {file.path: file.fingerprint for file in host_certificates.files if file.fingerprint}
     pki = f"{kubeadm_certificates.pki(node)}/"
-    return {ca.path.removeprefix(pki): read[ca.path] for ca in authorities(node) if ca.path in read}
+    return {ca.path.removeprefix(pki): by_path[ca.path] for ca in authorities(node) if ca.path in by_path}
 
 
 def question(files: Sequence[Credential]) -> Command:
     """Return the command that reads these files, with their keys and CAs."""
-    paths = dict.fromkeys(path for one in files for path in (one.path, one.key, one.ca) if path)
+    paths = dict.fromkeys(path for file in files for path in (file.path, file.key, file.ca) if path)
     kubeconfigs = [file for file in files if file.kind is Kind.KUBECONFIG]
     return read_only_script(READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL * len(kubeconfigs))
 
@@ -53,137 +53,144 @@ def read(files: Sequence[Credential], answer: Result) -> Certificates:
     """Return what the answer to :func:`question` says of the files. Raises ParseError."""
     if not answer.ok:  # the files that it did not get to would look lost
         raise ParseError(printable(answer.err)[-200:] or f"exit code {answer.code}")
-    return _parsed(tuple(files), answer.out)
+    return _parse_files(tuple(files), answer.out)
 
 
 @functools.lru_cache(maxsize=32)  # several checks judge the same answer of each host
-def _parsed(files: tuple[Credential, ...], text: str) -> Certificates:
-    there = seen(text)
-    found = Certificates(int(there.now.timestamp()), tuple(_filled(one, there) for one in _in_use(files, there)))
-    not_links = tuple(printable(path) for path in there.texts if there.value(path, "no-link") is not None)
-    return replace(found, files=tuple(_with_serving_ca(one, found, there) for one in found.files), not_links=not_links)
+def _parse_files(files: tuple[Credential, ...], text: str) -> Certificates:
+    contents = seen(text)
+    parsed = Certificates(
+        int(contents.now.timestamp()),
+        tuple(_with_contents(file, contents) for file in _list_files_in_use(files, contents)),
+    )
+    not_links = tuple(printable(path) for path in contents.texts if contents.value(path, "no-link") is not None)
+    return replace(
+        parsed, files=tuple(_with_serving_ca(file, parsed, contents) for file in parsed.files), not_links=not_links
+    )
 
 
-def _with_serving_ca(file: Credential, found: Certificates, there: HostCertificates) -> Credential:
+def _with_serving_ca(file: Credential, parsed: Certificates, contents: HostCertificates) -> Credential:
     """A server's certificate may be from another CA than its clients'. What counts is that each trusts the other."""
-    serving = found.of(roles.API_SERVING)
-    admin = found.of(ADMIN)
+    serving = parsed.of(roles.API_SERVING)
+    admin = parsed.of(ADMIN)
     if serving and file.kind is Kind.KUBECONFIG:
-        return replace(file, trusts_server=is_issued(there.pem(serving.path), _trusted(file, there)))
+        return replace(file, trusts_server=is_issued(contents.pem(serving.path), _trusted_cas(file, contents)))
     if file.signed is not False:
         return file
     if file.role == roles.API_SERVING and admin and admin.signed is not False:
-        return replace(file, signed=is_issued(there.pem(file.path), _trusted(admin, there)))
-    etcd = found.of(roles.ETCD_SERVER)
-    of_clients = found.of(roles.ETCD_CA)
+        return replace(file, signed=is_issued(contents.pem(file.path), _trusted_cas(admin, contents)))
+    etcd = parsed.of(roles.ETCD_SERVER)
+    client_ca = parsed.of(roles.ETCD_CA)
     if (
         file.role == roles.API_ETCD_CLIENT
         and etcd
-        and of_clients
-        and is_issued(there.pem(etcd.path), there.pem(file.ca))
+        and client_ca
+        and is_issued(contents.pem(etcd.path), contents.pem(file.ca))
     ):
-        return replace(file, signed=is_issued(there.pem(file.path), there.pem(of_clients.path)))
+        return replace(file, signed=is_issued(contents.pem(file.path), contents.pem(client_ca.path)))
     return file
 
 
-def is_issued(pem: str, by: str) -> bool:
+def is_issued(pem: str, ca_pem: str) -> bool:
     """Return True if both are readable, and that CA has signed the certificate."""
     with contextlib.suppress(ParseError):
-        return certificates.issued(pem, by)
+        return certificates.issued(pem, ca_pem)
     return False
 
 
-def _trusted(kubeconfig: Credential, there: HostCertificates) -> str:
-    return decoded(there.value(kubeconfig.path, "trusts")).decode(errors="replace")
+def _trusted_cas(kubeconfig: Credential, contents: HostCertificates) -> str:
+    return decoded(contents.value(kubeconfig.path, "trusts")).decode(errors="replace")
 
 
-def _in_use(files: Sequence[Credential], there: HostCertificates) -> Iterator[Credential]:
+def _list_files_in_use(files: Sequence[Credential], contents: HostCertificates) -> Iterator[Credential]:
     """Add the certificates that kubeconfigs name. The kubelet's usual one only counts if it may be in use."""
-    kubeconfigs = [one for one in files if one.role == KUBELET_CONFIG and there.value(one.path, "server")]
-    for one in files:
-        if one.role != KUBELET_CLIENT or all(_displaces(one, kubeconfig, there) for kubeconfig in kubeconfigs):
-            yield one
-        if named := there.value(one.path, "names"):
-            role = KUBELET_CLIENT if one.role == KUBELET_CONFIG else one.role
-            key = named if there.has_key(named) else ""
-            yield replace(one, role=role, path=named, key=key, kind=Kind.CERTIFICATE, needed=True, renew="")
+    kubeconfigs = [file for file in files if file.role == KUBELET_CONFIG and contents.value(file.path, "server")]
+    for file in files:
+        if file.role != KUBELET_CLIENT or all(_displaces(file, kubeconfig, contents) for kubeconfig in kubeconfigs):
+            yield file
+        if named := contents.value(file.path, "names"):
+            role = KUBELET_CLIENT if file.role == KUBELET_CONFIG else file.role
+            key = named if contents.has_key(named) else ""
+            yield replace(file, role=role, path=named, key=key, kind=Kind.CERTIFICATE, needed=True, renew="")
 
 
-def _displaces(stored: Credential, kubeconfig: Credential, there: HostCertificates) -> bool:
+def _displaces(stored: Credential, kubeconfig: Credential, contents: HostCertificates) -> bool:
     """Return True if a kubelet takes a certificate of another CA in the place of the one in its kubeconfig.
 
     It prefers the one that it has stored, until that expires (client-go's ``getCurrentCertificateOrBootstrap``).
     """
-    if there.value(kubeconfig.path, "names"):
+    if contents.value(kubeconfig.path, "names"):
         return False
-    stored = _filled(stored, there)
-    return stored.signed is False and stored.not_after > there.now.timestamp()
+    stored = _with_contents(stored, contents)
+    return stored.signed is False and stored.not_after > contents.now.timestamp()
 
 
-def _filled(file: Credential, there: HostCertificates) -> Credential:
-    lost = tuple(path for path in (file.path, file.key) if path and there.texts.get(path) is None)
+def _with_contents(file: Credential, contents: HostCertificates) -> Credential:
+    lost = tuple(path for path in (file.path, file.key) if path and contents.texts.get(path) is None)
     file = replace(file, lost=lost)
-    pem = there.pem(file.path)
+    pem = contents.pem(file.path)
     if not (file.path and file.exists):
         return file
-    file = _with_cluster(file, there) if file.kind is Kind.KUBECONFIG else _with_keys(file, there)
+    file = _with_cluster(file, contents) if file.kind is Kind.KUBECONFIG else _with_keys(file, contents)
     if file.kind is Kind.PUBLIC_KEY or (file.kind is Kind.KUBECONFIG and not pem):
         return file
     try:
-        found = certificates.certificate(pem)
-        end = certificates.lasting(pem).not_after if file.kind is Kind.AUTHORITY else found.not_after
+        certificate = certificates.certificate(pem)
+        expiry = certificates.lasting(pem).not_after if file.kind is Kind.AUTHORITY else certificate.not_after
     except ParseError:
         return replace(file, unreadable="has no readable certificate")
     with contextlib.suppress(ParseError):
-        file = replace(file, signed=certificates.issued(pem, there.pem(file.ca)))
+        file = replace(file, signed=certificates.issued(pem, contents.pem(file.ca)))
     return replace(
         file,
-        not_before=int(found.not_before.timestamp()),
-        not_after=int(end.timestamp()),
-        names=tuple(map(printable, found.names)),
-        subject=printable(found.common_name),
-        fingerprint=found.fingerprint,
-        for_clients=found.for_clients,
+        not_before=int(certificate.not_before.timestamp()),
+        not_after=int(expiry.timestamp()),
+        names=tuple(map(printable, certificate.names)),
+        subject=printable(certificate.common_name),
+        fingerprint=certificate.fingerprint,
+        for_clients=certificate.for_clients,
     )
 
 
-def _with_cluster(file: Credential, there: HostCertificates) -> Credential:
-    if there.value(file.path, "invalid") is not None:
+def _with_cluster(file: Credential, contents: HostCertificates) -> Credential:
+    if contents.value(file.path, "invalid") is not None:
         return replace(file, unreadable="is empty, is invalid, or has no current context")
-    server = re.sub(r"//.*@", "//", printable(there.value(file.path, "server") or ""))
-    return replace(file, server=server, public_keys=certificates.public_keys(_trusted(file, there)))
+    server = re.sub(r"//.*@", "//", printable(contents.value(file.path, "server") or ""))
+    return replace(file, server=server, public_keys=certificates.public_keys(_trusted_cas(file, contents)))
 
 
-def _with_keys(file: Credential, there: HostCertificates) -> Credential:
+def _with_keys(file: Credential, contents: HostCertificates) -> Credential:
     """A private key's file may stand for its public key."""
-    half = there.value(file.key, "half")
-    inside = there.value(file.path, "half")
-    keys = certificates.public_keys(there.pem(file.path))
-    if inside and not keys:
-        keys = (certificates.key_digest(decoded(inside)),)
-    own = certificates.key_digest(decoded(half)) if half else ""
-    fits = own in keys if keys and half is not None else None
-    unreadable = "" if keys or there.has_key(file.path) else "has no readable key"
-    checksum = there.value(file.key, "sum") if file.kind is Kind.PUBLIC_KEY and half is None else ""
-    return replace(file, public_keys=keys, own_key=own, key_fits=fits, key_sum=checksum or "", unreadable=unreadable)
+    public_half = contents.value(file.key, "half")
+    embedded_half = contents.value(file.path, "half")
+    keys = certificates.public_keys(contents.pem(file.path))
+    if embedded_half and not keys:
+        keys = (certificates.key_digest(decoded(embedded_half)),)
+    key_digest = certificates.key_digest(decoded(public_half)) if public_half else ""
+    fits = key_digest in keys if keys and public_half is not None else None
+    unreadable = "" if keys or contents.has_key(file.path) else "has no readable key"
+    checksum = contents.value(file.key, "sum") if file.kind is Kind.PUBLIC_KEY and public_half is None else ""
+    return replace(
+        file, public_keys=keys, own_key=key_digest, key_fits=fits, key_sum=checksum or "", unreadable=unreadable
+    )
 
 
 def _collect(visit: Visit) -> Collecting[Certificates]:
     target = visit.target
     files = credentials.expected(target.plan, target.host, visit.config)
     if is_api_host(target):
-        files += credentials.personal(target.node, next(one.ca for one in files if one.role == ADMIN))
+        files += credentials.personal(target.node, next(file.ca for file in files if file.role == ADMIN))
     answers = yield {"files": question(files)}
-    found = read(files, answers["files"])
-    if not (found.expired and is_node(target)):
-        return found
-    words = (*repair_files.renewal_places(target), *found.expired)
+    parsed = read(files, answers["files"])
+    if not (parsed.expired and is_node(target)):
+        return parsed
+    words = (*repair_files.renewal_places(target), *parsed.expired)
     answers = yield {"renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING)}
     trial = answers["renewal"]
     reasons = tuple(map(printable, trial.out.splitlines()))
     if not (reasons or trial.ok):
         reasons = ("the host did not say whether runbook can renew them; run triage again",)
-    return replace(found, not_renewable=reasons)
+    return replace(parsed, not_renewable=reasons)
 
 
 CERTIFICATES = Collector("certificates", "the certificates", Cost.LOCAL, _collect)

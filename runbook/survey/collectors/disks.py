@@ -17,7 +17,7 @@ from runbook.survey.facts.machine import Database, Disk, Disks, Use
 
 LOOK = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
 DATABASES = load(__file__, "databases", "survey.DATABASES")
-_OF_PODS = ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods")
+_POD_DIRECTORIES = ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods")
 Places = Sequence[tuple[Use, str]]
 
 
@@ -31,16 +31,16 @@ def answered(places: Places, result: Result) -> tuple[Disk, ...]:
     lines = [[printable(word) for word in line.split("\t")] for line in result.out.splitlines()]
     if [len(words) for words in lines] != [11] * len(places):
         raise ParseError(result.tail(1) or "no answer in time")
-    found = []
+    disks = []
     for (use, directory), columns in zip(places, lines, strict=True):
-        *figures, mode, error, mount, device, instead = columns
+        *figures, mode, error, mount, device, other_directory = columns
         number, block, blocks, free, inodes, free_inodes = (whole(figure, 20) or 0 for figure in figures)
         if not (block or error):
             raise ParseError(f"cannot read the free space of {directory}")
-        found.append(
+        disks.append(
             Disk(
                 use,
-                instead or directory,
+                other_directory or directory,
                 mount,
                 size=block * blocks,
                 free=block * free,
@@ -52,17 +52,17 @@ def answered(places: Places, result: Result) -> tuple[Disk, ...]:
                 number=number,
             )
         )
-    return tuple(found)
+    return tuple(disks)
 
 
-def _places(target: Target) -> Iterator[tuple[Use, str]]:
+def _list_directories(target: Target) -> Iterator[tuple[Use, str]]:
     paths = target.host.paths
     if is_member(target):
         yield Use.DATA, paths.data_dir
         if paths.wal_dir:
             yield Use.WAL, paths.wal_dir
     if has_pods(target) or not is_node(target):
-        yield from ((Use.PODS, directory) for directory in _OF_PODS)
+        yield from ((Use.PODS, directory) for directory in _POD_DIRECTORIES)
     if has_pods(target):
         yield Use.CONFIG, paths.manifests
     if is_node(target):
@@ -79,7 +79,7 @@ def _data_directories(visit: Visit) -> list[str]:
 
 
 def _collect(visit: Visit) -> Collecting[Disks]:
-    places = list(_places(visit.target))
+    places = list(_list_directories(visit.target))
     directories = _data_directories(visit) if is_member(visit.target) else []
     answers = yield {"disks": question(places), "databases": read_only_script(DATABASES, *directories)}
     if not answers["databases"].ok:
@@ -89,9 +89,9 @@ def _collect(visit: Visit) -> Collecting[Disks]:
         match line.split():
             case [inode, size, ago] if whole(size):
                 files.setdefault(inode, Database(directory, int(size), whole(ago) or 0))
-    own = next((one for one in files.values() if one.directory == directories[0]), None)
-    former = next((one for one in files.values() if one is not own), None)
-    return Disks(answered(places, answers["disks"]), own, former)
+    current = next((database for database in files.values() if database.directory == directories[0]), None)
+    former = next((database for database in files.values() if database is not current), None)
+    return Disks(answered(places, answers["disks"]), current, former)
 
 
 DISKS = Collector("disks", "the disks", Cost.LOCAL, _collect)

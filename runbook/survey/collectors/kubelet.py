@@ -30,9 +30,9 @@ UNIT = "kubelet.service"
 _DOCKER = "docker.service"
 _SHIM = "cri-docker"
 """How the name of its shim's unit begins. Kubespray calls that cri-dockerd."""
-_NAME = f"({'|'.join(COMPONENTS)})"
-_CONCERNS = re.compile(rf'pod="kube-system/{_NAME}-|pod \\?"{_NAME}-|/{_NAME}\.yaml\\?"')
-_OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
+_COMPONENT = f"({'|'.join(COMPONENTS)})"
+_NAMES_COMPONENT = re.compile(rf'pod="kube-system/{_COMPONENT}-|pod \\?"{_COMPONENT}-|/{_COMPONENT}\.yaml\\?"')
+_ONLY_ABOUT_API = re.compile(r"mirror|event\.go|status_manager\.go")
 """Such lines name a static pod, but only say that the API server did not hear of it."""
 
 
@@ -47,26 +47,26 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
         "settings": read_only_script(SETTINGS),
         "errors": read_only_script(ERRORS),
     }
-    found = rows(answers["settings"].out)
+    settings = rows(answers["settings"].out)
     daemon = daemon_of(UNIT, answers["unit"])
     is_optional = not is_required(visit)
     if is_optional and not daemon.is_active and (daemon.load, daemon.at_boot) != ("loaded", "enabled"):
         return None
-    if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
+    if daemon.load == "not-found" and ("process" in settings or not is_node(visit.target)):
         raise ParseError(f"the host has no {UNIT}")
     if not answers["settings"].ok:
         raise ParseError(error_of(answers["settings"]))
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
-    kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
+    kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in settings.items()})
     if is_optional:  # a package enables its kubelet before anybody has configured it
         return None if kubelet.config_error and not daemon.is_active else kubelet
     path = kubelet.static_pod_path
     manifests = visit.target.host.paths.manifests
     if path and path != manifests:
-        answers = yield {"link": _is_same(path, manifests)}
+        answers = yield {"link": _same_file_question(path, manifests)}
         if answers["link"].ok:
             kubelet = replace(kubelet, static_pod_path=manifests)
-    runtime = yield from _runtime(found.get("runtime", []), found.get("named", []))
+    runtime = yield from _runtime(settings.get("runtime", []), settings.get("named", []))
     return replace(kubelet, runtime=runtime)
 
 
@@ -89,60 +89,64 @@ def _runtime(installed: Sequence[str], named: Sequence[str]) -> Collecting[Daemo
     return runtime
 
 
-def _is_same(one: str, other: str) -> Command:
-    return read_only_command("test", one, "-ef", other)
+def _same_file_question(path: str, other_path: str) -> Command:
+    return read_only_command("test", path, "-ef", other_path)
 
 
 def daemon_of(unit: str, answer: Result) -> Daemon:
     """Parse the state of a unit. The last exit of one that somebody has stopped since is history."""
-    seen = state.answered(unit, answer)
-    active = "activating" if seen.exit and seen.active == "active" else seen.active
-    daemon = Daemon(unit.removesuffix(".service"), seen.load, active, seen.at_boot, seen.age, seen.restarts)
-    ended = seen.exit
-    was_stopped_since = active == "inactive" and not seen.is_obstructed
-    if not ended or ended.is_from_outside or was_stopped_since:
-        return replace(daemon, frozen=seen.frozen)
-    last = (ended.fatal or ended.log)[-1:]
-    earlier = (line for line in ended.log if line not in last)
-    return replace(daemon, failure=ended.reason or ended.status, last_words=(*earlier, *last))
+    unit_state = state.answered(unit, answer)
+    active = "activating" if unit_state.exit and unit_state.active == "active" else unit_state.active
+    daemon = Daemon(
+        unit.removesuffix(".service"), unit_state.load, active, unit_state.at_boot, unit_state.age, unit_state.restarts
+    )
+    last_exit = unit_state.exit
+    was_stopped_since = active == "inactive" and not unit_state.is_obstructed
+    if not last_exit or last_exit.is_from_outside or was_stopped_since:
+        return replace(daemon, frozen=unit_state.frozen)
+    last = (last_exit.fatal or last_exit.log)[-1:]
+    earlier = (line for line in last_exit.log if line not in last)
+    return replace(daemon, failure=last_exit.reason or last_exit.status, last_words=(*earlier, *last))
 
 
-def _with_settings(kubelet: Kubelet, said: Mapping[str, str]) -> Kubelet:
+def _with_settings(kubelet: Kubelet, settings: Mapping[str, str]) -> Kubelet:
     """Return the kubelet with its settings. A flag overrides the file."""
     kubelet = replace(
         kubelet,
-        version=printable(said.get("version", "").rpartition(" v")[2]),
-        config_file=printable(said.get("file", "")),
-        has_own_name="--hostname-override" in said or "--cloud-provider" in said,
+        version=printable(settings.get("version", "").rpartition(" v")[2]),
+        config_file=printable(settings.get("file", "")),
+        has_own_name="--hostname-override" in settings or "--cloud-provider" in settings,
     )
-    text = base64.b64decode(said.get("text", "")).decode(errors="replace")
-    if said.get("--config", "").startswith("/") and not text.strip():
-        return replace(kubelet, config_error="it is empty" if "text" in said else "it is missing")
+    text = base64.b64decode(settings.get("text", "")).decode(errors="replace")
+    if settings.get("--config", "").startswith("/") and not text.strip():
+        return replace(kubelet, config_error="it is empty" if "text" in settings else "it is missing")
     try:
         config = Untrusted(from_yaml(text) or {}, "KubeletConfiguration")
-        path = said.get("--pod-manifest-path") or config.text("staticPodPath", "")
-        refuses_swap = is_true(said.get("--fail-swap-on") or config.text("failSwapOn", "true"))
-        kubelet = replace(kubelet, drivers_differ="cgroupfs" in said and config.text("cgroupDriver", "") == "systemd")
+        path = settings.get("--pod-manifest-path") or config.text("staticPodPath", "")
+        refuses_swap = is_true(settings.get("--fail-swap-on") or config.text("failSwapOn", "true"))
+        kubelet = replace(
+            kubelet, drivers_differ="cgroupfs" in settings and config.text("cgroupDriver", "") == "systemd"
+        )
     except ParseError:
         return replace(kubelet, config_error=syntax_error(text))
-    if "--config-dir" in said:  # its files may override both
+    if "--config-dir" in settings:  # its files may override both
         return kubelet
     return replace(kubelet, static_pod_path=printable(path) if text else None, refuses_swap=refuses_swap)
 
 
-def complaints(said: str) -> Iterator[Complaint]:
+def complaints(output: str) -> Iterator[Complaint]:
     """Parse the output of ``kubelet_errors.sh``."""
-    first, _, log = said.partition("\n")
-    now = _time(first)
+    first_line, _, log = output.partition("\n")
+    now = _parse_time(first_line)
     for line in lines_of(log):
-        if now and (then := _time(line[1:14])):
-            about = None if _OF_THE_API.search(line[:100]) else _CONCERNS.search(line)
-            ago = (now - then).total_seconds()
-            service = next(filter(None, about.groups())) if about else ""
+        if now and (logged_at := _parse_time(line[1:14])):
+            component = None if _ONLY_ABOUT_API.search(line[:100]) else _NAMES_COMPONENT.search(line)
+            ago = (now - logged_at).total_seconds()
+            service = next(filter(None, component.groups())) if component else ""
             yield Complaint(log_lines.sentence(line), service, 0 if -60 < ago < 0 else int(ago % 86_400))
 
 
-def _time(stamp: str) -> datetime | None:
+def _parse_time(stamp: str) -> datetime | None:
     """Parse klog's time. It has no year, so this takes one with a 29th of February."""
     try:
         return datetime.strptime(f"2000{stamp}", "%Y%m%d %H:%M:%S").replace(tzinfo=UTC)
@@ -150,21 +154,21 @@ def _time(stamp: str) -> datetime | None:
         return None
 
 
-def _with_plugin_errors(visit: Visit) -> Collecting[Kubelet | None]:
+def _collect_plugin_errors(visit: Visit) -> Collecting[Kubelet | None]:
     kubelet = visit.own.kubelet
     services = visit.own.services
     if not (kubelet and kubelet.runtime and kubelet.runtime.is_active and services and services.runtime_error):
         return None
-    said = (yield {"log": read_only_script(PLUGIN_ERRORS, f"{kubelet.runtime.unit}.service")})["log"]
-    return replace(kubelet, plugin_errors=sentences(lines_of(said.out)))
+    answer = (yield {"log": read_only_script(PLUGIN_ERRORS, f"{kubelet.runtime.unit}.service")})["log"]
+    return replace(kubelet, plugin_errors=sentences(lines_of(answer.out)))
 
 
-RUNTIME_LOG = Collector("kubelet", "the runtime's log", Cost.REQUEST, _with_plugin_errors)
+RUNTIME_LOG = Collector("kubelet", "the runtime's log", Cost.REQUEST, _collect_plugin_errors)
 KUBELET = Collector(
     "kubelet",
     "the kubelet",
     Cost.LOCAL,
     _collect,
     lambda visit: is_required(visit) or is_api_host(visit.target),
-    lambda target: [_is_same("$STATIC_POD_PATH", target.host.paths.manifests), state.question("$RUNTIME")],
+    lambda target: [_same_file_question("$STATIC_POD_PATH", target.host.paths.manifests), state.question("$RUNTIME")],
 )

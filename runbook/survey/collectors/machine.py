@@ -20,9 +20,9 @@ LOOK = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "
 def _collect(_visit: Visit) -> Collecting[Machine]:
     before = time.time()
     answer = (yield {"machine": read_only_script(LOOK)})["machine"]
-    found = {kind: tuple(map(printable, lines)) for kind, lines in rows(answer.out).items()}
-    first = {kind: lines[0] for kind, lines in found.items()}
-    seconds, _, fraction = first.get("now", "").partition(".")
+    values = {kind: tuple(map(printable, lines)) for kind, lines in rows(answer.out).items()}
+    first_values = {kind: lines[0] for kind, lines in values.items()}
+    seconds, _, fraction = first_values.get("now", "").partition(".")
     now = whole(seconds)
     if now is None:
         raise ParseError(f"`date` printed {shown(seconds)}" if seconds else answer.tail(1) or "no answer in time")
@@ -31,16 +31,16 @@ def _collect(_visit: Visit) -> Collecting[Machine]:
         before -= 1
         nanoseconds = 0
     return Machine(
-        hostname=first.get("hostname", ""),
-        addresses=found.get("address", ()),
+        hostname=first_values.get("hostname", ""),
+        addresses=values.get("address", ()),
         clock=clock_offset(now + nanoseconds / 10 ** len(fraction[:20]), before, time.time()),
-        memory=1024 * (whole(first.get("MemTotal:", "")) or 0),
-        memory_available=1024 * (whole(first.get("MemAvailable:", "")) or 0),
-        swap_on=found.get("swap", ()),
-        swap_at_boot=() if "swap-masked" in found else found.get("fstab", ()),
-        kernel_log=None if "unread" in found else tuple(map(redact, found.get("kernel", ()))),
-        keepalived_ips=tuple(word for word in found.get("keepalived", ()) if parse_ip_address(word)),
-        kube_vip_addresses=tuple(" ".join(found.get("kube-vip", ())).replace(",", " ").split()),
+        memory=1024 * (whole(first_values.get("MemTotal:", "")) or 0),
+        memory_available=1024 * (whole(first_values.get("MemAvailable:", "")) or 0),
+        swap_on=values.get("swap", ()),
+        swap_at_boot=() if "swap-masked" in values else values.get("fstab", ()),
+        kernel_log=None if "unread" in values else tuple(map(redact, values.get("kernel", ()))),
+        keepalived_ips=tuple(word for word in values.get("keepalived", ()) if parse_ip_address(word)),
+        kube_vip_addresses=tuple(" ".join(values.get("kube-vip", ())).replace(",", " ").split()),
     )
 
 

@@ -57,28 +57,28 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if len(surveyed_members) > 1:
         questions["peers"] = peers.question(surveyed_members)
     if may_be_running:
-        questions["metrics"] = _metrics(visit)
+        questions["metrics"] = _metrics_question(visit)
     answers = dict((yield questions))
     status = known_status or state_in(answers["status"]).status
-    first_samples = _numbers(answers.get("metrics"))
+    first_samples = _parse_samples(answers.get("metrics"))
 
     repeated = {}
     if may_be_running and not (status and status.leader) and quorum_is_possible(visit):
         repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT)
     if _misses_running_peer(visit, peers.connections(surveyed_members, answers.get("peers"))):
         repeated["peers"] = questions["peers"]
-    metrics = _counted(first_samples)
+    metrics = _to_metrics(first_samples)
     if metrics and metrics.pending and metrics.syncs_over_512ms:
         yield {"pause": read_only_command("sleep", str(SAMPLE))}
         repeated["metrics"] = questions["metrics"]
     if repeated:
         answers |= yield repeated
 
-    metrics = _with_recent_sync(metrics, _counted(_numbers(answers.get("metrics"))))
+    metrics = _with_recent_sync(metrics, _to_metrics(_parse_samples(answers.get("metrics"))))
     metrics_leave_doubt = not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)
     logged_sync = None
     if may_be_running and metrics_leave_doubt:
-        logged_sync = yield from _logged_sync(visit)
+        logged_sync = yield from _collect_logged_sync(visit)
     status = state_in(answers.get("status", Result(0))).status or status
     return MemberState(
         status,
@@ -115,7 +115,7 @@ def _all_have_just_served(visit: Visit) -> bool:
     return all(host.roster.members and host.setup.is_recent and may_run(host, ETCD) for host in (visit.own, *hosts))
 
 
-def _logged_sync(visit: Visit) -> Collecting[float | None]:
+def _collect_logged_sync(visit: Visit) -> Collecting[float | None]:
     """Ask the log instead: the metrics wait for a lock that etcd holds while it syncs the end of a lease."""
     service = visit.own.services and visit.own.services.of(ETCD)
     if not (service and service.recent_log):
@@ -131,12 +131,14 @@ def _logged_sync(visit: Visit) -> Collecting[float | None]:
 
 def _other_host_at_its_url(visit: Visit) -> str:
     """Return the host that would answer in this member's place, because the settings are a copy; "" if none."""
-    asked = host_and_port("".join(visit.target.node.client_urls[:1]), 0)
-    owners = [host.name for host in visit.known.hosts if asked and host.machine and asked[0] in host.machine.addresses]
+    endpoint = host_and_port("".join(visit.target.node.client_urls[:1]), 0)
+    owners = [
+        host.name for host in visit.known.hosts if endpoint and host.machine and endpoint[0] in host.machine.addresses
+    ]
     return owners[0] if owners and visit.own.machine and visit.target.name not in owners else ""
 
 
-def _metrics(visit: Visit) -> Command:
+def _metrics_question(visit: Visit) -> Command:
     """Return the question. Without a port of their own, the metrics are on the clients' port."""
     node = visit.target.node
     config = visit.config.member
@@ -148,28 +150,28 @@ def _metrics(visit: Visit) -> Command:
     return side_by_side(read_only_script(METRICS, *request.unmasked_argv(), timeout=QUICK))
 
 
-def _numbers(answer: Result | None) -> dict[str, float]:
-    found = {}
+def _parse_samples(answer: Result | None) -> dict[str, float]:
+    samples = {}
     for line in answer.out.splitlines() if answer else ():
         name, _, value = line.rpartition(" ")
         with contextlib.suppress(ValueError):
             if math.isfinite(float(value)):
-                found[name] = float(value)
-    return found
+                samples[name] = float(value)
+    return samples
 
 
-def _counted(numbers: dict[str, float]) -> Metrics | None:
-    if f"{_SYNC}_count" not in numbers:
+def _to_metrics(samples: dict[str, float]) -> Metrics | None:
+    if f"{_SYNC}_count" not in samples:
         return None
-    syncs = int(numbers[f"{_SYNC}_count"])
+    syncs = int(samples[f"{_SYNC}_count"])
     return Metrics(
-        uptime=numbers.get("now", 0) - numbers.get("process_start_time_seconds", 0),
-        leader_changes=int(numbers.get("etcd_server_leader_changes_seen_total", 0)),
+        uptime=samples.get("now", 0) - samples.get("process_start_time_seconds", 0),
+        leader_changes=int(samples.get("etcd_server_leader_changes_seen_total", 0)),
         syncs=syncs,
-        sync_seconds=numbers.get(f"{_SYNC}_sum", 0),
-        syncs_over_64ms=syncs - int(numbers.get(f'{_SYNC}_bucket{{le="0.064"}}', syncs)),
-        syncs_over_512ms=syncs - int(numbers.get(f'{_SYNC}_bucket{{le="0.512"}}', syncs)),
-        pending=int(numbers.get("etcd_server_proposals_pending", 0)),
+        sync_seconds=samples.get(f"{_SYNC}_sum", 0),
+        syncs_over_64ms=syncs - int(samples.get(f'{_SYNC}_bucket{{le="0.064"}}', syncs)),
+        syncs_over_512ms=syncs - int(samples.get(f'{_SYNC}_bucket{{le="0.512"}}', syncs)),
+        pending=int(samples.get("etcd_server_proposals_pending", 0)),
     )
 
 
@@ -181,7 +183,7 @@ def _is_first_full(visit: Visit) -> bool:
     return next(full, "") == visit.target.name
 
 
-def _usage(visit: Visit) -> Collecting[Usage]:
+def _collect_usage(visit: Visit) -> Collecting[Usage]:
     etcdctl = clients.etcdctl(visit.target, timeout=PATIENT, early=True).unmasked_argv()
     answers = yield {"kinds": read_only_script(KINDS, str(PATIENCE), *etcdctl, timeout=PATIENCE + 2 * PATIENT)}
     return usage(answers["kinds"].out)
@@ -190,32 +192,32 @@ def _usage(visit: Visit) -> Collecting[Usage]:
 def usage(text: str) -> Usage:
     """Parse the output of :data:`KINDS`. Raises ParseError."""
     kinds: dict[str, KindUsage] = {}
-    last = None
-    left = 0
+    last_kind = None
+    keys_left = 0
     for line in text.splitlines():
         word, *values = line.split(" ", 4)
         numbers = [whole(value) or 0 for value in values[:3]]
         if word == "page" and numbers:
-            if last and last.keys and left > numbers[0]:
-                kinds[last.prefix] = _scaled(last, last.keys + left - numbers[0])
-            left = numbers[0]
+            if last_kind and last_kind.keys and keys_left > numbers[0]:
+                kinds[last_kind.prefix] = _extrapolate(last_kind, last_kind.keys + keys_left - numbers[0])
+            keys_left = numbers[0]
         elif word == "kind" and len(values) == 4:
             keys, size, written = numbers
             prefix = brief(printable(values[3]), 80)
             old = kinds.get(prefix, KindUsage(prefix, 0, 0, 0))
-            last = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
-            kinds[prefix] = last
-            left -= keys
+            last_kind = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
+            kinds[prefix] = last_kind
+            keys_left -= keys
     if not kinds:
         raise ParseError("etcd did not list its keys")
     largest_first = sorted(kinds.values(), key=lambda kind: -kind.size)
     return Usage(tuple(largest_first[:200]), complete="end" in text.splitlines())
 
 
-def _scaled(sample: KindUsage, keys: int) -> KindUsage:
+def _extrapolate(sample: KindUsage, keys: int) -> KindUsage:
     size = sample.size * keys // sample.keys
     written = sample.written * keys // sample.keys
     return replace(sample, keys=keys, size=size, written=written)
 
 
-USAGE = Collector("usage", "what fills etcd's database", Cost.EXPENSIVE, _usage, _is_first_full)
+USAGE = Collector("usage", "what fills etcd's database", Cost.EXPENSIVE, _collect_usage, _is_first_full)

@@ -65,7 +65,7 @@ _STARTING = ("status check may not have completed yet", "has yet to be successfu
 
 
 @dataclass(frozen=True)
-class _Reading:
+class _LeaseReading:
     """The time of each Lease's last renewal, by NAMESPACE/NAME, and the host's own time before it asked."""
 
     now: int
@@ -100,28 +100,28 @@ class _LeaseWatch:
         return Pulse.UNKNOWN
 
 
-def _renewed(answer: Result) -> dict[str, str]:
+def _parse_renewals(answer: Result) -> dict[str, str]:
     if not answer.ok:
         return {}
     rows = (line.partition("\t")[0].partition(" ") for line in answer.out.splitlines())
     return {lease: renewed_at for lease, _, renewed_at in rows if renewed_at}
 
 
-def _durations(answer: Result) -> dict[str, int]:
+def _parse_durations(answer: Result) -> dict[str, int]:
     return {line.partition(" ")[0]: whole(line.partition("\t")[2]) or 0 for line in answer.out.splitlines()}
 
 
 def _collect(visit: Visit) -> Collecting[Nodes]:
     target = visit.target
     facts = visit.known
-    listed_nodes = _just_listed(visit)
+    listed_nodes = _find_recent_listing(visit)
     answers = yield from _ask_first_questions(target, needs_nodes=not listed_nodes)
-    nodes = Nodes(tuple(_nodes(listed_nodes or node_listing.nodes(answers["nodes"].out), facts)))
-    first_reading = _Reading(
+    nodes = Nodes(tuple(_make_node_states(listed_nodes or node_listing.nodes(answers["nodes"].out), facts)))
+    first_reading = _LeaseReading(
         now=whole(answers["now"].out.strip()) or 0,
-        renewed=_renewed(answers["leases"]),
+        renewed=_parse_renewals(answers["leases"]),
         took=answers["leases"].seconds,
-        durations=_durations(answers["leases"]),
+        durations=_parse_durations(answers["leases"]),
     )
     elected = [service for service in CONTROLLERS if service[:15] not in answers["alone"].out]
 
@@ -129,12 +129,12 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
     if watch.seconds and any(node.ready == "False" for node in nodes.nodes):
         listing = (yield {"nodes": node_listing.ask(target, node_listing.EACH)})["nodes"]
         if listing.ok:
-            nodes = Nodes(tuple(_nodes(node_listing.nodes(listing.out), facts)))
+            nodes = Nodes(tuple(_make_node_states(node_listing.nodes(listing.out), facts)))
 
-    ignored_pods = dict(_ignored_pods(answers["pods"].out, first_reading.now))
+    ignored_pods = dict(_parse_ignored_pods(answers["pods"].out, first_reading.now))
     if ignored_pods and watch.seconds:  # a kubelet may have come back meanwhile
         pods = (yield {"pods": _pending_pods_question(target)})["pods"]
-        ignored_pods = dict(_ignored_pods(pods.out, first_reading.now))
+        ignored_pods = dict(_parse_ignored_pods(pods.out, first_reading.now))
 
     node_states = tuple(
         replace(node, lease=watch.pulse_of(_lease_of(node)), ignored_pod=ignored_pods.get(node.name, ""))
@@ -173,13 +173,17 @@ def _ask_first_questions(target: Target, *, needs_nodes: bool) -> Collecting[Ans
     return answers
 
 
-def _watch_leases(visit: Visit, nodes: Nodes, elected: list[str], first_reading: _Reading) -> Collecting[_LeaseWatch]:
+def _watch_leases(
+    visit: Visit, nodes: Nodes, elected: list[str], first_reading: _LeaseReading
+) -> Collecting[_LeaseWatch]:
     """Read the Leases until each that is worth a wait has been renewed, or has had its time."""
     facts = visit.known
     fresh = {lease for lease in first_reading.renewed if first_reading.looks_fresh(lease)}
     fresh -= {_lease_of(node) for node in nodes.nodes if _is_doubted(node, facts)}
     waits = {
-        lease: wait for lease, wait in _waits(nodes, elected, facts, first_reading) if lease in first_reading.renewed
+        lease: wait
+        for lease, wait in _choose_waits(nodes, elected, facts, first_reading)
+        if lease in first_reading.renewed
     }
     seconds = 0
     for pause in PAUSES:
@@ -188,7 +192,7 @@ def _watch_leases(visit: Visit, nodes: Nodes, elected: list[str], first_reading:
             break
         yield {"pause": read_only_command("sleep", str(pause))}
         answers = yield {"leases": _leases_question(visit.target)}
-        renewals = _renewed(answers["leases"])
+        renewals = _parse_renewals(answers["leases"])
         if not renewals:
             break
         seconds += pause
@@ -200,17 +204,17 @@ def _is_kubelet_starting(node: NodeState) -> bool:
     return any(reason in node.why for reason in _STARTING)
 
 
-def _make_leader(service: str, watch: _LeaseWatch, first_reading: _Reading) -> Leader:
+def _make_leader(service: str, watch: _LeaseWatch, first_reading: _LeaseReading) -> Leader:
     lease = f"{KUBE_SYSTEM}/{service}"
     return Leader(service, watch.pulse_of(lease), printable(first_reading.renewed.get(lease, "")))
 
 
-def _ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
+def _parse_ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
     """Yield Node and name of the pods whose status is overdue. The mirror of a static pod may lack one for good."""
     for line in text.splitlines():
         with contextlib.suppress(ValueError):
-            node, pod, *more, bound = printable(line).split()
-            if "mirror" not in more and now - datetime.fromisoformat(bound).timestamp() > FIRST_STATUS:
+            node, pod, *markers, scheduled_at = printable(line).split()
+            if "mirror" not in markers and now - datetime.fromisoformat(scheduled_at).timestamp() > FIRST_STATUS:
                 yield node, pod
 
 
@@ -228,7 +232,9 @@ def _is_doubted(node: NodeState, facts: Facts) -> bool:
     return not node.control_plane and any(route and route.error for route in admin_routes)
 
 
-def _waits(nodes: Nodes, elected: list[str], facts: Facts, first_reading: _Reading) -> Iterator[tuple[str, float]]:
+def _choose_waits(
+    nodes: Nodes, elected: list[str], facts: Facts, first_reading: _LeaseReading
+) -> Iterator[tuple[str, float]]:
     """Yield the Leases that are worth a wait, with its seconds. None is whose holder is known not to work."""
     if any(status.alarms for host in facts.hosts for status in host.statuses):
         return
@@ -236,12 +242,12 @@ def _waits(nodes: Nodes, elected: list[str], facts: Facts, first_reading: _Readi
     for service in elected:
         if candidates := [host for host in ready_hosts if may_run(host, service)]:
             lease = f"{KUBE_SYSTEM}/{service}"
-            yield lease, min(ELECTION, _election(candidates, service) * first_reading.stretch(lease))
+            yield lease, min(ELECTION, _election_wait(candidates, service) * first_reading.stretch(lease))
     yield from _choose_kubelet_waits(nodes, ready_hosts, facts, first_reading)
 
 
 def _choose_kubelet_waits(
-    nodes: Nodes, ready_hosts: list[HostFacts], facts: Facts, first_reading: _Reading
+    nodes: Nodes, ready_hosts: list[HostFacts], facts: Facts, first_reading: _LeaseReading
 ) -> Iterator[tuple[str, float]]:
     silent_workers = [node for node in nodes.workers if node.ready == "Unknown"]
     most_are_silent = 2 * len(silent_workers) > len(nodes.workers)
@@ -258,7 +264,7 @@ def _choose_kubelet_waits(
             yield _lease_of(node), RETURN
 
 
-def _election(candidates: list[HostFacts], service: str) -> int:
+def _election_wait(candidates: list[HostFacts], service: str) -> int:
     """Return the seconds in which one of these hosts would renew a controller's Lease."""
     if all(_keeps_logging_errors(host, service) for host in candidates):
         return ALIVE
@@ -274,7 +280,7 @@ def _has_no_kubelet(host: HostFacts) -> bool:
     return bool(host.kubelet and not host.kubelet.daemon.is_active)
 
 
-def _just_listed(visit: Visit) -> Sequence[KubeNode]:
+def _find_recent_listing(visit: Visit) -> Sequence[KubeNode]:
     """Return the Nodes that a host of the same cluster has listed, if all were ready."""
     cluster_ids = {status.cluster_id for status in visit.own.statuses}
     for host in visit.known.hosts:
@@ -285,11 +291,11 @@ def _just_listed(visit: Visit) -> Sequence[KubeNode]:
     return ()
 
 
-def _nodes(listed: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
-    addresses = {node.name: list(map(printable, node.internals)) for node in listed}
-    hosts = {_node_of(host, addresses): host for host in facts.hosts}
-    reasons = {said: brief(redact(printable(said)), 200) for said in {node.message for node in listed}}
-    for node in listed:
+def _make_node_states(kube_nodes: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
+    addresses = {node.name: list(map(printable, node.internals)) for node in kube_nodes}
+    hosts = {_find_node_name(host, addresses): host for host in facts.hosts}
+    reasons = {message: brief(redact(printable(message)), 200) for message in {node.message for node in kube_nodes}}
+    for node in kube_nodes:
         host = hosts.get(node.name)
         yield NodeState(
             printable(node.name),
@@ -298,13 +304,13 @@ def _nodes(listed: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
             ready=printable(node.status) or "Unknown",
             since="" if node.ready else printable(node.since),
             why="" if node.ready else reasons[node.message],
-            pressures=tuple(one for one in node.conditions if one in _PRESSURES),
+            pressures=tuple(condition for condition in node.conditions if condition in _PRESSURES),
             addresses=tuple(addresses[node.name]) if node.control_plane else (),
             placeholder=node.placeholder,
         )
 
 
-def _node_of(host: HostFacts, node_addresses: Mapping[str, list[str]]) -> str:
+def _find_node_name(host: HostFacts, node_addresses: Mapping[str, list[str]]) -> str:
     """Return the name of a host's Node. Names come first, because a former Node may have had the same address."""
     certified_name = host.certificates.node_name if host.certificates else ""
     for name in (certified_name, host.hostname, host.name):

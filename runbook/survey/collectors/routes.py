@@ -26,18 +26,18 @@ NOT_FOUND = 2
 def _is_needed(visit: Visit) -> bool:
     hosts = (visit.known.host(node.name) for node in visit.target.plan.api_hosts)
     may_serve = any(host and may_run(host, API_SERVER) for host in hosts) and quorum_is_possible(visit)
-    return may_serve and any(_kubeconfigs(visit))
+    return may_serve and any(_list_kubeconfigs(visit))
 
 
-def _kubeconfigs(visit: Visit) -> Iterator[Credential]:
+def _list_kubeconfigs(visit: Visit) -> Iterator[Credential]:
     """Yield those in use. A person's own counts only if it is for this cluster."""
-    if not (found := visit.own.certificates):
+    if not (certificates := visit.own.certificates):
         return
-    admin = found.of(ADMIN)
-    for one in found.files:
-        is_ours = one.role == PERSONAL and admin and {*one.public_keys} & {*admin.public_keys}
-        if one.server and (one.role in (ADMIN, KUBELET_CONFIG) or one.service in CONTROLLERS or is_ours):
-            yield one
+    admin = certificates.of(ADMIN)
+    for file in certificates.files:
+        is_ours = file.role == PERSONAL and admin and {*file.public_keys} & {*admin.public_keys}
+        if file.server and (file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS or is_ours):
+            yield file
 
 
 def _request(visit: Visit, file: Credential, seconds: float) -> Command:
@@ -51,7 +51,7 @@ def _request(visit: Visit, file: Credential, seconds: float) -> Command:
     return side_by_side(Command((*words, "get", "--raw", "/api"), seconds, changes=False))
 
 
-def _proxied(visit: Visit, file: Credential, seconds: float) -> Command:
+def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
     whose = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
     return side_by_side(
         read_only_script(THROUGH_PROXY, *whose, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds)
@@ -59,13 +59,13 @@ def _proxied(visit: Visit, file: Credential, seconds: float) -> Command:
 
 
 def _collect(visit: Visit) -> Collecting[Routes]:
-    files = list(_kubeconfigs(visit))
+    files = list(_list_kubeconfigs(visit))
     direct = _choose_direct(files)
     proxied = {f"proxy {file.path}": file for file in files if file.role != PERSONAL}
 
     def make_questions(seconds: float) -> dict[str, Command]:
         questions = {file.path: _request(visit, file, seconds) for file in direct}
-        return questions | {name: _proxied(visit, file, seconds) for name, file in proxied.items()}
+        return questions | {name: _proxied_request(visit, file, seconds) for name, file in proxied.items()}
 
     answers = dict((yield make_questions(QUICK)))
     failing_servers = {file.server for file in direct if _error(answers[file.path])}
@@ -78,7 +78,7 @@ def _collect(visit: Visit) -> Collecting[Routes]:
     if repeated:
         lookups = {}
         for file in direct:
-            if file.path in repeated and (lookup := _lookup(file.server)):
+            if file.path in repeated and (lookup := _lookup_question(file.server)):
                 lookups[file.server] = lookup
         answers |= yield repeated | lookups
 
@@ -86,10 +86,11 @@ def _collect(visit: Visit) -> Collecting[Routes]:
     for name, file in proxied.items():
         source, _, proxy = answers[name].out.partition("\n")
         if proxy:
-            route = _route(file, answers[name])
+            route = _make_route(file, answers[name])
             proxied_routes.append(replace(route, proxy=printable(proxy), proxy_from=printable(source)))
     direct_routes = (
-        replace(_route(file, answers[file.path]), resolves_to=_addresses(answers.get(file.server))) for file in direct
+        replace(_make_route(file, answers[file.path]), resolves_to=_parse_addresses(answers.get(file.server)))
+        for file in direct
     )
     return Routes(tuple(direct_routes), tuple(proxied_routes))
 
@@ -103,7 +104,7 @@ def _choose_direct(files: list[Credential]) -> list[Credential]:
     return chosen
 
 
-def _lookup(server: str) -> Command | None:
+def _lookup_question(server: str) -> Command | None:
     """Return the question for a name's addresses. kubectl blames the server for a resolver that fails."""
     name, _ = host_and_port(server, 0) or ("", 0)
     if not name or parse_ip_address(name):
@@ -111,13 +112,13 @@ def _lookup(server: str) -> Command | None:
     return Command(("getent", "ahosts", "--", name), PATIENT, changes=False, parallel=True)
 
 
-def _addresses(answer: Result | None) -> tuple[str, ...] | None:
+def _parse_addresses(answer: Result | None) -> tuple[str, ...] | None:
     if not answer or answer.code not in (0, NOT_FOUND, TIMED_OUT):
         return None
     return tuple(dict.fromkeys(printable(line).partition(" ")[0] for line in answer.out.splitlines()))
 
 
-def _route(file: Credential, answer: Result) -> Route:
+def _make_route(file: Credential, answer: Result) -> Route:
     return Route(file.role, file.path, file.server, _error(answer), file.service)
 
 

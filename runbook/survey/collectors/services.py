@@ -21,26 +21,26 @@ RECENT_ERRORS = load(__file__, "recent_errors", "survey.RECENT_ERRORS")
 WATCHED = 5
 """Seconds in which an error must come again. A controller asks for its Lease at least that often."""
 _NAMED_IN_ADVICE = ("force-new-cluster", "proxy", "data-dir", "initial-advertise-peer-urls")
-_SETTLED = 75
+_SETTLED_AGE = 75
 """The age of an API server at which its start, when it refuses everybody, has left the recent logs."""
 
 
-def _failing(visit: Visit) -> list[str]:
+def _find_failing(visit: Visit) -> list[str]:
     """Return the services that run, but do not do their work although they could."""
-    own = visit.own
+    host_facts = visit.own
     known = visit.known
-    names = [one.name for one in own.services.services if one.running] if own.services else []
+    names = [service.name for service in host_facts.services.services if service.running] if host_facts.services else []
     members = [host.member for host in known.hosts if host.member]
     if members and not any(member.has_leader for member in members) and API_SERVER in names:
         names.remove(API_SERVER)
-    return [name for name in names if known.works(own, name) is False]
+    return [name for name in names if known.works(host_facts, name) is False]
 
 
 def _collect(visit: Visit) -> Collecting[Services]:
-    seen = yield from supervisor(visit.target).observe(visit.config, _failing(visit))
+    observation = yield from supervisor(visit.target).observe(visit.config, _find_failing(visit))
     member = visit.config.member if visit.target.runs_service(ETCD) else None
     return Services(
-        **vars(seen),
+        **vars(observation),
         fenced=visit.config.fenced,
         dangers=member.dangers if member else (),
         forces_new_cluster=bool(member and member.forces_new_cluster),
@@ -54,7 +54,7 @@ def _needs_second_look(visit: Visit) -> bool:
     """Return True if a service fails, or may have started or ended while the requests were sent."""
     host = visit.own
     services = host.services.services if host.services else ()
-    if _failing(visit):
+    if _find_failing(visit):
         return True
     if any(service.age is not None and service.age < 5 for service in services):
         return True
@@ -80,12 +80,14 @@ SERVICES = Collector(
 SERVICES_AGAIN = Collector("services", "the logs of failing services", Cost.EXPENSIVE, _collect, _needs_second_look)
 
 
-def _settled_clients(visit: Visit) -> list[Service]:
+def _find_settled_services(visit: Visit) -> list[Service]:
     servers = (host.services.of(API_SERVER) for host in visit.known.hosts if host.services)
-    ages = [one.age or 0 for one in servers if one and one.running]
-    if not visit.own.services or min(ages, default=0) < _SETTLED:
+    ages = [service.age or 0 for service in servers if service and service.running]
+    if not visit.own.services or min(ages, default=0) < _SETTLED_AGE:
         return []
-    return [one for one in visit.own.services.services if one.name in API_AND_CONTROLLERS and one.recent_log]
+    return [
+        service for service in visit.own.services.services if service.name in API_AND_CONTROLLERS and service.recent_log
+    ]
 
 
 def _question(service: Service, after: int) -> Command:
@@ -96,21 +98,25 @@ def _known(log: str) -> list[str]:
     return [line for line in lines_of(log) if logs.first([sentence(line)], Log.RUNNING)]
 
 
-def _logged(visit: Visit) -> Collecting[tuple[Logged, ...]]:
-    services = _settled_clients(visit)
-    answers = yield {one.name: _question(one, 0) for one in services}
-    first = {name: _known(answer.out) for name, answer in answers.items()}
-    again = {one.name: _question(one, WATCHED) for one in services if first[one.name]}
-    if not again:
+def _collect_logged_errors(visit: Visit) -> Collecting[tuple[Logged, ...]]:
+    services = _find_settled_services(visit)
+    answers = yield {service.name: _question(service, 0) for service in services}
+    first_errors = {name: _known(answer.out) for name, answer in answers.items()}
+    questions = {service.name: _question(service, WATCHED) for service in services if first_errors[service.name]}
+    if not questions:
         return ()
-    found = []
-    answers = yield again
+    errors = []
+    answers = yield questions
     for name, answer in answers.items():
-        new = [line for line in _known(answer.out) if line not in first[name]]
-        found.append(Logged(name, sentence((new or first[name])[-1]), goes_on=bool(new)))
-    return tuple(found)
+        new_errors = [line for line in _known(answer.out) if line not in first_errors[name]]
+        errors.append(Logged(name, sentence((new_errors or first_errors[name])[-1]), goes_on=bool(new_errors)))
+    return tuple(errors)
 
 
 RUNNING = Collector(
-    "logged", "the logs of running services", Cost.REQUEST, _logged, lambda visit: bool(_settled_clients(visit))
+    "logged",
+    "the logs of running services",
+    Cost.REQUEST,
+    _collect_logged_errors,
+    lambda visit: bool(_find_settled_services(visit)),
 )

@@ -57,7 +57,7 @@ _UNAVAILABLE = (
 )
 
 
-def _write(target: Target, kind: str) -> Command:
+def _dry_run_question(target: Target, kind: str) -> Command:
     body = {"kind": kind, "metadata": {"name": NAME}, **_OBJECTS[kind]}
     group = "api/v1" if body["apiVersion"] == "v1" else f"apis/{body['apiVersion']}"
     path = f"/{group}/namespaces/default/{kind.lower()}s?dryRun=All"
@@ -68,39 +68,39 @@ def _write(target: Target, kind: str) -> Command:
 def _collect(visit: Visit) -> Collecting[Requests]:
     """The lists wait for the roles of an API server that has just started, so the second writes have them."""
     target = visit.target
-    own = visit.own.certificates
-    tried = {kind: _write(target, kind) for kind in _OBJECTS}
-    if own and own.node_name:
-        tried[KUBELET] = kubectl(
-            target, QUICK, "get", "--raw", f"/api/v1/nodes/{quote(own.node_name, '')}/proxy/healthz"
+    certificates = visit.own.certificates
+    attempts = {kind: _dry_run_question(target, kind) for kind in _OBJECTS}
+    if certificates and certificates.node_name:
+        attempts[KUBELET] = kubectl(
+            target, QUICK, "get", "--raw", f"/api/v1/nodes/{quote(certificates.node_name, '')}/proxy/healthz"
         )
     lists = {
         "apis": _list(target, _UNAVAILABLE, "apiservices"),
         "hooks": _list(target, _WEBHOOKS, ",".join(admission.KINDS)),
     }
-    got = dict((yield tried | lists))
+    answers = dict((yield attempts | lists))
 
-    again = {name: command for name, command in tried.items() if not got[name].ok}
-    hooks = [_webhook(name, rest) for name, rest in _rows(got["hooks"]) if rest]
+    repeated = {name: command for name, command in attempts.items() if not answers[name].ok}
+    hooks = [_parse_webhook(name, rest) for name, rest in _parse_rows(answers["hooks"]) if rest]
     if names := ",".join(sorted({hook.service.partition("/")[2] for hook in hooks if hook.service})):
-        again["served"] = _list(
+        repeated["served"] = _list(
             target, _SERVED, "endpointslices", "--all-namespaces", f"--selector={_SERVICE} in ({names})"
         )
-    if again:
-        got.update((yield again))
-    if names and got["served"].ok:
-        served = {"", *got["served"].out.split()}
+    if repeated:
+        answers.update((yield repeated))
+    if names and answers["served"].ok:
+        served = {"", *answers["served"].out.split()}
         hooks = [replace(hook, lacks_pods=hook.service not in served) for hook in hooks]
-    proxied = got.get(KUBELET, Result(0))
+    proxied = answers.get(KUBELET, Result(0))
     return Requests(
-        tuple(Attempt(kind, error_of(got[kind])) for kind in _OBJECTS),
+        tuple(Attempt(kind, error_of(answers[kind])) for kind in _OBJECTS),
         tuple(hooks),
-        tuple(Attempt(name, reason) for name, reason in _rows(got["apis"])),
+        tuple(Attempt(name, reason) for name, reason in _parse_rows(answers["apis"])),
         "" if "(NotFound)" in proxied.err else error_of(proxied),
     )
 
 
-def _webhook(name: str, rest: str) -> Webhook:
+def _parse_webhook(name: str, rest: str) -> Webhook:
     configuration, _, service = rest.partition(" ")
     return Webhook(name, configuration.lower(), service)
 
@@ -109,7 +109,7 @@ def _list(target: Target, template: str, *words: str) -> Command:
     return kubectl(target, PATIENT, "get", *words, f"--output=go-template={template}")
 
 
-def _rows(answer: Result) -> Iterator[tuple[str, str]]:
+def _parse_rows(answer: Result) -> Iterator[tuple[str, str]]:
     for line in answer.out.splitlines() if answer.ok else ():
         name, _, rest = printable(line).partition(" ")
         yield name, brief(rest, 300)

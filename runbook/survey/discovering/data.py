@@ -28,17 +28,17 @@ MOST_SECRETS = 100
 
 def stats(paths: tuple[str, ...], result: Result) -> dict[str, Stat | None]:
     """Parse the output of :data:`STAT`."""
-    found: dict[str, Stat | None] = {}
+    file_stats: dict[str, Stat | None] = {}
     for path, line in zip(paths, result.out.splitlines(), strict=False):
         match line.split(" ", 6):
             case ["-"]:
-                found[path] = None
+                file_stats[path] = None
             case [uid, gid, mode, user, group, _, kind] if None not in (whole(uid), whole(gid)):
-                found[path] = Stat(int(uid), int(gid), mode, f"{user}:{group}", kind)
-    return found
+                file_stats[path] = Stat(int(uid), int(gid), mode, f"{user}:{group}", kind)
+    return file_stats
 
 
-def _revision(target: Target, path: str, seconds: float) -> Collecting[int | None]:
+def _collect_revision(target: Target, path: str, seconds: float) -> Collecting[int | None]:
     """Etcdutl opens the database read-only, and waits if etcd has it open."""
     words = (*tools.early(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
     answer = (yield {"status": Command(words, seconds + FINDING, changes=False)})["status"]
@@ -47,61 +47,61 @@ def _revision(target: Target, path: str, seconds: float) -> Collecting[int | Non
     return None
 
 
-def _data(visit: Visit) -> Collecting[OnDisk]:
+def _collect_data(visit: Visit) -> Collecting[OnDisk]:
     directory = visit.own.setup.paths.data_dir
     database = f"{directory}/member/snap/db"
     answers = yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK)}
-    found = stats((directory, database), answers["stat"])
-    if visit.own.statuses or not found.get(database):
-        return OnDisk(found)
-    revision = yield from _revision(visit.target, database, QUICK)
-    return OnDisk(found, revision)
+    file_stats = stats((directory, database), answers["stat"])
+    if visit.own.statuses or not file_stats.get(database):
+        return OnDisk(file_stats)
+    revision = yield from _collect_revision(visit.target, database, QUICK)
+    return OnDisk(file_stats, revision)
 
 
 def named_file(host: str, path: str) -> Collector:
     """Return the collector for the file of ``host://HOST/PATH``."""
 
     def collect(visit: Visit) -> Collecting[OnDisk]:
-        got = yield {
+        answers = yield {
             "stat": read_only_script(STAT, path, timeout=QUICK),
             "kind": read_only_script(KIND, path, timeout=QUICK),
         }
-        kind = file_kind.parse(dict(line.split(" ", 1) for line in got["kind"].out.splitlines() if " " in line))
-        file_stats = stats((path,), got["stat"])
-        revision = yield from _revision(visit.target, path, 30)
+        kind = file_kind.parse(dict(line.split(" ", 1) for line in answers["kind"].out.splitlines() if " " in line))
+        file_stats = stats((path,), answers["stat"])
+        revision = yield from _collect_revision(visit.target, path, 30)
         return OnDisk(file_stats, revision, kind)
 
     return Collector("named_file", "the snapshot", Cost.CLUSTER, collect, lambda visit: visit.own.is_called(host))
 
 
-def _secrets(visit: Visit) -> Collecting[dict[str, int] | None]:
+def _collect_secret_names(visit: Visit) -> Collecting[dict[str, int] | None]:
     if visit.own is not next((host for host in visit.known.hosts if host.statuses), None):
         return None
     prefix = etcd_prefix(visit.known.hosts)
     words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={MOST_SECRETS}", "--consistency=s")
-    asked = read_only_script(
+    question = read_only_script(
         SECRET_NAMES, *etcdctl(visit.target, *words, form="fields").unmasked_argv(), timeout=QUICK + FINDING
     )
-    answers = yield {"names": asked}
+    answers = yield {"names": question}
     return secret_names(answers["names"], prefix)
 
 
 def secret_names(result: Result, prefix: str) -> dict[str, int]:
     """Return ``namespace/name`` → creation revision of each Secret, without temporary ones."""
-    found: dict[str, int] = {}
+    revisions: dict[str, int] = {}
     name = ""
     for line in result.out.splitlines():
         word, _, value = line.partition(" ")
         if word == "key":
             name = value.removeprefix(f"{prefix}/secrets/")
         elif word == "made" and value.isdecimal() and len(value) < 20:
-            found[name] = int(value)
+            revisions[name] = int(value)
         elif word == "fades":
-            found.pop(name, None)
-    return found
+            revisions.pop(name, None)
+    return revisions
 
 
-def _authorities(visit: Visit) -> Collecting[Certificates | None]:
+def _collect_authorities(visit: Visit) -> Collecting[Certificates | None]:
     if visit.own.certificates:
         return None
     files = certificates.authorities(visit.target.node)
@@ -110,13 +110,13 @@ def _authorities(visit: Visit) -> Collecting[Certificates | None]:
 
 
 def _backups(visit: Visit) -> Collecting[search.Listing]:
-    asked = search.question("backups", visit.own.setup.paths, visit.own.setup.etcd_user)
-    answers = yield {"files": replace(asked, parallel=True)}
+    question = search.question("backups", visit.own.setup.paths, visit.own.setup.etcd_user)
+    answers = yield {"files": replace(question, parallel=True)}
     return search.Listing.of(answers["files"])
 
 
-DATA = Collector("data", "the data directory", Cost.CLUSTER, _data, has_member)
-SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _secrets)
-AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _authorities, has_member)
+DATA = Collector("data", "the data directory", Cost.CLUSTER, _collect_data, has_member)
+SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _collect_secret_names)
+AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _collect_authorities, has_member)
 BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _backups, if_lost=search.Listing.of)
 """Name it after all others: a dead mount may hang."""

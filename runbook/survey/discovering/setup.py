@@ -40,138 +40,142 @@ def _collect(visit: Visit) -> Collecting[HostSetup]:
     usual = visit.target.node.paths
     configured = ""
     volumes = dict[str, None]()
-    look = _look(usual, configured)
-    read = _read(visit.target, usual.manifests)
+    setup_question = _setup_question(usual, configured)
+    manifests_question = _manifests_question(visit.target, usual.manifests)
     read_lock = read_only_script(READ_LOCK, HOST_LOCK_PATH, usual.workspace)
-    got = dict((yield {"look": look, "lock": read_lock, "manifests": read}))
+    answers = dict((yield {"look": setup_question, "lock": read_lock, "manifests": manifests_question}))
     for _ in range(MOST_LOOKS):
-        first = _first(got["look"])
-        path = _static_pod_path(first.get("config-text", ""))
+        first_values = _parse_first_values(answers["look"])
+        path = _parse_static_pod_path(first_values.get("config-text", ""))
         if path and path.rstrip("/") != usual.manifests:
             configured = path
-        for volume in host_paths.named_in(_decoded(first.get("stray-text", ""))):
+        for volume in host_paths.named_in(_decode(first_values.get("stray-text", ""))):
             if volume.startswith("/") and volume.isprintable():
-                volumes[f"{first.get('stray')}={volume}"] = None
-        next_look = _look(usual, configured, *volumes)
-        if next_look == look:
+                volumes[f"{first_values.get('stray')}={volume}"] = None
+        next_question = _setup_question(usual, configured, *volumes)
+        if next_question == setup_question:
             break
-        look = next_look
-        got |= yield {"look": look}
-    if not {"uid", "manifests", "end"} <= first.keys():
-        return _silent(got["look"])
-    if first["uid"] != "0":
-        said = f"commands run as user ID {first['uid'][:20]}, not as root (0)"
-        return HostSetup(said, HostFailure(said, Cause.SUDO_REFUSED))
-    if first["manifests"] != usual.manifests:
-        read = _read(visit.target, first["manifests"])
-        got |= yield {"manifests": read}
-    if not got["manifests"].ok and got["manifests"].code != _NO_DIRECTORY:
-        return _silent(replace(got["manifests"], out=""))
-    found = _with_manifests(_parsed(got["look"]), got["manifests"], first)
-    holder = host_lock.parse_lock_output(got["lock"].out) if got["lock"].ok else None
-    return replace(found, holder=holder, answered={read: got["manifests"]}, read_at=time.monotonic())
+        setup_question = next_question
+        answers |= yield {"look": setup_question}
+    if not {"uid", "manifests", "end"} <= first_values.keys():
+        return _make_silent_setup(answers["look"])
+    if first_values["uid"] != "0":
+        reason = f"commands run as user ID {first_values['uid'][:20]}, not as root (0)"
+        return HostSetup(reason, HostFailure(reason, Cause.SUDO_REFUSED))
+    if first_values["manifests"] != usual.manifests:
+        manifests_question = _manifests_question(visit.target, first_values["manifests"])
+        answers |= yield {"manifests": manifests_question}
+    if not answers["manifests"].ok and answers["manifests"].code != _NO_DIRECTORY:
+        return _make_silent_setup(replace(answers["manifests"], out=""))
+    setup = _with_manifests(_parse_setup(answers["look"]), answers["manifests"], first_values)
+    holder = host_lock.parse_lock_output(answers["lock"].out) if answers["lock"].ok else None
+    return replace(setup, holder=holder, answered={manifests_question: answers["manifests"]}, read_at=time.monotonic())
 
 
-def _look(usual: Paths, configured: str, *volumes: str) -> Command:
+def _setup_question(usual: Paths, configured: str, *volumes: str) -> Command:
     return read_only_script(LOOK, "|".join(distributions.SIGNS), usual.manifests, configured, *volumes, timeout=20)
 
 
-def _read(target: Target, directory: str) -> Command:
+def _manifests_question(target: Target, directory: str) -> Command:
     return manifest_files.read_all(replace(target, host=replace(target.node, paths=Paths(manifests=directory))))
 
 
-def _first(look: Result) -> dict[str, str]:
-    return {word: printable(values[0]) for word, values in rows(look.out).items()}
+def _parse_first_values(answer: Result) -> dict[str, str]:
+    return {word: printable(values[0]) for word, values in rows(answer.out).items()}
 
 
-def _silent(answer: Result) -> HostSetup:
+def _make_silent_setup(answer: Result) -> HostSetup:
     if answer.unknown:
         return HostSetup(printable(answer.tail()) or "no answer", answer.trouble)
     trouble = answer.trouble or HostFailure("unexpected answer", Cause.SHELL_UNUSABLE)
     if not answer.ok and not answer.out.strip():
         return HostSetup(printable(answer.tail()) or f"exit code {answer.code}", trouble)
-    said = printable(answer.tail(1))[:200] or "nothing"
-    return HostSetup(f"unexpected answer (exit code {answer.code}): {said}", trouble)
+    reason = printable(answer.tail(1))[:200] or "nothing"
+    return HostSetup(f"unexpected answer (exit code {answer.code}): {reason}", trouble)
 
 
-def _decoded(encoded: str) -> str:
+def _decode(encoded: str) -> str:
     with contextlib.suppress(ValueError):
         return base64.b64decode(encoded, validate=True).decode()
     return ""
 
 
-def _static_pod_path(encoded: str) -> str:
+def _parse_static_pod_path(encoded: str) -> str:
     with contextlib.suppress(ParseError):
-        path = Untrusted(from_yaml(_decoded(encoded)) or {}, "KubeletConfiguration").text("staticPodPath", "")
+        path = Untrusted(from_yaml(_decode(encoded)) or {}, "KubeletConfiguration").text("staticPodPath", "")
         return path if path.isprintable() else ""
     return ""
 
 
-def _parsed(look: Result) -> HostSetup:
-    first = _first(look)
-    every = {word: tuple(printable(one) for one in values if one) for word, values in rows(look.out).items()}
+def _parse_setup(answer: Result) -> HostSetup:
+    first_values = _parse_first_values(answer)
+    all_values = {
+        word: tuple(printable(value) for value in values if value) for word, values in rows(answer.out).items()
+    }
     return HostSetup(
-        machine_id=first.get("machine-id", ""),
-        boot=first.get("boot", ""),
-        architecture=first.get("machine", ""),
-        host_keys=frozenset(every.get("host-key", ())),
-        tools={name: path for name, _, path in (line.partition(" ") for line in every.get("tool", ()))},
-        paths=Paths(manifests=first["manifests"], kubeconfig=first.get("kubeconfig", Paths().kubeconfig)),
-        kubeconfig=first.get("kubeconfig", ""),
-        cluster_name=first.get("cluster", ""),
-        kubelet_config=first.get("config", ""),
-        standalone="standalone" in first,
-        may_have_units="units" in first,
-        signs=every.get("sign", ()),
-        active=tuple(line.partition(" ")[0] for line in every.get("service", ()) if line.endswith(" active")),
-        rancher=every.get(k3s_server.WORD, ()),
+        machine_id=first_values.get("machine-id", ""),
+        boot=first_values.get("boot", ""),
+        architecture=first_values.get("machine", ""),
+        host_keys=frozenset(all_values.get("host-key", ())),
+        tools={name: path for name, _, path in (line.partition(" ") for line in all_values.get("tool", ()))},
+        paths=Paths(manifests=first_values["manifests"], kubeconfig=first_values.get("kubeconfig", Paths().kubeconfig)),
+        kubeconfig=first_values.get("kubeconfig", ""),
+        cluster_name=first_values.get("cluster", ""),
+        kubelet_config=first_values.get("config", ""),
+        standalone="standalone" in first_values,
+        may_have_units="units" in first_values,
+        signs=all_values.get("sign", ()),
+        active=tuple(line.partition(" ")[0] for line in all_values.get("service", ()) if line.endswith(" active")),
+        rancher=all_values.get(k3s_server.WORD, ()),
     )
 
 
-def _with_manifests(found: HostSetup, answer: Result, first: Mapping[str, str]) -> HostSetup:
-    directory = found.paths.manifests
+def _with_manifests(setup: HostSetup, answer: Result, first_values: Mapping[str, str]) -> HostSetup:
+    directory = setup.paths.manifests
     stray = None
     unusable = ""
     not_etcd = ""
     files = manifest_files.readable(answer)
-    if files is None and (answer.ok or not found.may_have_units):
+    if files is None and (answer.ok or not setup.may_have_units):
         why = printable(replace(answer, out="").tail(1)) or "it cannot be listed"
         unusable = f"{directory} is not readable: {why}"
     files = files or {}
     with contextlib.suppress(ValueError):
-        stray = pod_manifest.manifest(_decoded(first.get("stray-text", "")))
-    config = replace(host_config.of_files(files, directory, stray), moved_to=first.get("stray", ""))
+        stray = pod_manifest.manifest(_decode(first_values.get("stray-text", "")))
+    config = replace(host_config.of_files(files, directory, stray), moved_to=first_values.get("stray", ""))
     file = manifest_files.manifest_of(files, ETCD)
-    found = _configured(replace(found, manifests=tuple(files), has_etcd_manifest=bool(file), config=config))
-    if found.member:
-        return found
+    setup = _with_member_paths(replace(setup, manifests=tuple(files), has_etcd_manifest=bool(file), config=config))
+    if setup.member:
+        return setup
     if file and file.pod:
         not_etcd = manifest_files.not_running(file.pod, "etcd")
     elif file:
         unusable = f"{directory}/{printable(file.name)}: {file.why}"
-    elif not found.api and (odd := [one.name for one in files.values() if one.pod and one.pod.runs("etcd")]):
-        unusable = f"etcd runs from {listed(odd)}, but not as the command of a pod that is called etcd"
-    return replace(found, unusable=unusable, not_etcd=not_etcd)
+    elif not setup.api and (
+        misnamed := [manifest.name for manifest in files.values() if manifest.pod and manifest.pod.runs("etcd")]
+    ):
+        unusable = f"etcd runs from {listed(misnamed)}, but not as the command of a pod that is called etcd"
+    return replace(setup, unusable=unusable, not_etcd=not_etcd)
 
 
-def _configured(found: HostSetup) -> HostSetup:
-    usual = Paths(manifests=found.paths.manifests, kubeconfig=found.paths.kubeconfig)
-    return replace(found, paths=found.member.with_paths(usual)) if found.member else found
+def _with_member_paths(setup: HostSetup) -> HostSetup:
+    usual = Paths(manifests=setup.paths.manifests, kubeconfig=setup.paths.kubeconfig)
+    return replace(setup, paths=setup.member.with_paths(usual)) if setup.member else setup
 
 
-def _with_units(visit: Visit) -> Collecting[HostSetup | None]:
+def _collect_units(visit: Visit) -> Collecting[HostSetup | None]:
     """Beside any host's etcd.yaml, a unit is a package's, and no member."""
-    found = visit.own.setup
-    if not found.may_have_units or any(host.setup.has_etcd_manifest for host in visit.known.hosts):
+    setup = visit.own.setup
+    if not setup.may_have_units or any(host.setup.has_etcd_manifest for host in visit.known.hosts):
         return None
     answer = (yield {"units": units.question()})["units"]
     if not answer.ok:
-        return _silent(replace(answer, out=""))
-    found = replace(found, units=unit.units(answer.out))
-    config = units.added(found.config, found.units)
-    is_meant = (config.member and config.api) or not found.config.member
-    return _configured(replace(found, config=config)) if is_meant else found
+        return _make_silent_setup(replace(answer, out=""))
+    setup = replace(setup, units=unit.units(answer.out))
+    config = units.added(setup.config, setup.units)
+    is_meant = (config.member and config.api) or not setup.config.member
+    return _with_member_paths(replace(setup, config=config)) if is_meant else setup
 
 
-SETUP = Collector("setup", "the first answers of the hosts", Cost.LOCAL, _collect, if_lost=_silent)
-UNITS = Collector("setup", "the systemd services", Cost.REQUEST, _with_units, if_lost=_silent)
+SETUP = Collector("setup", "the first answers of the hosts", Cost.LOCAL, _collect, if_lost=_make_silent_setup)
+UNITS = Collector("setup", "the systemd services", Cost.REQUEST, _collect_units, if_lost=_make_silent_setup)

@@ -20,62 +20,76 @@ def question() -> Command:
     return unit.read(f"+{ETCD}", f"{API_SERVER}.service")
 
 
-def added(pods: HostConfig, found: Mapping[str, Unit]) -> HostConfig:
+def added(pods: HostConfig, units: Mapping[str, Unit]) -> HostConfig:
     """Add the services that the host has as units, and not as static pods."""
-    own = found.get(f"{API_SERVER}.service")
+    api_unit = units.get(f"{API_SERVER}.service")
     api = pods.api
-    if not api and own and own.runs(API_SERVER):
-        api = host_config.api_server(own)
-    chosen = _of_cluster(members(found), api)
+    if not api and api_unit and api_unit.runs(API_SERVER):
+        api = host_config.api_server(api_unit)
+    chosen = _select_cluster_members(members(units), api)
     if api and not (chosen or pods.member):
-        chosen = [one for one in members(found) if _is_meant(one, api)]
-    chosen = [one for one in chosen if found[one.unit].is_wanted] or chosen
-    fenced = pods.fenced or any(one.is_fenced for one in found.values())
+        chosen = [member for member in members(units) if _is_meant_by_api_server(member, api)]
+    chosen = [member for member in chosen if units[member.unit].is_wanted] or chosen
+    fenced = pods.fenced or any(candidate.is_fenced for candidate in units.values())
     return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api, fenced=fenced)
 
 
-def members(found: Mapping[str, Unit]) -> list[MemberConfig]:
+def members(units: Mapping[str, Unit]) -> list[MemberConfig]:
     """Return the members among the units, without aliases."""
-    return [host_config.member(one) for one in found.values() if one.runs(ETCD) and one.facts.get("Id") == one.name]
+    return [
+        host_config.member(candidate)
+        for candidate in units.values()
+        if candidate.runs(ETCD) and candidate.facts.get("Id") == candidate.name
+    ]
 
 
-def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[MemberConfig]:
+def _select_cluster_members(candidates: list[MemberConfig], api: ApiServerConfig | None) -> list[MemberConfig]:
     """Return those that may hold Kubernetes' objects. Another may hold events, or a package's empty cluster."""
     if api:
-        used = _doors(api.urls("etcd-servers"))
-        fitting = [one for one in found if used & _doors(one.urls("listen-client-urls"))]
-        return fitting or [one for one in found if one.unclear]  # its refusal says what is unclear
-    reached = [one for one in found if one.unclear or not all(map(is_self_url, one.client_urls))]
-    return reached if len(found) == 1 else [one for one in reached if USUAL_PORT in dict(_doors(one.client_urls))]
+        used = _ports_and_schemes(api.urls("etcd-servers"))
+        fitting = [member for member in candidates if used & _ports_and_schemes(member.urls("listen-client-urls"))]
+        return fitting or [member for member in candidates if member.unclear]  # its refusal says what is unclear
+    reachable = [member for member in candidates if member.unclear or not all(map(is_self_url, member.client_urls))]
+    return (
+        reachable
+        if len(candidates) == 1
+        else [member for member in reachable if USUAL_PORT in dict(_ports_and_schemes(member.client_urls))]
+    )
 
 
-def _is_meant(one: MemberConfig, api: ApiServerConfig) -> bool:
+def _is_meant_by_api_server(member: MemberConfig, api: ApiServerConfig) -> bool:
     """Return True if --etcd-servers has a wrong port or scheme, or a load balancer's: the CA is the same."""
-    has_usual_port = USUAL_PORT in dict(_doors(one.client_urls))
-    return has_usual_port and api.file("etcd-cafile") == one.file("trusted-ca-file") != ""
+    has_usual_port = USUAL_PORT in dict(_ports_and_schemes(member.client_urls))
+    return has_usual_port and api.file("etcd-cafile") == member.file("trusted-ca-file") != ""
 
 
-def has_unusable_member(found: Mapping[str, Unit], api: ApiServerConfig | None) -> bool:
+def has_unusable_member(units: Mapping[str, Unit], api: ApiServerConfig | None) -> bool:
     """Return True if a unit seems to run the cluster's etcd, so that no etcd.yaml is missing.
 
     Beside kubeadm's own etcd, the API server is a pod, and names only the loopback address.
     """
-    if not (api and obstacles(found)):
+    if not (api and obstacles(units)):
         return False
     return bool(api.unit) or not all(map(is_self_url, api.urls("etcd-servers")))
 
 
-def _doors(urls: Iterable[str]) -> set[tuple[int, str]]:
+def _ports_and_schemes(urls: Iterable[str]) -> set[tuple[int, str]]:
     """Return the port and the scheme of each URL."""
-    return {(at[1], url.partition("://")[0]) for url in urls if (at := host_and_port(url, USUAL_PORT))}
+    return {(endpoint[1], url.partition("://")[0]) for url in urls if (endpoint := host_and_port(url, USUAL_PORT))}
 
 
-def obstacles(found: Mapping[str, Unit]) -> dict[str, str]:
+def obstacles(units: Mapping[str, Unit]) -> dict[str, str]:
     """Return why none of the units counts as the host's member, by a unit that shows it."""
-    if etcds := [one for one in members(found) if found[one.unit].is_wanted]:
-        at = ", ".join(f"{one.unit} at {','.join(one.client_urls)}" for one in etcds)
+    if etcds := [member for member in members(units) if units[member.unit].is_wanted]:
+        places = ", ".join(f"{member.unit} at {','.join(member.client_urls)}" for member in etcds)
         if len(etcds) > 1:
-            at = f"one of {at}"
-        return {etcds[0].unit: f"runbook cannot tell that the API servers use {at}"}
-    starters = (one for one in found.values() if one.is_loaded and one.is_wanted and one.name.startswith(ETCD))
-    return {one.name: host_config.not_running(one, ETCD) for one in starters if one.setting("Restart")}  # no job
+            places = f"one of {places}"
+        return {etcds[0].unit: f"runbook cannot tell that the API servers use {places}"}
+    starters = (
+        candidate
+        for candidate in units.values()
+        if candidate.is_loaded and candidate.is_wanted and candidate.name.startswith(ETCD)
+    )
+    return {
+        starter.name: host_config.not_running(starter, ETCD) for starter in starters if starter.setting("Restart")
+    }  # no job

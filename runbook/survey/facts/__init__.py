@@ -113,8 +113,8 @@ class HostFacts:
     @property
     def foreign(self) -> tuple[str, ...]:
         """The etcd servers of its API server, except this host's own member."""
-        own = {"127.0.0.1", "localhost", "::1", *self.called}
-        return tuple(url for url in self.setup.etcd_servers if host_of(url) not in own)
+        local_names = {"127.0.0.1", "localhost", "::1", *self.called}
+        return tuple(url for url in self.setup.etcd_servers if host_of(url) not in local_names)
 
     @property
     def api_only(self) -> bool:

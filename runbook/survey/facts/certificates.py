@@ -101,24 +101,24 @@ class Certificates:
 
     def of(self, role: str) -> Credential | None:
         """Return the file that has this role."""
-        return next((one for one in self.files if one.role == role), None)
+        return next((file for file in self.files if file.role == role), None)
 
     @property
     def node_name(self) -> str:
         """The Node for which the kubelet's certificate is."""
-        own = (one.subject for one in self.files if one.role in (KUBELET_CONFIG, KUBELET_CLIENT))
-        return next((name.removeprefix("system:node:") for name in own if name.startswith("system:node:")), "")
+        subjects = (file.subject for file in self.files if file.role in (KUBELET_CONFIG, KUBELET_CLIENT))
+        return next((name.removeprefix("system:node:") for name in subjects if name.startswith("system:node:")), "")
 
     @property
-    def _dated(self) -> list[Credential]:
-        return [one for one in self.files if one.not_after and one.role != PERSONAL]
+    def _files_with_expiry(self) -> list[Credential]:
+        return [file for file in self.files if file.not_after and file.role != PERSONAL]
 
     @property
     def expired(self) -> tuple[str, ...]:
         """The paths of the cluster's certificates that have expired."""
-        return tuple(dict.fromkeys(one.path for one in self._dated if one.not_after <= self.now))
+        return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_after <= self.now))
 
     @property
     def premature(self) -> tuple[str, ...]:
         """The paths of those that are not valid yet."""
-        return tuple(dict.fromkeys(one.path for one in self._dated if one.not_before > self.now))
+        return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_before > self.now))

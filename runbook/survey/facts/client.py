@@ -59,7 +59,7 @@ class Routes:
 
     def of(self, role: str) -> Route | None:
         """Return the direct route of one kubeconfig."""
-        return next((one for one in self.direct if one.role == role), None)
+        return next((route for route in self.direct if route.role == role), None)
 
 
 @dataclass(frozen=True)

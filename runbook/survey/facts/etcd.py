@@ -349,27 +349,27 @@ class Cluster:
 
     def newer_than(self, source: str) -> list[FoundCopy]:
         """Return the usable copies with writes that this source may lack."""
-        own = self.copy_of(source)
-        return [one for one in self.copies if own and one.source in own.lacks]
+        source_copy = self.copy_of(source)
+        return [copy for copy in self.copies if source_copy and copy.source in source_copy.lacks]
 
     def is_stranger(self, copy: FoundCopy, source: str) -> bool:
         """Return True if such a newer copy may be of another cluster than this source."""
-        own = self.copy_of(source)
-        return bool(own and copy.source in own.strangers)
+        source_copy = self.copy_of(source)
+        return bool(source_copy and copy.source in source_copy.strangers)
 
-    def failed_login(self, m: Member) -> Advice | None:
+    def failed_login(self, member: Member) -> Advice | None:
         """Return why the login to a member's host has failed; None if it has not, or if the host is down."""
-        return dict(self.failed_logins).get(m.node.host)
+        return dict(self.failed_logins).get(member.node.host)
 
     @property
     def runs_elsewhere(self) -> list[Unnamed]:
         """The unnamed members that run while no named one serves. Without them, the cluster cannot be judged."""
-        return [] if self.quorum else [one for one in self.unnamed if one.shares_cluster]
+        return [] if self.quorum else [member for member in self.unnamed if member.shares_cluster]
 
     @property
     def cannot_grow(self) -> bool:
         """Whether a host needs new data, and cannot get it from the others."""
-        return self.log_lacks_writes and any(not m.silent for m in self.broken)
+        return self.log_lacks_writes and any(not member.silent for member in self.broken)
 
     @property
     def lacks_object(self) -> bool:
@@ -379,7 +379,7 @@ class Cluster:
     @property
     def awaits_removed(self) -> bool:
         """Whether a quorum needs more votes than ``voters`` implies, because no member that is left knows a removal."""
-        may_help = any(m.silent or (m.data is Data.REMOVED and m.answers) for m in self.voting)
+        may_help = any(member.silent or (member.data is Data.REMOVED and member.answers) for member in self.voting)
         return self.voters_at_start // 2 > self.voters // 2 and not (self.quorum or may_help)
 
     @property
@@ -390,7 +390,7 @@ class Cluster:
     @property
     def voting(self) -> list[Member]:
         """The members that are no learners."""
-        return [m for m in self.members if not m.learner]
+        return [member for member in self.members if not member.learner]
 
     @property
     def spare(self) -> int:
@@ -400,17 +400,17 @@ class Cluster:
     @property
     def sound(self) -> list[Member]:
         """The voters that serve, whose hosts answer, and whose data has no known fault."""
-        return [m for m in self.voting if m.serves and not (m.silent or m.broken)]
+        return [member for member in self.voting if member.serves and not (member.silent or member.broken)]
 
     @property
     def disputed(self) -> bool:
         """Whether the members' hashes differ, and no majority shows which is right."""
-        return len({m.hash for m in self.members if m.hash is not None and not m.broken}) > 1
+        return len({member.hash for member in self.members if member.hash is not None and not member.broken}) > 1
 
     @property
     def broken(self) -> list[Member]:
         """The members whose data must not be used again."""
-        return [m for m in self.members if m.broken]
+        return [member for member in self.members if member.broken]
 
     @property
     def serves_its_data(self) -> bool:
@@ -420,14 +420,14 @@ class Cluster:
     @property
     def viable(self) -> bool:
         """Whether a majority may still have its data."""
-        return sum(m.broken for m in self.voting) <= self.spare
+        return sum(member.broken for member in self.voting) <= self.spare
 
     @property
     def quorum(self) -> bool:
         """Whether the cluster has a leader. A leader without a majority steps down within seconds."""
-        return any(m.serves for m in self.members)
+        return any(member.serves for member in self.members)
 
 
 def names(members: list[Member]) -> str:
     """List members for a sentence."""
-    return listed(m.name for m in members)
+    return listed(member.name for member in members)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 KUBELET = "kubelet"
 RUNTIME = "container runtime"
 """Their names as services."""
-_CURRENT = 25
+_REPEATED_WITHIN = 25
 """A kubelet repeats a lasting complaint at least every 20 seconds."""
 
 
@@ -73,4 +73,8 @@ class Kubelet:
     @property
     def current(self) -> list[str]:
         """Its complaints that last, and that concern no single pod."""
-        return [one.line for one in self.complaints if not one.service and one.ago <= _CURRENT]
+        return [
+            complaint.line
+            for complaint in self.complaints
+            if not complaint.service and complaint.ago <= _REPEATED_WITHIN
+        ]

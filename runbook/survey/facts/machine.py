@@ -20,12 +20,12 @@ SIGNS_AHEAD = 10
 """Seconds by which the clock of a host that signs may be ahead: its peers refuse a new certificate for that long."""
 
 
-def clock_offset(there: float, before: float, after: float) -> int:
+def clock_offset(host_time: float, before: float, after: float) -> int:
     """Return the least by which a host's clock is ahead, if it was read between these times of another clock.
 
     A part of a second counts as a whole one, so that the limits hold exactly.
     """
-    return math.ceil(max(0.0, there - after)) + math.floor(min(0.0, there - before))
+    return math.ceil(max(0.0, host_time - after)) + math.floor(min(0.0, host_time - before))
 
 
 def room_for_member(database: int) -> int:
@@ -143,7 +143,9 @@ class Machine:
     def own_addresses(self) -> tuple[str, ...]:
         """Its addresses, without those that every host has."""
         return tuple(
-            normalize_host(one) for one in self.addresses if parse_ip_address(one) and not is_self_address(one)
+            normalize_host(address)
+            for address in self.addresses
+            if parse_ip_address(address) and not is_self_address(address)
         )
 
     @property
@@ -154,8 +156,8 @@ class Machine:
     @property
     def clock_differs(self) -> str:
         """How its clock differs from the responder's, as words that follow "is"; "" if the two agree."""
-        off = abs(self.clock)
-        if off <= CLOCKS_AGREE:
+        offset = abs(self.clock)
+        if offset <= CLOCKS_AGREE:
             return ""
-        by = duration(off) if off < 2 * 86_400 else f"{off // 86_400} days"
-        return f"{by} {'ahead of' if self.clock > 0 else 'behind'} this machine's"
+        amount = duration(offset) if offset < 2 * 86_400 else f"{offset // 86_400} days"
+        return f"{amount} {'ahead of' if self.clock > 0 else 'behind'} this machine's"

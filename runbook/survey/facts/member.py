@@ -98,10 +98,10 @@ class Usage:
 
     def described(self, database: int) -> str:
         """Say what fills a database of this size."""
-        largest = (f"{one.name} ({plural(one.keys, 'key')}, about {size(one.size)})" for one in self.kinds[:2])
+        largest = (f"{kind.name} ({plural(kind.keys, 'key')}, about {size(kind.size)})" for kind in self.kinds[:2])
         if not self.complete:
             return f"the largest kinds that were read in time are {listed(largest)}"
-        if self.kinds and 4 * sum(one.size for one in self.kinds) < database:
-            busiest = max(self.kinds, key=lambda one: one.written)
+        if self.kinds and 4 * sum(kind.size for kind in self.kinds) < database:
+            busiest = max(self.kinds, key=lambda kind: kind.written)
             return f"most of it is old revisions and free pages, and most was written to {busiest.name}"
         return f"the largest kinds are {listed(largest)}"

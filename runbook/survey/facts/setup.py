@@ -100,8 +100,8 @@ class HostSetup:
     @property
     def runs_as(self) -> RunsAs:
         """The supervisors of its services. Without an API server, a host needs no static pods beside a unit."""
-        pods = not self.api.unit if self.api else not self.unit
-        return RunsAs(SYSTEMD if self.unit else STATIC_POD, STATIC_POD if pods else SYSTEMD, self.unit)
+        has_static_pods = not self.api.unit if self.api else not self.unit
+        return RunsAs(SYSTEMD if self.unit else STATIC_POD, STATIC_POD if has_static_pods else SYSTEMD, self.unit)
 
     @property
     def api_server(self) -> ApiServer:
