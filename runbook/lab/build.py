@@ -48,7 +48,7 @@ def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_host
 def hold(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
     """Start the holder. It keeps the lock until its pid file exists, so a killed `up` leaves no unknown process."""
     process = script(
-        "holder", str(lab.dir), str(lock), disk, *(h.name for h in hosts), stderr=subprocess.PIPE, pass_fds=[lock]
+        "holder", str(lab.dir), str(lock), disk, *(host.name for host in hosts), stderr=subprocess.PIPE, pass_fds=[lock]
     )
     _, error = process.communicate()
     if process.returncode != 0:
@@ -114,7 +114,9 @@ def write_private(path: Path, content: bytes) -> None:
 
 def ssh_config(lab: LabHandle, hosts: Sequence[Host]) -> str:
     """Return a configuration for `ssh -F`, with all names of the hosts."""
-    text = "".join(f"Host {h.name} {h.alias}\n  HostName {h.ip}\n  HostKeyAlias {h.name}\n" for h in hosts)
+    text = "".join(
+        f"Host {host.name} {host.alias}\n  HostName {host.ip}\n  HostKeyAlias {host.name}\n" for host in hosts
+    )
     return text + (
         f"Host *\n  User root\n  IdentityFile {lab.identity}\n  IdentitiesOnly yes\n"
         f"  UserKnownHostsFile {lab.known_hosts}\n"

@@ -115,20 +115,20 @@ def write_base(base: Path, tools: Toolchain) -> list[tuple[str, str]]:
     for programs in (base / "usr/local/bin", base / "usr/bin"):
         programs.mkdir(parents=True, exist_ok=True)
     for name in (*ETCD, "kubectl"):
-        _offer(name, tools.programs[name], base, guest, binds)
-    own = Path(__file__).parent / "bin"
+        _link_program(name, tools.programs[name], base, guest, binds)
+    bin_directory = Path(__file__).parent / "bin"
     for name in ("crictl", "kubeadm"):
-        shutil.copy2(own / name, base / "usr/local/bin" / name)
+        shutil.copy2(bin_directory / name, base / "usr/local/bin" / name)
         os.chmod(base / "usr/local/bin" / name, 0o755)  # noqa: S103 - a program
     # In both directories: this machine may have a real one, which would find no systemd.
-    for place, name in itertools.product(("usr/local/bin", "usr/bin"), ("systemctl", "journalctl")):
-        (base / place / name).symlink_to(f"{GUEST}/bin/{name}")
+    for directory, name in itertools.product(("usr/local/bin", "usr/bin"), ("systemctl", "journalctl")):
+        (base / directory / name).symlink_to(f"{GUEST}/bin/{name}")
     (base / ".stamp.json").unlink(missing_ok=True)
     hide_the_rest(base / "opt")
     return binds
 
 
-def _offer(name: str, program: Path, base: Path, guest: Path, binds: list[tuple[str, str]]) -> None:
+def _link_program(name: str, program: Path, base: Path, guest: Path, binds: list[tuple[str, str]]) -> None:
     """Make a program of this machine available on each host, without a copy."""
     link = guest / "bin" / name
     if str(program).startswith(("/usr/bin/", "/bin/")):
@@ -223,8 +223,8 @@ class HostDisk:
 
     def users(self, user: str) -> None:
         """Write this machine's system users, without its people and without any password, and the lab's own user."""
-        passwd = [line for line in _lines("/etc/passwd") if _id_of(line) < 1000 or line.startswith("nobody:")]
-        group = [line for line in _lines("/etc/group") if _id_of(line) < 1000 or line.startswith("nogroup:")]
+        passwd = [line for line in _account_lines("/etc/passwd") if _id_of(line) < 1000 or line.startswith("nobody:")]
+        group = [line for line in _account_lines("/etc/group") if _id_of(line) < 1000 or line.startswith("nogroup:")]
         names = {line.split(":")[0] for line in passwd}
         if "sshd" not in names:
             passwd.append("sshd:x:199:65534::/run/sshd:/usr/sbin/nologin")
@@ -240,13 +240,13 @@ class HostDisk:
 
     def kubernetes(self, pki: ClusterPki, wal_dir: str, etcd: str, as_units: str) -> None:
         """Write the control plane's and the kubelet's files; `etcd` is its version."""
-        control = [h for h in self.everyone if not h.worker]
+        control_plane = [host for host in self.everyone if not host.worker]
         files: Files = {}
         for folder in ("etc/kubernetes/manifests", UNITS.lstrip("/")):
             self.folder(folder, 0o755)
         if self.host.api:
-            servers = [h for h in control if h.api] if self.host.worker else [self.host]
-            files["kubelet.conf"], pem = pki.kubelet(self.host, [h.url(6443) for h in servers])
+            servers = [host for host in control_plane if host.api] if self.host.worker else [self.host]
+            files["kubelet.conf"], pem = pki.kubelet(self.host, [host.url(6443) for host in servers])
             self.write("/var/lib/kubelet/pki/kubelet-client-first.pem", pem, 0o600)
             (self.upper / "var/lib/kubelet/pki/kubelet-client-current.pem").symlink_to("kubelet-client-first.pem")
         else:
@@ -255,7 +255,7 @@ class HostDisk:
             files["pki/ca.crt"] = pki.ca.crt
         else:
             files |= pki.control_plane(self.host)
-            for name, text in manifests(self.host, control, wal_dir, etcd, external=bool(as_units)).items():
+            for name, text in manifests(self.host, control_plane, wal_dir, etcd, external=bool(as_units)).items():
                 service = name.removesuffix(".yaml")
                 if units.is_unit(service, as_units):
                     self.unit(service, units.files(yaml.safe_load(text)))
@@ -278,25 +278,30 @@ class HostDisk:
 
     def bootstrap(self) -> None:
         """Let all etcd members of the new lab start at once; see `runtime.bootstrap_args`."""
-        members = ",".join(f"{h.name}={h.url(2380)}" for h in self.everyone if h.etcd and not h.worker)
+        members = ",".join(f"{host.name}={host.url(2380)}" for host in self.everyone if host.etcd and not host.worker)
         args = f"--initial-cluster={members} --initial-cluster-state=new"
         self.write(f"{GUEST}/etc/bootstrap-etcd", args)
 
 
 def hosts_file(everyone: Sequence[Host]) -> str:
     """Return /etc/hosts for the hosts and for the operator."""
-    lines = ["127.0.0.1 localhost", "::1 localhost ip6-localhost", *(f"{h.ip} {h.name} {h.alias}" for h in everyone)]
+    lines = [
+        "127.0.0.1 localhost",
+        "::1 localhost ip6-localhost",
+        *(f"{host.ip} {host.name} {host.alias}" for host in everyone),
+    ]
     return "\n".join(lines) + "\n"
 
 
 def known_hosts_file(keys: Mapping[Host, bytes]) -> bytes:
     """Return one line per host: all its names, and its key."""
     return b"".join(
-        f"{h.name},{h.alias},{h.ip} ".encode() + b" ".join(key.split()[:2]) + b"\n" for h, key in keys.items()
+        f"{host.name},{host.alias},{host.ip} ".encode() + b" ".join(key.split()[:2]) + b"\n"
+        for host, key in keys.items()
     )
 
 
-def _lines(path: str) -> list[str]:
+def _account_lines(path: str) -> list[str]:
     return [line for line in Path(path).read_text().splitlines() if line.count(":") >= 2]
 
 

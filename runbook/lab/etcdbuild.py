@@ -36,10 +36,10 @@ def built(cache: Path, series: str) -> dict[str, Path] | None:
     """Return the programs, if this module's exact versions were built before."""
     home = cache / f"etcd-{series}"
     try:
-        same = json.loads((home / ".stamp.json").read_text()) == _stamp(series)
+        is_current = json.loads((home / ".stamp.json").read_text()) == _stamp(series)
     except (OSError, ValueError):
         return None
-    return {name: home / "usr/bin" / name for name in PACKAGES} if same else None
+    return {name: home / "usr/bin" / name for name in PACKAGES} if is_current else None
 
 
 def compiler(series: str) -> Path:
@@ -48,15 +48,15 @@ def compiler(series: str) -> Path:
     if go is None:
         raise Missing(
             f"etcd {series} is built from its Go modules, but go is not on PATH: install Go "
-            f"(go.mod requires {_wants(series)}), or use a directory that has the programs of etcd {series}."
+            f"(go.mod requires {_required_go_version(series)}), or use a directory that has the programs of etcd {series}."
         )
     return go
 
 
 def ensure(cache: Path, series: str) -> dict[str, Path]:
     """Build the programs if necessary. Raises Missing; the caller holds the cache's lock."""
-    if found := built(cache, series):
-        return found
+    if programs := built(cache, series):
+        return programs
     go = compiler(series)
     print(f"runbook lab: building etcd {series} from its Go modules (a few minutes, once)", file=sys.stderr)
     home = cache / f"etcd-{series}"
@@ -78,12 +78,12 @@ def _build(go: Path, module: Path, package: str, target: Path) -> None:
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
     argv = [str(go), "build", *NO_DEBUGGING, "-ldflags", "-s -w", "-o", str(target), package]
     try:
-        done = subprocess.run(argv, cwd=module, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
+        result = subprocess.run(argv, cwd=module, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
     except subprocess.TimeoutExpired:
         raise Missing(f"`go build {package}` did not finish within {LONGEST // 60} minutes.") from None
-    if done.returncode != 0:
-        last = " / ".join(done.stderr.strip().splitlines()[-3:])
-        raise Missing(f"`go build {package}` failed: {last}")
+    if result.returncode != 0:
+        last_lines = " / ".join(result.stderr.strip().splitlines()[-3:])
+        raise Missing(f"`go build {package}` failed: {last_lines}")
 
 
 def _stamp(series: str) -> dict[str, str]:
@@ -91,7 +91,7 @@ def _stamp(series: str) -> dict[str, str]:
     return {"module": hashlib.sha256(texts).hexdigest()}
 
 
-def _wants(series: str) -> str:
+def _required_go_version(series: str) -> str:
     lines = (SOURCE / series / "go.mod").read_text().splitlines()
     return next((line for line in lines if line.startswith("go ")), "go")
 

@@ -37,8 +37,8 @@ def first_objects(lab: LabHandle) -> None:
             for path, body in base_objects(by_kubeadm=lab.spec.get("units") != "all"):
                 status, answer = client.request("PUT", path, body)
                 if status >= 300:
-                    said = answer.get("message", status)
-                    raise LabError(f"lab {lab.name}: the API server refused {path}: {said}")
+                    reason = answer.get("message", status)
+                    raise LabError(f"lab {lab.name}: the API server refused {path}: {reason}")
 
     lab.in_operator(write)
 
@@ -69,7 +69,7 @@ def sample_objects(count: int, hosts: list[str]) -> Iterator[tuple[bytes, bytes]
     """Yield key and value of `count` objects like those of workloads, in JSON (real values are mostly protobuf)."""
     namespaces = [f"team-{i:02d}" for i in range(max(1, min(20, count // 20)))]
     for name in namespaces:
-        yield _entry("v1", "Namespace", "namespaces", "", name, {"status": {"phase": "Active"}})
+        yield _etcd_entry("v1", "Namespace", "namespaces", "", name, {"status": {"phase": "Active"}})
     for i in range(count):
         namespace = namespaces[i % len(namespaces)]
         kind = i % 3
@@ -80,16 +80,18 @@ def sample_objects(count: int, hosts: list[str]) -> Iterator[tuple[bytes, bytes]
             }
             # Pods of finished jobs: no kubelet starts them, however many there are.
             status = {"phase": "Succeeded", "conditions": [{"type": "Ready", "status": "False"}]}
-            yield _entry("v1", "Pod", "pods", namespace, f"app-{i:05d}", {"spec": spec, "status": status})
+            yield _etcd_entry("v1", "Pod", "pods", namespace, f"app-{i:05d}", {"spec": spec, "status": status})
         elif kind == 1:
-            yield _entry(
+            yield _etcd_entry(
                 "v1", "Secret", "secrets", namespace, f"secret-{i:05d}", {"type": "Opaque", "data": {"n": f"{i:08d}"}}
             )
         else:
-            yield _entry("v1", "ConfigMap", "configmaps", namespace, f"config-{i:05d}", {"data": {"number": str(i)}})
+            yield _etcd_entry(
+                "v1", "ConfigMap", "configmaps", namespace, f"config-{i:05d}", {"data": {"number": str(i)}}
+            )
 
 
-def _entry(version: str, kind: str, registry: str, namespace: str, name: str, rest: Json) -> tuple[bytes, bytes]:
+def _etcd_entry(version: str, kind: str, registry: str, namespace: str, name: str, rest: Json) -> tuple[bytes, bytes]:
     meta = {"name": name, "creationTimestamp": rfc3339(), "uid": f"lab-{registry}-{namespace}-{name}"}
     if namespace:
         meta["namespace"] = namespace
@@ -104,7 +106,7 @@ def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
     def work() -> dict[str, int]:
         ballast = max(0, mb - (db_size(lab, lab.nodes[0]) >> 20))
         run = f"{time.time_ns():x}"
-        entries = list(sample_objects(objects, [h.name for h in lab.kube_nodes])) if objects else []
+        entries = list(sample_objects(objects, [node.name for node in lab.kube_nodes])) if objects else []
         keys = [f"/registry/lab.runbook/ballast/{run}-{number:06d}".encode() for number in range(ballast)]
         put_all(lab, entries, keys)
         with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
@@ -160,7 +162,7 @@ def snapshot(lab: LabHandle, path: Path, host: str | None) -> Path:
     path = path.absolute()
     if not path.parent.is_dir():  # checked first, because an error from etcdctl would be reported as the lab's failure
         raise LabUsageError(f"{path}: the directory {path.parent} does not exist: create it, or choose another file")
-    member = lab.host(host) if host else next((h for h in lab.nodes if lab.host_pid(h.name)), lab.nodes[0])
+    member = lab.host(host) if host else next((node for node in lab.nodes if lab.host_pid(node.name)), lab.nodes[0])
     etcdctl = lab.spec.get("etcdctl") or toolchain.ensure().programs["etcdctl"]
     pki = lab.layout.pki
     lab.in_operator(lambda: db_size(lab, member))  # etcdctl would wait forever for a member that is down

@@ -97,17 +97,17 @@ class LabHandle:
     @property
     def nodes(self) -> tuple[Host, ...]:
         """The hosts of etcd's members."""
-        return tuple(h for h in self.hosts if h.etcd and not h.worker)
+        return tuple(host for host in self.hosts if host.etcd and not host.worker)
 
     @property
     def api_hosts(self) -> tuple[Host, ...]:
         """The hosts of the API servers: the nodes, unless etcd is external."""
-        return tuple(h for h in self.hosts if h.api and not h.worker)
+        return tuple(host for host in self.hosts if host.api and not host.worker)
 
     @property
     def kube_nodes(self) -> tuple[Host, ...]:
         """The hosts that Kubernetes knows as Nodes: all but those of an external etcd."""
-        return tuple(h for h in self.hosts if h.api)
+        return tuple(host for host in self.hosts if host.api)
 
     def host(self, name: str) -> Host:
         """Return a host by name, alias or address."""
@@ -115,7 +115,7 @@ class LabHandle:
             if name in (host.name, host.alias, host.ip):
                 return host
         raise LabUsageError(
-            f"lab {self.name} has no host {name!r}, only {', '.join(h.name for h in self.hosts)}, {OPERATOR}"
+            f"lab {self.name} has no host {name!r}, only {', '.join(host.name for host in self.hosts)}, {OPERATOR}"
         )
 
     @property
@@ -178,12 +178,14 @@ class LabHandle:
         Raises subprocess.TimeoutExpired after the command was killed; with `check`, LabError if it failed.
         """
         data = input.encode() if isinstance(input, str) else input
-        done = self.exec_bytes(host, argv, data, timeout)
-        out = done.stdout.decode(errors="replace")
-        err = done.stderr.decode(errors="replace")
-        if check and done.returncode != 0:
-            raise LabError(f"{host}: `{shlex.join(argv)}` exited with {done.returncode}: {(err or out).strip()[-500:]}")
-        return subprocess.CompletedProcess(list(argv), done.returncode, out, err)
+        result = self.exec_bytes(host, argv, data, timeout)
+        out = result.stdout.decode(errors="replace")
+        err = result.stderr.decode(errors="replace")
+        if check and result.returncode != 0:
+            raise LabError(
+                f"{host}: `{shlex.join(argv)}` exited with {result.returncode}: {(err or out).strip()[-500:]}"
+            )
+        return subprocess.CompletedProcess(list(argv), result.returncode, out, err)
 
     def exec_bytes(
         self, host: str, argv: Sequence[str], input: bytes | None = None, timeout: float | None = 60.0
@@ -209,10 +211,10 @@ class LabHandle:
 
     def operator_env(self, env: Mapping[str, str] | None = None) -> dict[str, str]:
         """Return an environment (by default this process's) that selects this lab and has its tools on PATH."""
-        found = dict(os.environ if env is None else env)
+        variables = dict(os.environ if env is None else env)
         for name, value in self.spec.get("extra_env", {}).items():
-            found[name] = os.pathsep.join(part for part in (found.get(name, ""), value) if part)
-        return {**found, "RUNBOOK_LAB": self.name}
+            variables[name] = os.pathsep.join(part for part in (variables.get(name, ""), value) if part)
+        return {**variables, "RUNBOOK_LAB": self.name}
 
     def popen_operator(self, argv: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
         """Start a command on this machine, in the operator's network."""
@@ -295,18 +297,18 @@ class LabHandle:
     def _net(self, commands: str, *, check: bool = True) -> None:
         program = self.spec["ip_program"]
         enter = ["nsenter", f"--net=/proc/{self.holder()}/ns/net", program, "-batch", "-"]
-        done = subprocess.run(enter, input=commands + "\n", text=True, capture_output=True, check=False)
-        if check and done.returncode != 0:
-            raise LabError(f"lab {self.name}: ip {commands}: {done.stderr.strip()}")
+        result = subprocess.run(enter, input=commands + "\n", text=True, capture_output=True, check=False)
+        if check and result.returncode != 0:
+            raise LabError(f"lab {self.name}: ip {commands}: {result.stderr.strip()}")
 
     # --- content and end ----------------------------------------------------------------------------------------
 
     def down(self) -> bool:
         """Remove the lab; return False if there was none. May be called at any time, and again."""
         with self.locked():
-            there = self.dir.exists()
+            existed = self.dir.exists()
             self.remove()
-        return there
+        return existed
 
     def remove(self) -> None:
         """Like `down`, for a caller that already holds the lock."""

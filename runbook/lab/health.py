@@ -36,7 +36,7 @@ def api_client(lab: LabHandle, host: Host, timeout: float = 5.0) -> Client:
 
 def wait_healthy(lab: LabHandle, timeout: float) -> None:
     """See `Lab.wait_healthy`."""
-    limit = time.monotonic() + timeout
+    deadline = time.monotonic() + timeout
 
     def wait() -> None:
         clients = {host: api_client(lab, host, 2.0) for host in lab.api_hosts}
@@ -48,7 +48,7 @@ def wait_healthy(lab: LabHandle, timeout: float) -> None:
 
     def until_ready(clients: dict[Host, Client]) -> None:
         while missing := not_ready(lab, clients):
-            if time.monotonic() > limit:
+            if time.monotonic() > deadline:
                 raise LabError(
                     f"lab {lab.name} is not healthy after {timeout:g} s: {'; '.join(missing)}. To see the containers: "
                     f"`runbook lab --name {lab.name} exec m1 -- crictl ps -a`; "
@@ -61,21 +61,21 @@ def wait_healthy(lab: LabHandle, timeout: float) -> None:
 
 def not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
     """Return a description of everything that is not ready yet; [] if all is well."""
-    found = []
+    problems = []
     nodes: dict[str, str] = {}
     for host, client in clients.items():
         try:
             status, _ = client.request("GET", "/readyz")
             if status != 200:
-                found.append(f"{host.name}: API server is not ready")
+                problems.append(f"{host.name}: API server is not ready")
                 continue
-            status, listed = client.request("GET", "/api/v1/nodes")
+            status, node_list = client.request("GET", "/api/v1/nodes")
             if status != 200:  # forbidden in its first second
-                found.append(f"{host.name}: API server does not list the nodes (HTTP {status})")
-            nodes = {item["metadata"]["name"]: ready_condition(item) for item in listed.get("items", [])}
+                problems.append(f"{host.name}: API server does not list the nodes (HTTP {status})")
+            nodes = {item["metadata"]["name"]: ready_condition(item) for item in node_list.get("items", [])}
         except OSError as error:
-            found.append(f"{host.name}: API server does not answer ({error})")
-    return found or [f"node {h.name} is not Ready" for h in lab.kube_nodes if nodes.get(h.name) != "True"]
+            problems.append(f"{host.name}: API server does not answer ({error})")
+    return problems or [f"node {node.name} is not Ready" for node in lab.kube_nodes if nodes.get(node.name) != "True"]
 
 
 def status(lab: LabHandle) -> dict[str, Any]:
@@ -84,11 +84,11 @@ def status(lab: LabHandle) -> dict[str, Any]:
         return {"name": lab.name, "up": False, "hosts": []}
     spec = lab.spec
 
-    def look() -> list[dict[str, Any]]:
+    def host_statuses() -> list[dict[str, Any]]:
         with ThreadPoolExecutor(12) as pool:
             return list(pool.map(lambda host: host_status(lab, host), lab.hosts))
 
-    about = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")} | {
+    parameters = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")} | {
         "api_hosts": spec.get("api_hosts", 0),
         "units": spec.get("units", ""),
     }
@@ -102,9 +102,9 @@ def status(lab: LabHandle) -> dict[str, Any]:
     return {
         "name": lab.name,
         "up": True,
-        **about,
-        **{k: str(v) for k, v in paths.items()},
-        "hosts": lab.in_operator(look),
+        **parameters,
+        **{key: str(path) for key, path in paths.items()},
+        "hosts": lab.in_operator(host_statuses),
     }
 
 

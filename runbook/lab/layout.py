@@ -62,12 +62,12 @@ def make_hosts(
     With API hosts, the nodes run only etcd.
     """
     network = NETWORK_IPV6 if ipv6 else NETWORK
-    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{network}{10 + i}", api=not api_hosts) for i in range(nodes)]
-    control += [Host(f"a{i + 1}", f"api{i + 1}", f"{network}{30 + i}", etcd=False) for i in range(api_hosts)]
-    hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{network}{50 + i}", True) for i in range(workers)))
+    control_plane = [Host(f"m{i + 1}", f"cp{i + 1}", f"{network}{10 + i}", api=not api_hosts) for i in range(nodes)]
+    control_plane += [Host(f"a{i + 1}", f"api{i + 1}", f"{network}{30 + i}", etcd=False) for i in range(api_hosts)]
+    hosts = (*control_plane, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{network}{50 + i}", True) for i in range(workers)))
     if not names:
         return hosts
-    return tuple(replace(h, name=name, alias=name, port=h.name) for h, name in zip(hosts, names, strict=True))
+    return tuple(replace(host, name=name, alias=name, port=host.name) for host, name in zip(hosts, names, strict=True))
 
 
 def counts(hosts: Sequence[Host]) -> dict[str, int]:

@@ -30,10 +30,10 @@ def manifests(
     pods = []
     stacked = host.etcd and host.api and not external
     if host.etcd:
-        pods.append(_etcd(host, members, wal_dir, etcd, stacked))
+        pods.append(_etcd_pod(host, members, wal_dir, etcd, stacked))
     if host.api:
         servers = [host.local_etcd] if stacked else [member.url(2379) for member in members]
-        pods += [_api_server(host, servers), _controller_manager(), _scheduler()]
+        pods += [_api_server_pod(host, servers), _controller_manager_pod(), _scheduler_pod()]
     return {f"{pod['metadata']['name']}.yaml": _dump(pod) for pod in pods}
 
 
@@ -41,13 +41,13 @@ def _dump(pod: Json) -> str:
     return yaml.safe_dump(pod, default_flow_style=False, sort_keys=True, width=4096)
 
 
-def _is_old(etcd: str) -> bool:
+def _is_before_3_6(etcd: str) -> bool:
     return not etcd or etcd.startswith(("3.4.", "3.5."))
 
 
-def _newer_flags(etcd: str) -> dict[str, str]:
+def _feature_flags(etcd: str) -> dict[str, str]:
     """Return two features' flags: experimental before etcd 3.6, else as kubeadm writes them since 1.34."""
-    if _is_old(etcd):
+    if _is_before_3_6(etcd):
         return {
             "experimental-initial-corrupt-check": "true",
             "experimental-watch-progress-notify-interval": "5s",
@@ -55,7 +55,7 @@ def _newer_flags(etcd: str) -> dict[str, str]:
     return {"feature-gates": "InitialCorruptCheck=true", "watch-progress-notify-interval": "5s"}
 
 
-def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, stacked: bool) -> Json:
+def _etcd_pod(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, stacked: bool) -> Json:
     # A manifest lists the members at the time of its join. After `kubeadm upgrade`, it lists only its own member.
     # kubeadm's guide for external etcd lists all members everywhere, and has no listener on the loopback address.
     known = control_plane[: control_plane.index(host) + 1] if stacked else control_plane
@@ -64,9 +64,9 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
         "cert-file": f"{PKI}/etcd/server.crt",
         "client-cert-auth": "true",
         "data-dir": "/var/lib/etcd",
-        **_newer_flags(etcd),
+        **_feature_flags(etcd),
         "initial-advertise-peer-urls": host.url(2380),
-        "initial-cluster": ",".join(f"{h.name}={h.url(2380)}" for h in known),
+        "initial-cluster": ",".join(f"{member.name}={member.url(2380)}" for member in known),
         **({"initial-cluster-state": "existing"} if len(known) > 1 and stacked else {}),
         "key-file": f"{PKI}/etcd/server.key",
         "listen-client-urls": f"{host.local_etcd},{host.url(2379)}" if host.api else host.url(2379),
@@ -86,10 +86,10 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
         # The volume is the parent: etcd creates a new WAL next to the final path and renames it, which fails on a mount
         # point.
         volumes["etcd-wal"] = (str(PurePosixPath(wal_dir).parent), "DirectoryOrCreate")
-    tag = IMAGE_3_5 if _is_old(etcd) else f"{etcd}-0"
+    tag = IMAGE_3_5 if _is_before_3_6(etcd) else f"{etcd}-0"
     return _pod(
         "etcd",
-        ["etcd", *(f"--{k}={v}" for k, v in flags.items())],
+        ["etcd", *(f"--{flag}={value}" for flag, value in flags.items())],
         image=f"{IMAGES}/etcd:{tag}",
         cpu="100m",
         memory="100Mi",
@@ -101,7 +101,7 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
     )
 
 
-def _api_server(host: Host, servers: Sequence[str]) -> Json:
+def _api_server_pod(host: Host, servers: Sequence[str]) -> Json:
     flags = {
         "advertise-address": host.ip,
         "allow-privileged": "true",
@@ -133,7 +133,7 @@ def _api_server(host: Host, servers: Sequence[str]) -> Json:
     }
     pod = _pod(
         "kube-apiserver",
-        ["kube-apiserver", *(f"--{k}={v}" for k, v in flags.items())],
+        ["kube-apiserver", *(f"--{flag}={value}" for flag, value in flags.items())],
         image=f"{IMAGES}/kube-apiserver:{KUBERNETES}",
         cpu="250m",
         memory="",
@@ -148,18 +148,18 @@ def _api_server(host: Host, servers: Sequence[str]) -> Json:
     return pod
 
 
-def _controller_manager() -> Json:
-    conf = "/etc/kubernetes/controller-manager.conf"
+def _controller_manager_pod() -> Json:
+    kubeconfig = "/etc/kubernetes/controller-manager.conf"
     flags = {
-        "authentication-kubeconfig": conf,
-        "authorization-kubeconfig": conf,
+        "authentication-kubeconfig": kubeconfig,
+        "authorization-kubeconfig": kubeconfig,
         "bind-address": "127.0.0.1",
         "client-ca-file": f"{PKI}/ca.crt",
         "cluster-name": "kubernetes",
         "cluster-signing-cert-file": f"{PKI}/ca.crt",
         "cluster-signing-key-file": f"{PKI}/ca.key",
         "controllers": "*,bootstrapsigner,tokencleaner",
-        "kubeconfig": conf,
+        "kubeconfig": kubeconfig,
         "leader-elect": "true",
         "requestheader-client-ca-file": f"{PKI}/front-proxy-ca.crt",
         "root-ca-file": f"{PKI}/ca.crt",
@@ -168,36 +168,36 @@ def _controller_manager() -> Json:
     }
     return _pod(
         "kube-controller-manager",
-        ["kube-controller-manager", *(f"--{k}={v}" for k, v in flags.items())],
+        ["kube-controller-manager", *(f"--{flag}={value}" for flag, value in flags.items())],
         image=f"{IMAGES}/kube-controller-manager:{KUBERNETES}",
         cpu="200m",
         memory="",
         volumes={
             "ca-certs": ("/etc/ssl/certs", "DirectoryOrCreate"),
             "k8s-certs": (PKI, "DirectoryOrCreate"),
-            "kubeconfig": (conf, "FileOrCreate"),
+            "kubeconfig": (kubeconfig, "FileOrCreate"),
         },
         liveness=_probe("/healthz", "127.0.0.1", 10257, "HTTPS", 8),
         startup=_probe("/healthz", "127.0.0.1", 10257, "HTTPS", 24),
     )
 
 
-def _scheduler() -> Json:
-    conf = "/etc/kubernetes/scheduler.conf"
+def _scheduler_pod() -> Json:
+    kubeconfig = "/etc/kubernetes/scheduler.conf"
     flags = {
-        "authentication-kubeconfig": conf,
-        "authorization-kubeconfig": conf,
+        "authentication-kubeconfig": kubeconfig,
+        "authorization-kubeconfig": kubeconfig,
         "bind-address": "127.0.0.1",
-        "kubeconfig": conf,
+        "kubeconfig": kubeconfig,
         "leader-elect": "true",
     }
     return _pod(
         "kube-scheduler",
-        ["kube-scheduler", *(f"--{k}={v}" for k, v in flags.items())],
+        ["kube-scheduler", *(f"--{flag}={value}" for flag, value in flags.items())],
         image=f"{IMAGES}/kube-scheduler:{KUBERNETES}",
         cpu="100m",
         memory="",
-        volumes={"kubeconfig": (conf, "FileOrCreate")},
+        volumes={"kubeconfig": (kubeconfig, "FileOrCreate")},
         liveness=_probe("/healthz", "127.0.0.1", 10259, "HTTPS", 8),
         startup=_probe("/healthz", "127.0.0.1", 10259, "HTTPS", 24),
     )
@@ -251,7 +251,9 @@ def _pod(
             "priority": 2000001000,
             "priorityClassName": "system-node-critical",
             "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
-            "volumes": [{"hostPath": {"path": p, "type": t}, "name": v} for v, (p, t) in volumes.items()],
+            "volumes": [
+                {"hostPath": {"path": path, "type": kind}, "name": volume} for volume, (path, kind) in volumes.items()
+            ],
         },
         "status": {},
     }

@@ -70,7 +70,9 @@ class Authority:
         identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key())
         builder = builder.add_extension(identifier, critical=False)
         if sans:
-            builder = builder.add_extension(x509.SubjectAlternativeName([_san(s) for s in sans]), critical=False)
+            builder = builder.add_extension(
+                x509.SubjectAlternativeName([_parse_san(san) for san in sans]), critical=False
+            )
         signed = builder.sign(self.key, hashes.SHA256())
         return signed.public_bytes(serialization.Encoding.PEM), key_pem(key)
 
@@ -84,7 +86,7 @@ def _builder(
     return builder.not_valid_before(now + min(days, 0) * DAY - DAY).not_valid_after(now + days * DAY)
 
 
-def _san(text: str) -> x509.GeneralName:
+def _parse_san(text: str) -> x509.GeneralName:
     try:
         return x509.IPAddress(ipaddress.ip_address(text))
     except ValueError:
@@ -142,7 +144,9 @@ class ClusterPki:
         if not host.api:
             return {path: content for path, content in files.items() if path.startswith("pki/etcd/")}
         if not host.etcd:
-            return {path: it for path, it in files.items() if path == "pki/etcd/ca.crt" or "/etcd/" not in path}
+            return {
+                path: content for path, content in files.items() if path == "pki/etcd/ca.crt" or "/etcd/" not in path
+            }
         return files
 
     def kubelet(self, host: Host, servers: Sequence[str]) -> tuple[bytes, bytes]:

@@ -30,7 +30,7 @@ def lacking(*wanted: Capability) -> list[str]:
     """Return the names of those capabilities that this process does not have."""
     _, _, after_label = Path("/proc/self/status").read_text().partition("CapEff:")
     effective = int(after_label.split()[0], 16)
-    return [f"CAP_{one.name}" for one in wanted if not effective & 1 << one]
+    return [f"CAP_{capability.name}" for capability in wanted if not effective & 1 << capability]
 
 
 def in_user_namespace() -> bool:

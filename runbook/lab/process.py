@@ -30,9 +30,9 @@ def kill_file(path: Path, wait: float = 20.0) -> None:
         return
     start = path.read_text().split()[1]
     kernel.kill_exactly(pid, start)
-    limit = time.monotonic() + wait
+    deadline = time.monotonic() + wait
     while kernel.started_at(pid) == start:
-        if time.monotonic() > limit:
+        if time.monotonic() > deadline:
             raise LabError(f"process {pid} ({path}) was killed, but is still there after {wait:g} s")
         time.sleep(0.002)
 

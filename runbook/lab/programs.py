@@ -17,26 +17,26 @@ SBIN = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "
 
 def cache_dir() -> Path:
     """Return the project's cache directory."""
-    if own := os.environ.get("RUNBOOK_CACHE_DIR"):
-        return Path(own).absolute()
+    if configured := os.environ.get("RUNBOOK_CACHE_DIR"):
+        return Path(configured).absolute()
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "runbook"
 
 
 def on_path(name: str) -> Path | None:
     """Return the program's path, from PATH or the usual directories of administration programs."""
-    found = shutil.which(name, path=os.pathsep.join([os.environ.get("PATH", os.defpath), *SBIN]))
-    return Path(found) if found else None
+    path = shutil.which(name, path=os.pathsep.join([os.environ.get("PATH", os.defpath), *SBIN]))
+    return Path(path) if path else None
 
 
 def says(argv: list[str], env: dict[str, str] | None = None) -> str:
     """Return a program's output on both streams; "" if it cannot run."""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             argv, env=env, capture_output=True, text=True, timeout=60, check=False, stdin=subprocess.DEVNULL
         )
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return done.stdout + done.stderr
+    return result.stdout + result.stderr
 
 
 @contextmanager

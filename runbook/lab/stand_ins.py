@@ -34,8 +34,8 @@ def write_library(library: Path) -> None:
     for module in GUEST_MODULES:
         shutil.copyfile(source / f"{module}.py", library / "runbook/lab/guest" / f"{module}.py")
     # The only library outside Python's own: the kubelet has to read any YAML that a person may write.
-    ours = Path(yaml.__file__).parent
-    shutil.copytree(ours, library / "yaml", ignore=shutil.ignore_patterns("*.so", "__pycache__"))
+    yaml_package = Path(yaml.__file__).parent
+    shutil.copytree(yaml_package, library / "yaml", ignore=shutil.ignore_patterns("*.so", "__pycache__"))
 
 
 def write_programs(folder: Path, python: str, library: str) -> None:

@@ -54,8 +54,8 @@ class Toolchain:
 
     def etcd_version(self) -> str:
         """Return etcd's version, such as 3.5.16; "" if the program does not print one."""
-        found = re.search(r"etcd Version: (\d+\.\d+\.\d+)", says([str(self.programs["etcd"]), "--version"]))
-        return found[1] if found else ""
+        match = re.search(r"etcd Version: (\d+\.\d+\.\d+)", says([str(self.programs["etcd"]), "--version"]))
+        return match[1] if match else ""
 
     def extra_env(self) -> dict[str, str]:
         """Return additions to PATH, and if needed to LD_LIBRARY_PATH, for the programs that are not installed."""
@@ -95,14 +95,14 @@ def ensure(etcd: str = "") -> Toolchain:
     with locked(cache):
         if build and not etcdbuild.built(cache, wanted):
             etcdbuild.compiler(wanted)
-        programs = {} if build else _etcd(cache, wanted)
+        programs = {} if build else _find_etcd(cache, wanted)
         kubectl = kubectl_on_path()
         programs["kubectl"] = kubectl if kubectl and is_good_kubectl(kubectl) else _ensure_kubectl(cache)
         layer = _ensure_layer(cache, {name for name in HOST_PROGRAMS if on_path(name) is None})
         if build:  # last: it takes minutes, and other missing programs are found in seconds
             programs |= etcdbuild.ensure(cache, wanted)
     for name in HOST_PROGRAMS:
-        programs[name] = on_path(name) or _in_layer(layer, name) or Path(name)
+        programs[name] = on_path(name) or _find_in_layer(layer, name) or Path(name)
     return Toolchain(programs, layer)
 
 
@@ -121,7 +121,7 @@ def cached_kubectl(cache: Path | None = None) -> Path:
         return _ensure_kubectl(cache)
 
 
-def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
+def _find_etcd(cache: Path, wanted: str) -> dict[str, Path]:
     if wanted:
         programs = {name: Path(wanted).expanduser().absolute() / name for name in ETCD}
         lacking = [name for name, path in programs.items() if not os.access(path, os.X_OK)]
@@ -129,7 +129,7 @@ def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
             known = f"{', '.join(etcdbuild.SERIES)}, or a directory with the programs {', '.join(ETCD)}"
             raise Missing(f"{wanted} has no {' and no '.join(lacking)}: choose {known}.")
         return programs
-    programs = {name: found for name in ETCD if (found := on_path(name))}
+    programs = {name: program for name in ETCD if (program := on_path(name))}
     return programs if is_good_etcd(programs) else _ensure_etcd(cache)
 
 
@@ -159,9 +159,9 @@ def _ensure_etcd(cache: Path) -> dict[str, Path]:
 
 def kubectl_on_path() -> Path | None:
     """Bypass the dispatcher of Google's SDK, which asks the server for its version and then starts a second kubectl."""
-    found = on_path("kubectl")
-    versioned = found.resolve().with_name(f"kubectl.{KUBERNETES}") if found else None
-    return versioned if versioned and versioned.exists() else found
+    kubectl = on_path("kubectl")
+    versioned = kubectl.resolve().with_name(f"kubectl.{KUBERNETES}") if kubectl else None
+    return versioned if versioned and versioned.exists() else kubectl
 
 
 def _ensure_kubectl(cache: Path) -> Path:
@@ -179,26 +179,26 @@ def _ensure_kubectl(cache: Path) -> Path:
 def _ensure_layer(cache: Path, missing: set[str]) -> Path | None:
     home = cache / "layer"
     if home.is_dir():  # programs that an earlier call unpacked are not on PATH, and still count
-        missing = missing | set(_stamp(home).get("programs", []))
+        missing = missing | set(_read_stamp(home).get("programs", []))
     if not missing:
         return None
     wanted = sorted({HOST_PROGRAMS[name] for name in missing})
     if not _is_stamped(home, wanted):
         _fetch(cache, home, wanted, newer=False, purpose=" and ".join(sorted(missing)), programs=sorted(missing))
     for name in sorted(missing):
-        if _in_layer(home, name) is None:
+        if _find_in_layer(home, name) is None:
             raise Missing(f"{name} is not in the packages {', '.join(wanted)}: install {HOST_PROGRAMS[name]}.")
     return home
 
 
-def _in_layer(layer: Path | None, name: str) -> Path | None:
+def _find_in_layer(layer: Path | None, name: str) -> Path | None:
     for folder in ("usr/sbin", "usr/bin"):
         if layer is not None and (layer / folder / name).exists():
             return layer / folder / name
     return None
 
 
-def _stamp(home: Path) -> dict[str, list[str]]:
+def _read_stamp(home: Path) -> dict[str, list[str]]:
     try:
         stamp = json.loads((home / ".stamp.json").read_text())
     except (OSError, ValueError):
@@ -207,7 +207,7 @@ def _stamp(home: Path) -> dict[str, list[str]]:
 
 
 def _is_stamped(home: Path, packages: list[str]) -> bool:
-    return _stamp(home).get("packages") == packages
+    return _read_stamp(home).get("packages") == packages
 
 
 def _fetch(
@@ -230,7 +230,12 @@ def _fetch(
         _merge_usr(tree)
         for folder in ("doc", "man", "locale", "lintian"):
             shutil.rmtree(tree / "usr/share" / folder, ignore_errors=True)
-        stamp = {"format": FORMAT, "packages": packages, "files": [d.name for d in debs], "programs": programs or []}
+        stamp = {
+            "format": FORMAT,
+            "packages": packages,
+            "files": [deb.name for deb in debs],
+            "programs": programs or [],
+        }
         (tree / ".stamp.json").write_text(json.dumps(stamp))
         if home.exists():
             home.rename(Path(work, "old"))
@@ -246,12 +251,14 @@ def _merge_usr(tree: Path) -> None:
 
 
 def _run(argv: list[str], purpose: str, env: dict[str, str] | None = None, cwd: Path | None = None) -> str:
-    done = subprocess.run(argv, capture_output=True, text=True, check=False, env=env, cwd=cwd, stdin=subprocess.DEVNULL)
-    if done.returncode != 0:
-        errors = [line for line in done.stderr.strip().splitlines() if line.startswith("E:")]
-        last = " / ".join(errors) or done.stderr[-300:]
+    result = subprocess.run(
+        argv, capture_output=True, text=True, check=False, env=env, cwd=cwd, stdin=subprocess.DEVNULL
+    )
+    if result.returncode != 0:
+        errors = [line for line in result.stderr.strip().splitlines() if line.startswith("E:")]
+        last = " / ".join(errors) or result.stderr[-300:]
         raise Missing(f"{purpose} is missing, and `{' '.join(argv[:3])} …` failed to download it: {last.strip()}")
-    return done.stdout
+    return result.stdout
 
 
 class Apt:
@@ -304,8 +311,8 @@ class Apt:
         release = platform.freedesktop_os_release()
         if release.get("ID") == "debian":
             for line in sources:
-                *_, uri, own, _component = line.split()
-                if own in (release.get("VERSION_CODENAME"), "stable"):
+                *_, uri, source_suite, _component = line.split()
+                if source_suite in (release.get("VERSION_CODENAME"), "stable"):
                     return f"deb {_signed_by(suite)}{uri} {suite} main"
         raise Missing(
             f"{self.purpose} is not on PATH, and this machine's apt has no Debian mirror to download it from: "
@@ -317,7 +324,7 @@ class Apt:
         dump = _run(["apt-config", "dump"], self.purpose).splitlines()
         network = ("Acquire::http::", "Acquire::https::", "Acquire::ftp::", "Acquire::Check-", "Acquire::Retries")
         kept = [line for line in dump if line.startswith(network)]
-        own = {
+        settings = {
             "Dir::State": self.work / "state",
             "Dir::State::status": status,
             "Dir::Cache": self.work / "cache",
@@ -333,15 +340,19 @@ class Apt:
             "Acquire::AllowInsecureRepositories": "false",
             "Acquire::Languages": "none",
         }
-        return "\n".join([*kept, *(f'{key} "{value}";' for key, value in own.items())]) + "\n"
+        return "\n".join([*kept, *(f'{key} "{value}";' for key, value in settings.items())]) + "\n"
 
 
 def _signed_by(suite: str) -> str:
     """Return the archive's keys for a suite: only that release's, if the machine has them in separate files."""
-    rings = Path("/usr/share/keyrings")
-    own = sorted(rings.glob(f"debian-archive-{suite.split('-')[0]}-*.gpg"))
-    found = own or sorted(rings.glob("debian-archive-keyring.gpg")) or sorted(rings.glob("ubuntu-archive-keyring.gpg"))
-    return f"[signed-by={','.join(map(str, found))}] " if found else ""
+    directory = Path("/usr/share/keyrings")
+    suite_keyrings = sorted(directory.glob(f"debian-archive-{suite.split('-')[0]}-*.gpg"))
+    keyrings = (
+        suite_keyrings
+        or sorted(directory.glob("debian-archive-keyring.gpg"))
+        or sorted(directory.glob("ubuntu-archive-keyring.gpg"))
+    )
+    return f"[signed-by={','.join(map(str, keyrings))}] " if keyrings else ""
 
 
 def main() -> int:

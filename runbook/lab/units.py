@@ -25,13 +25,16 @@ def files(pod: dict[str, Any]) -> dict[str, str]:
     """Return the files that run a static pod's program as a unit, by path."""
     name, *flags = pod["spec"]["containers"][0]["command"]
     if name != "etcd":
-        return _unit(name, " \\\n  ".join([f"ExecStart={PROGRAMS}/{name}", *flags]))
+        return _unit_file(name, " \\\n  ".join([f"ExecStart={PROGRAMS}/{name}", *flags]))
     pairs = (flag.removeprefix("--").split("=", 1) for flag in (*flags, "--heartbeat-interval=200"))
     variables = "".join(f"ETCD_{key.upper().replace('-', '_')}={value}\n" for key, value in pairs)
-    return {ETCD_SETTINGS: variables, **_unit(name, f"EnvironmentFile={ETCD_SETTINGS}\nExecStart={PROGRAMS}/{name}")}
+    return {
+        ETCD_SETTINGS: variables,
+        **_unit_file(name, f"EnvironmentFile={ETCD_SETTINGS}\nExecStart={PROGRAMS}/{name}"),
+    }
 
 
-def _unit(name: str, start: str) -> dict[str, str]:
+def _unit_file(name: str, start: str) -> dict[str, str]:
     text = f"[Unit]\nAfter=network.target\n\n[Service]\n{start}\nRestart=always\n\n"
     return {f"{UNITS}/{name}.service": f"{text}[Install]\nWantedBy=multi-user.target\n"}
 

@@ -90,28 +90,31 @@ class ApiServer:
 
     def health(self, request: Request) -> Answer:
         """Answer /livez, /readyz and /healthz, with ?verbose."""
-        which = request.path.split("/")[1]
-        good = self.etcd_answers()
-        if not good and request.path.startswith(f"/{which}/etcd"):
+        endpoint = request.path.split("/")[1]
+        is_healthy = self.etcd_answers()
+        if not is_healthy and request.path.startswith(f"/{endpoint}/etcd"):
             reason = b"internal server error: error getting data from etcd: context deadline exceeded\n"
             return 500, "text/plain; charset=utf-8", reason
-        mark = "[+]etcd ok" if good else "[-]etcd failed: reason withheld"
+        mark = "[+]etcd ok" if is_healthy else "[-]etcd failed: reason withheld"
         lines = ["[+]ping ok", "[+]log ok", mark]
-        if which == "readyz":
+        if endpoint == "readyz":
             lines += [
-                "[+]etcd-readiness ok" if good else "[-]etcd-readiness failed: reason withheld",
+                "[+]etcd-readiness ok" if is_healthy else "[-]etcd-readiness failed: reason withheld",
                 "[+]informer-sync ok",
             ]
             lines += ["[+]shutdown ok"]
-        lines += ["[+]poststarthook/rbac/bootstrap-roles ok", f"{which} check {'passed' if good else 'failed'}"]
-        verbose = "verbose" in request.query or not good
+        lines += [
+            "[+]poststarthook/rbac/bootstrap-roles ok",
+            f"{endpoint} check {'passed' if is_healthy else 'failed'}",
+        ]
+        verbose = "verbose" in request.query or not is_healthy
         text = "\n".join(lines) + "\n" if verbose else "ok"
-        return (200 if good else 500), "text/plain; charset=utf-8", text.encode()
+        return (200 if is_healthy else 500), "text/plain; charset=utf-8", text.encode()
 
     def admit(self, request: Request) -> None:
         """Refuse clients without a certificate of the cluster, and all clients while RBAC caches would still load."""
-        young = time.monotonic() < self.serving_since + RBAC_LOADS
-        if (request.user is None or young) and request.path not in NO_CERTIFICATE_NEEDED:
+        is_loading_rbac = time.monotonic() < self.serving_since + RBAC_LOADS
+        if (request.user is None or is_loading_rbac) and request.path not in NO_CERTIFICATE_NEEDED:
             user = request.user or "system:anonymous"
             message = f'forbidden: User "{user}" cannot {request.method.lower()} path "{request.path}"'
             raise kubeobjects.Refusal(403, kubeobjects.status_object(403, "Forbidden", message))
@@ -125,9 +128,9 @@ class ApiServer:
                 "gitVersion": f"{KUBERNETES}+runbook-lab",
                 "platform": "linux/amd64",
             }
-        found = kubeobjects.discovery(request.path)
-        if found is not None:
-            return 200, found
+        document = kubeobjects.discovery(request.path)
+        if document is not None:
+            return 200, document
         if target is None:
             raise kubeobjects.Refusal(404, kubeobjects.not_found(None))
         if request.method == "GET":
@@ -206,17 +209,19 @@ class ApiServer:
             message = f'{resource.plural} "{name}" already exists'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "AlreadyExists", message))
         expected = meta.pop("resourceVersion", None)
-        known = old["metadata"] if old else {}
-        known.pop("resourceVersion", None)
+        old_meta = old["metadata"] if old else {}
+        old_meta.pop("resourceVersion", None)
         if target.subresource == "status" and old:
             body = {**old, "status": body.get("status", {})}
-            meta = {**known, "labels": {**meta.get("labels", {}), **known.get("labels", {})}}
+            meta = {**old_meta, "labels": {**meta.get("labels", {}), **old_meta.get("labels", {})}}
             body["metadata"] = meta
-        if meta.get("uid") and meta["uid"] != known.get("uid"):
+        if meta.get("uid") and meta["uid"] != old_meta.get("uid"):
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": Precondition failed: UID'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "Conflict", message))
         meta.update(
-            name=name, uid=known.get("uid") or _uid(), creationTimestamp=known.get("creationTimestamp") or rfc3339()
+            name=name,
+            uid=old_meta.get("uid") or _new_uid(),
+            creationTimestamp=old_meta.get("creationTimestamp") or rfc3339(),
         )
         if resource.namespaced:
             meta["namespace"] = target.namespace
@@ -224,8 +229,8 @@ class ApiServer:
         if "dryRun" in request.options:
             return (200 if old else 201), body
         stored_revision = pairs[0][2] if pairs else 0
-        at = int(expected) if expected else stored_revision
-        revision = self.etcd.put_if(key, json.dumps(body).encode(), at)
+        expected_revision = int(expected) if expected else stored_revision
+        revision = self.etcd.put_if(key, json.dumps(body).encode(), expected_revision)
         if revision is None:
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": the object has been modified'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "Conflict", message))
@@ -257,19 +262,19 @@ class ApiServer:
         return True
 
 
-def _page(whole: Json, request: Request) -> Json:
+def _page(listing: Json, request: Request) -> Json:
     """Return the part of a NodeList that `limit` and `continue` ask for. Other lists come whole."""
     start = int(request.options.get("continue") or 0)
     limit = int(request.options.get("limit") or 0)
-    if whole["kind"] != "NodeList" or not limit:
-        return whole
-    more = {"continue": str(start + limit)} if whole["items"][start + limit :] else {}
-    return {**whole, "metadata": whole["metadata"] | more, "items": whole["items"][start : start + limit]}
+    if listing["kind"] != "NodeList" or not limit:
+        return listing
+    continuation = {"continue": str(start + limit)} if listing["items"][start + limit :] else {}
+    return {**listing, "metadata": listing["metadata"] | continuation, "items": listing["items"][start : start + limit]}
 
 
-def _uid() -> str:
-    h = secrets.token_hex(16)
-    return f"{h[:8]}-{h[8:12]}-{h[12:16]}-{h[16:20]}-{h[20:]}"
+def _new_uid() -> str:
+    digits = secrets.token_hex(16)
+    return f"{digits[:8]}-{digits[8:12]}-{digits[12:16]}-{digits[16:20]}-{digits[20:]}"
 
 
 def server_context(flags: dict[str, str]) -> ssl.SSLContext:

@@ -39,9 +39,9 @@ class Selector:
         text = request.options.get("fieldSelector", "")
         wanted = {}
         for term in filter(None, text.split(",")):
-            field, found, value = term.replace("==", "=").partition("=")
+            field, equals, value = term.replace("==", "=").partition("=")
             allowed = cls.FIELDS if target.resource.kind == "Pod" else cls.FIELDS[:2]
-            if not found or field not in allowed:
+            if not equals or field not in allowed:
                 raise bad_request(f'Unable to find "{target.resource.plural}" that match field selector "{text}"')
             wanted[field] = value
         if target.name:
@@ -93,13 +93,13 @@ def answer(changes: Watch, events: Events, present: list[Json], request: Request
     with contextlib.closing(changes), contextlib.suppress(OSError):
         for item in present:
             yield events.line("ADDED", item)
-        limit = time.monotonic() + (seconds or 3600)  # the real one: 30 to 60 minutes if the client names no time
-        while (left := limit - time.monotonic()) > 0:
+        deadline = time.monotonic() + (seconds or 3600)  # the real one: 30 to 60 minutes if the client names no time
+        while (seconds_left := deadline - time.monotonic()) > 0:
             try:
-                found = changes.next(left, request.sock)
-                if found is None:
+                batch = changes.next(seconds_left, request.sock)
+                if batch is None:
                     return
-                lines = events.of(*found)
+                lines = events.of(*batch)
             except Compacted:
                 message = f"too old resource version: {events.since}"
                 yield events.line("ERROR", kubeobjects.status_object(410, "Expired", message))
@@ -139,15 +139,15 @@ class Events:
 
     def event(self, change: Change) -> bytes | None:
         """Return the change as the selector shows it: an object may begin or cease to match."""
-        at = str(change.revision)
+        revision = str(change.revision)
         now = change.now and kubeobjects.decode(change.key, change.now.value, change.now.revision)
         before = change.before and kubeobjects.decode(change.key, change.before.value, change.before.revision)
-        here = now and self.selector.takes(now)
-        was_here = before and self.selector.takes(before)
-        if now and here:
-            return self.line("MODIFIED" if was_here else "ADDED", now)
-        if before and was_here:
-            before["metadata"]["resourceVersion"] = at  # the last state, at the revision of the deletion
+        matches = now and self.selector.takes(now)
+        has_matched = before and self.selector.takes(before)
+        if now and matches:
+            return self.line("MODIFIED" if has_matched else "ADDED", now)
+        if before and has_matched:
+            before["metadata"]["resourceVersion"] = revision  # the last state, at the revision of the deletion
             return self.line("DELETED", before)
         return None
 

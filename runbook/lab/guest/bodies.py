@@ -21,8 +21,8 @@ class _Message:
         self._fields: dict[int, list[bytes]] = {}
         stream = io.BytesIO(data)
         while stream.tell() < len(data):
-            number, wire_type = divmod(_varint(stream), 8)
-            value = _varint(stream)
+            number, wire_type = divmod(_read_varint(stream), 8)
+            value = _read_varint(stream)
             if wire_type == 2:  # the value is a length
                 self._fields.setdefault(number, []).append(stream.read(value))
 
@@ -40,12 +40,12 @@ class _Message:
         return {pair.text(1): base64.b64encode(pair.raw(2)).decode() for pair in pairs}
 
 
-def _varint(stream: io.BytesIO) -> int:
+def _read_varint(stream: io.BytesIO) -> int:
     (byte,) = stream.read(1)
-    return byte if byte < 0x80 else byte - 0x80 + (_varint(stream) << 7)
+    return byte if byte < 0x80 else byte - 0x80 + (_read_varint(stream) << 7)
 
 
-def _set(**fields: object) -> Json:
+def _without_empty(**fields: object) -> Json:
     return {name: value for name, value in fields.items() if value}
 
 
@@ -57,12 +57,14 @@ def parse(body: bytes) -> Json:
     kind = _Message(envelope.raw(1)).text(2)
     content = _Message(envelope.raw(2))
     meta = _Message(content.raw(1))
-    metadata = _set(name=meta.text(1), namespace=meta.text(3), labels=meta.texts(11), annotations=meta.texts(12))
+    metadata = _without_empty(
+        name=meta.text(1), namespace=meta.text(3), labels=meta.texts(11), annotations=meta.texts(12)
+    )
     head: Json = {"apiVersion": "v1", "kind": kind, "metadata": metadata}
     if kind == "Namespace":
         return head | {"spec": {}, "status": {}}
     if kind == "ConfigMap":
-        return head | _set(data=content.texts(2), binaryData=content.binaries(3))
+        return head | _without_empty(data=content.texts(2), binaryData=content.binaries(3))
     if kind == "Secret":
-        return head | _set(data=content.binaries(2), type=content.text(3))
+        return head | _without_empty(data=content.binaries(2), type=content.text(3))
     raise ValueError(f"the lab's API server takes a {kind} only from a file: use `kubectl create -f`")

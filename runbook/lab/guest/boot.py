@@ -26,25 +26,25 @@ DEVICES = {"null": (1, 3), "zero": (1, 5), "full": (1, 7), "random": (1, 8), "ur
 def main(argv: list[str]) -> int:
     """Boot the host of SPEC (see `Lab._boot_spec`); return once its first process runs."""
     spec = json.loads(argv[0])
-    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    ours.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+    parent_end, host_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    parent_end.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
     kernel.setns(spec["holder"], pid=kernel.CLONE_NEWPID, ipc=kernel.CLONE_NEWIPC)
-    between = os.fork()
-    if between == 0:
-        ours.close()
+    intermediate_pid = os.fork()
+    if intermediate_pid == 0:
+        parent_end.close()
         os.setsid()
         kernel.setns(spec["holder"], mnt=kernel.CLONE_NEWNS)
         kernel.unshare(kernel.CLONE_NEWPID)
         if os.fork() == 0:
-            become_host(spec, theirs)
+            become_host(spec, host_end)
         os._exit(0)
-    theirs.close()
-    os.waitpid(between, 0)
-    pid = pid_of_peer(ours)
+    host_end.close()
+    os.waitpid(intermediate_pid, 0)
+    pid = pid_of_peer(parent_end)
     write_pid_file(spec["pid_file"], pid)
     connect(spec, pid)
-    ours.send(b"go")
-    error = ours.recv(4096)  # end of file means that the exec succeeded
+    parent_end.send(b"go")
+    error = parent_end.recv(4096)  # end of file means that the exec succeeded
     if error:
         print(error.decode(errors="replace"), file=sys.stderr)
         return 1
@@ -77,9 +77,9 @@ def connect(spec: dict[str, Any], pid: int) -> None:
     host_side = f"link set lo up\naddr add {spec['on_link']} dev eth0\nlink set eth0 up\n"
     for target, commands in ((spec["holder"], lab_side), (pid, host_side)):
         enter = ["nsenter", f"--net=/proc/{target}/ns/net", program, "-batch", "-"]
-        done = subprocess.run(enter, input=commands, text=True, capture_output=True, check=False)
-        if done.returncode != 0:
-            raise OSError(f"cannot connect {name} to the network: {done.stderr.strip()}")
+        result = subprocess.run(enter, input=commands, text=True, capture_output=True, check=False)
+        if result.returncode != 0:
+            raise OSError(f"cannot connect {name} to the network: {result.stderr.strip()}")
 
 
 def become_host(spec: dict[str, Any], channel: socket.socket) -> None:
@@ -150,12 +150,12 @@ def make_boot_id(root: str) -> None:
 
 def make_devices(dev: str) -> None:
     """Create a new /dev, with separate pseudo-terminals."""
-    old = os.umask(0)
+    old_umask = os.umask(0)
     for name, (major, minor) in DEVICES.items():
         os.mknod(os.path.join(dev, name), stat.S_IFCHR | 0o666, os.makedev(major, minor))
-    os.umask(old)
-    for name, to in (("fd", "/proc/self/fd"), ("stdin", "/proc/self/fd/0"), ("stdout", "/proc/self/fd/1")):
-        os.symlink(to, os.path.join(dev, name))
+    os.umask(old_umask)
+    for name, target in (("fd", "/proc/self/fd"), ("stdin", "/proc/self/fd/0"), ("stdout", "/proc/self/fd/1")):
+        os.symlink(target, os.path.join(dev, name))
     os.symlink("/proc/self/fd/2", os.path.join(dev, "stderr"))
     os.symlink("pts/ptmx", os.path.join(dev, "ptmx"))
     for name in ("pts", "shm"):

@@ -78,7 +78,7 @@ class NodeMonitor:
             return
         self.looked = time.monotonic()
         _, leases = self.api.request("GET", NODE_LEASES)
-        renewed = {i["metadata"]["name"]: i["spec"].get("renewTime", "") for i in leases.get("items", [])}
+        renewed = {lease["metadata"]["name"]: lease["spec"].get("renewTime", "") for lease in leases.get("items", [])}
         _, nodes = self.api.request("GET", "/api/v1/nodes")
         for node in nodes.get("items", []):
             name = node["metadata"]["name"]
@@ -106,18 +106,18 @@ def run(name: str, kubeconfig: str) -> int:
     leader = Leader(Api(kubeconfig, timeout=5), name)
     monitor = NodeMonitor(leader.api)
     last_good = time.monotonic()
-    led = False
+    was_leader = False
     while True:
         try:
-            ours = leader.try_once()
+            is_leader = leader.try_once()
             last_good = time.monotonic()
-            if led and not ours:
+            if was_leader and not is_leader:
                 print("leaderelection lost", flush=True)
                 return 1
-            if ours and not led:
+            if is_leader and not was_leader:
                 print("became the leader", flush=True)
-            led = ours
-            if led and name == "kube-controller-manager":
+            was_leader = is_leader
+            if was_leader and name == "kube-controller-manager":
                 monitor.look()
         except OSError as error:
             print(f"error retrieving resource lock: {error}", flush=True)

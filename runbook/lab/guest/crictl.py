@@ -47,11 +47,11 @@ def asks_crio() -> bool:
 def stored_image(options: dict[str, str], name: str) -> int:
     """Show an image of CRI-O's store."""
     with open(f"{ROOT}/var/lib/containers/storage/overlay-images/images.json") as file:
-        found = [image for image in json.load(file) if name in image.get("names", ())]
-    if not (found and asks_crio()):
+        matches = [image for image in json.load(file) if name in image.get("names", ())]
+    if not (matches and asks_crio()):
         return fail(f'no such image "{name}" present')
-    whole = {"status": {"id": found[0]["id"], "repoTags": found[0]["names"]}}
-    return show_part(whole, options["template"]) if "template" in options else show(whole)
+    document = {"status": {"id": matches[0]["id"], "repoTags": matches[0]["names"]}}
+    return show_part(document, options["template"]) if "template" in options else show(document)
 
 
 def containers(kind: str = "containers") -> list[Json]:
@@ -59,8 +59,8 @@ def containers(kind: str = "containers") -> list[Json]:
     if HAS_CRIO and not asks_crio():
         return []
     with open(f"{STATE}/all.json") as file:
-        found: list[Json] = json.load(file)[kind]
-    return found
+        items: list[Json] = json.load(file)[kind]
+    return items
 
 
 def labelled(items: list[Json], options: dict[str, str]) -> list[Json]:
@@ -86,7 +86,7 @@ def show_part(document: Json, template: str) -> int:
 
 def print_table(rows: list[list[str]]) -> int:
     """Print padded columns."""
-    widths = [max(len(row[i]) for row in rows) + 3 for i in range(len(rows[0]))]
+    widths = [max(len(row[column]) for row in rows) + 3 for column in range(len(rows[0]))]
     for row in rows:
         print("".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
     return 0
@@ -104,73 +104,88 @@ def age(created: str) -> str:
 
 def chosen(options: dict[str, str], arguments: list[str]) -> list[Json]:
     """Return the containers that `ps` should list."""
-    found = containers()
+    selected = containers()
     state = options.get("state", "")
     if state:
-        found = [c for c in found if c["state"].lower().endswith(state.lower())]
+        selected = [container for container in selected if container["state"].lower().endswith(state.lower())]
     elif "all" not in options:
-        found = [c for c in found if c["state"] == RUNNING]
-    found = labelled(found, options)
-    found = [c for c in found if re.search(options.get("name", ""), c["metadata"]["name"])]
-    found = [c for c in found if c["podSandboxId"].startswith(options.get("pod", ""))]
+        selected = [container for container in selected if container["state"] == RUNNING]
+    selected = labelled(selected, options)
+    selected = [
+        container for container in selected if re.search(options.get("name", ""), container["metadata"]["name"])
+    ]
+    selected = [container for container in selected if container["podSandboxId"].startswith(options.get("pod", ""))]
     id_prefix = options.get("id", arguments[0] if arguments else "")
-    found = [c for c in found if c["id"].startswith(id_prefix)]
-    return found[:1] if "latest" in options else found
+    selected = [container for container in selected if container["id"].startswith(id_prefix)]
+    return selected[:1] if "latest" in options else selected
 
 
 def ps(options: dict[str, str], arguments: list[str]) -> int:
     """List containers."""
-    found = chosen(options, arguments)
+    selected = chosen(options, arguments)
     if "quiet" in options:
-        print("\n".join(c["id"] for c in found), end="\n" if found else "")
+        print("\n".join(container["id"] for container in selected), end="\n" if selected else "")
         return 0
     if options.get("output") == "json":
-        return show({"containers": [{key: c[key] for key in SHOWN} for c in found]})
+        return show({"containers": [{key: container[key] for key in SHOWN} for container in selected]})
     rows = [["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD"]]
-    for c in found:
-        state = c["state"].removeprefix("CONTAINER_").capitalize()
-        name = c["metadata"]["name"]
-        attempt = str(c["metadata"]["attempt"])
-        pod = c["labels"]["io.kubernetes.pod.name"]
+    for container in selected:
+        state = container["state"].removeprefix("CONTAINER_").capitalize()
+        name = container["metadata"]["name"]
+        attempt = str(container["metadata"]["attempt"])
+        pod = container["labels"]["io.kubernetes.pod.name"]
         rows.append(
-            [c["id"][:13], c["imageRef"], age(c["createdAt"]), state, name, attempt, c["podSandboxId"][:13], pod]
+            [
+                container["id"][:13],
+                container["imageRef"],
+                age(container["createdAt"]),
+                state,
+                name,
+                attempt,
+                container["podSandboxId"][:13],
+                pod,
+            ]
         )
     return print_table(rows)
 
 
 def pods(options: dict[str, str], _: list[str]) -> int:
     """List pod sandboxes."""
-    found = labelled(containers("sandboxes"), options)
+    selected = labelled(containers("sandboxes"), options)
     state = options.get("state", "").lower()
     if state not in ("", "ready", "notready"):
         print(f"{time.strftime('%Y/%m/%d %H:%M:%S')} --state should be ready or notready", file=sys.stderr)
         return 1
     if state:
-        found = [s for s in found if (s["state"] == READY) == (state == "ready")]
+        selected = [sandbox for sandbox in selected if (sandbox["state"] == READY) == (state == "ready")]
     for key in ("name", "namespace"):
-        found = [s for s in found if re.search(options.get(key, ""), s["metadata"][key])]
-    found = [s for s in found if s["id"].startswith(options.get("id", ""))]
-    found = found[:1] if "latest" in options else found
+        selected = [sandbox for sandbox in selected if re.search(options.get(key, ""), sandbox["metadata"][key])]
+    selected = [sandbox for sandbox in selected if sandbox["id"].startswith(options.get("id", ""))]
+    selected = selected[:1] if "latest" in options else selected
     if "quiet" in options:
-        print("\n".join(s["id"] for s in found), end="\n" if found else "")
+        print("\n".join(sandbox["id"] for sandbox in selected), end="\n" if selected else "")
         return 0
     if options.get("output") == "json":
-        return show({"items": found})
+        return show({"items": selected})
     rows = [["POD ID", "CREATED", "STATE", "NAME", "NAMESPACE", "ATTEMPT", "RUNTIME"]]
-    for s in found:
-        state = "Ready" if s["state"] == READY else "NotReady"
-        meta = s["metadata"]
+    for sandbox in selected:
+        state = "Ready" if sandbox["state"] == READY else "NotReady"
+        meta = sandbox["metadata"]
         names = [meta["name"], meta["namespace"], str(meta["attempt"])]
-        rows.append([s["id"][:13], age(s["createdAt"]), state, *names, "(default)"])
+        rows.append([sandbox["id"][:13], age(sandbox["createdAt"]), state, *names, "(default)"])
     return print_table(rows)
 
 
 def images(options: dict[str, str], _: list[str]) -> int:
     """List images: here, only those that containers name."""
-    names = sorted({c["imageRef"] for c in containers()})
+    names = sorted({container["imageRef"] for container in containers()})
     if options.get("output") == "json":
         return show(
-            {"images": [{"id": n, "repoTags": [n], "repoDigests": [], "size": "0", "pinned": False} for n in names]}
+            {
+                "images": [
+                    {"id": name, "repoTags": [name], "repoDigests": [], "size": "0", "pinned": False} for name in names
+                ]
+            }
         )
     rows = [["IMAGE", "TAG", "IMAGE ID", "SIZE"]]
     for name in names:
@@ -184,16 +199,16 @@ def each_sandbox(arguments: list[str], verb: str) -> int:
     if not arguments:
         return fail("ID cannot be empty")
     code = 0
-    for ident in arguments:
-        found = [s for s in containers("sandboxes") if s["id"].startswith(ident)]
-        if len(found) != 1:
-            code = fail(f"{verb} sandbox {ident}: rpc error: code = NotFound desc = not found")
+    for id_prefix in arguments:
+        matches = [sandbox for sandbox in containers("sandboxes") if sandbox["id"].startswith(id_prefix)]
+        if len(matches) != 1:
+            code = fail(f"{verb} sandbox {id_prefix}: rpc error: code = NotFound desc = not found")
             continue
-        answer = ask({"op": verb, "id": found[0]["id"]})
+        answer = ask({"op": verb, "id": matches[0]["id"]})
         if "error" in answer:
-            code = fail(f"{verb} sandbox {ident}: {answer['error']}")
+            code = fail(f"{verb} sandbox {id_prefix}: {answer['error']}")
         else:
-            print(f"{'Stopped' if verb == 'stopp' else 'Removed'} sandbox {ident}")
+            print(f"{'Stopped' if verb == 'stopp' else 'Removed'} sandbox {id_prefix}")
     return code
 
 
@@ -202,31 +217,31 @@ def each(options: dict[str, str], arguments: list[str], verb: str) -> int:
     if not arguments:
         return fail("ID cannot be empty")
     code = 0
-    for ident in arguments:
-        found = [c for c in containers() if c["id"].startswith(ident)]
-        if len(found) != 1:
+    for id_prefix in arguments:
+        matches = [container for container in containers() if container["id"].startswith(id_prefix)]
+        if len(matches) != 1:
             code = fail(
-                f"rpc error: code = NotFound desc = an error occurred when try to find container {ident!r}: not found"
+                f"rpc error: code = NotFound desc = an error occurred when try to find container {id_prefix!r}: not found"
             )
             continue
-        stop = {"op": "stop", "id": found[0]["id"], "grace": float(options.get("timeout", "0")), "wait": True}
+        stop = {"op": "stop", "id": matches[0]["id"], "grace": float(options.get("timeout", "0")), "wait": True}
         answer: Json = {}
         if verb == "stop" or "force" in options:
             answer = ask(stop)
         if verb == "rm" and "error" not in answer:
-            answer = ask({"op": "remove", "id": found[0]["id"]})
+            answer = ask({"op": "remove", "id": matches[0]["id"]})
         if "error" in answer:
-            code = fail(f"{verb} container {ident}: {answer['error']}")
+            code = fail(f"{verb} container {id_prefix}: {answer['error']}")
         else:
-            print(ident)
+            print(id_prefix)
     return code
 
 
 def logs(options: dict[str, str], arguments: list[str]) -> int:
     """Print a container's log on standard error, because the lab's containers log there, like etcd."""
-    for c in containers():
-        if arguments and c["id"].startswith(arguments[0]):
-            with open(c["logPath"], errors="replace") as file:
+    for container in containers():
+        if arguments and container["id"].startswith(arguments[0]):
+            with open(container["logPath"], errors="replace") as file:
                 lines = file.readlines()
             count = int(options.get("tail", "-1"))
             sys.stderr.writelines(lines[-count:] if count > 0 else lines)
@@ -236,20 +251,29 @@ def logs(options: dict[str, str], arguments: list[str]) -> int:
 
 def inspect(options: dict[str, str], arguments: list[str]) -> int:
     """Print one container in full; Go templates can only be a path, such as `{{.info.pid}}`."""
-    for c in containers():
-        if arguments and c["id"].startswith(arguments[0]):
-            status = {key: c[key] for key in SHOWN if key != "podSandboxId"}
-            status |= {"exitCode": c["exitCode"], "finishedAt": c["finishedAt"], "logPath": c["logPath"]}
-            reason = "Completed" if c["exitCode"] == 0 else "Error"
-            status |= {"reason": reason if c["state"] == EXITED else "", "message": ""}
-            whole: Json = {"status": status, "info": {"pid": c["pid"], "sandboxID": c["podSandboxId"]}}
-            return show_part(whole, options["template"]) if options.get("output") == "go-template" else show(whole)
+    for container in containers():
+        if arguments and container["id"].startswith(arguments[0]):
+            status = {key: container[key] for key in SHOWN if key != "podSandboxId"}
+            status |= {
+                "exitCode": container["exitCode"],
+                "finishedAt": container["finishedAt"],
+                "logPath": container["logPath"],
+            }
+            reason = "Completed" if container["exitCode"] == 0 else "Error"
+            status |= {"reason": reason if container["state"] == EXITED else "", "message": ""}
+            document: Json = {
+                "status": status,
+                "info": {"pid": container["pid"], "sandboxID": container["podSandboxId"]},
+            }
+            return (
+                show_part(document, options["template"]) if options.get("output") == "go-template" else show(document)
+            )
     return fail(f"rpc error: code = NotFound desc = container {arguments[:1]} not found")
 
 
 def execute(arguments: list[str]) -> int:
     """Run a program in a container. The lab's own programs are found even if they are not on the host's PATH."""
-    if any(c["id"].startswith(arguments[0]) and c["state"] == RUNNING for c in containers()):
+    if any(container["id"].startswith(arguments[0]) and container["state"] == RUNNING for container in containers()):
         os.execvpe(arguments[1], arguments[1:], {**os.environ, "PATH": PATH})  # noqa: S606 - intended
     return fail(f'rpc error: code = NotFound desc = an error occurred when try to find container "{arguments[0]}"')
 
@@ -258,7 +282,7 @@ def inspect_image(options: dict[str, str], names: list[str]) -> int:
     """Show images. A host has every release in the lab's own repository, and whatever a container names."""
     if HAS_CRIO:
         return max(stored_image(options, name) for name in names)
-    named = {c["imageRef"] for c in containers()}
+    named = {container["imageRef"] for container in containers()}
     for name in names:
         if name not in named and not re.fullmatch(r"images\.lab\.invalid/[a-z-]+:v?[1-9]\.\d+\.\d+(-\d+)?", name):
             return fail(f'no such image "{name}" present')
@@ -297,15 +321,15 @@ def main(argv: list[str]) -> int:
     if argv[:1] == ["exec"] and len(argv) > 2:
         return execute(argv[1:])
     try:
-        before, rest = getopt.getopt(argv, SHORT, LONG)
+        global_options, rest = getopt.getopt(argv, SHORT, LONG)
         verb = rest[0] if rest else ""
         # After the verb, short flags may have other meanings: `rm -f`.
-        pairs, arguments = getopt.gnu_getopt(rest[1:], SHORT, LONG)
+        verb_options, arguments = getopt.gnu_getopt(rest[1:], SHORT, LONG)
     except getopt.GetoptError as error:
         return fail(str(error))
     names = {**NAMES, "-f": "force", "-i": "image-endpoint"}
     options: dict[str, str] = {}
-    for flag, value in [*before, *pairs]:
+    for flag, value in [*global_options, *verb_options]:
         name = names.get(flag, flag.removeprefix("--"))
         options[name] = f"{options[name]},{value}" if name == "label" and name in options else value
     os.environ[ENDPOINT] = options.get("runtime-endpoint", os.environ.get(ENDPOINT, ""))

@@ -16,10 +16,10 @@ from runbook.lab.guest import kernel
 
 def write_pid_file(path: str, pid: int) -> None:
     """Write pid and start time atomically."""
-    beside = f"{path}.new"
-    with open(beside, "w") as file:
+    temporary = f"{path}.new"
+    with open(temporary, "w") as file:
         file.write(f"{pid} {kernel.started_at(pid)}\n")
-    os.rename(beside, path)
+    os.rename(temporary, path)
 
 
 def main(argv: list[str]) -> int:
@@ -49,7 +49,7 @@ def hold(directory: str, size: str, hosts: list[str], ready: int) -> None:
     kernel.set_process_name("lab-holder")
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
     kernel.make_private()
-    for path in (os.path.join(directory, "base"), *(os.path.join(directory, "disks", h) for h in hosts)):
+    for path in (os.path.join(directory, "base"), *(os.path.join(directory, "disks", host) for host in hosts)):
         os.makedirs(path, exist_ok=True)
         kernel.mount("runbook-lab", path, "tmpfs", 0, f"mode=0755,size={size}")
     null = os.open("/dev/null", os.O_RDWR)

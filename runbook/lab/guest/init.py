@@ -47,7 +47,7 @@ class Init:
         self._start_due()
         while True:
             sockets = [self.listener, self.wake, *(client for client, _ in self.clients.values())]
-            readable, _, _ = select.select(sockets, [], [], self._nap())
+            readable, _, _ = select.select(sockets, [], [], self._seconds_until_due())
             for ready in readable:
                 if ready is self.listener:
                     client, _ = self.listener.accept()
@@ -61,12 +61,14 @@ class Init:
             self._start_due()
             self._answer_waiting()
 
-    def _nap(self) -> float | None:
+    def _seconds_until_due(self) -> float | None:
         next_kill = self.runtime.kill_overdue()
-        naps = [] if next_kill is None else [next_kill]
+        delays = [] if next_kill is None else [next_kill]
         now = time.monotonic()
-        naps += [max(0.0, s.start_at - now) for s in self.services.values() if s.wanted and not s.pid]
-        return min(naps) if naps else None
+        delays += [
+            max(0.0, service.start_at - now) for service in self.services.values() if service.wanted and not service.pid
+        ]
+        return min(delays) if delays else None
 
     def _start_due(self) -> None:
         now = time.monotonic()
@@ -117,18 +119,18 @@ class Init:
             self.waiting.append((until, client, answer))
 
     def _answer_waiting(self) -> None:
-        still = []
+        still_waiting = []
         for until, client, answer in self.waiting:
             if until():
                 _reply(client, answer)
             else:
-                still.append((until, client, answer))
-        self.waiting = still
+                still_waiting.append((until, client, answer))
+        self.waiting = still_waiting
 
     def do_start(self, request: Json) -> tuple[None, Json]:
         """Start a container."""
-        ident = self.runtime.start(request["pod"], request["container"], request["attempt"], request["sandbox"])
-        return None, {"id": ident}
+        container_id = self.runtime.start(request["pod"], request["container"], request["attempt"], request["sandbox"])
+        return None, {"id": container_id}
 
     def do_sandbox(self, request: Json) -> tuple[None, Json]:
         """Create a pod's sandbox."""
@@ -136,9 +138,9 @@ class Init:
 
     def do_stopp(self, request: Json) -> tuple[Callable[[], bool], Json]:
         """Stop a sandbox and kill its containers at once; answer when they have ended."""
-        ident = request["id"]
-        self.runtime.kill_inside(ident)
-        return lambda: self.runtime.stop_sandbox(ident), {"id": ident}
+        sandbox_id = request["id"]
+        self.runtime.kill_inside(sandbox_id)
+        return lambda: self.runtime.stop_sandbox(sandbox_id), {"id": sandbox_id}
 
     def do_rmp(self, request: Json) -> tuple[None, Json]:
         """Remove a stopped sandbox."""
@@ -147,11 +149,11 @@ class Init:
 
     def do_stop(self, request: Json) -> tuple[Callable[[], bool] | None, Json]:
         """Stop a container; with `wait`, answer when it has ended."""
-        ident = request["id"]
-        self.runtime.stop(ident, float(request["grace"]))
+        container_id = request["id"]
+        self.runtime.stop(container_id, float(request["grace"]))
         if not request.get("wait"):
-            return None, {"id": ident}
-        return lambda: self.runtime.containers.get(ident, {}).get("state") != RUNNING, {"id": ident}
+            return None, {"id": container_id}
+        return lambda: self.runtime.containers.get(container_id, {}).get("state") != RUNNING, {"id": container_id}
 
     def do_remove(self, request: Json) -> tuple[None, Json]:
         """Remove an ended container."""
@@ -170,8 +172,8 @@ class Init:
         if service is None:
             return None, {"unknown": True}
         verb = request["verb"]
-        old = service.pid
-        if verb == "try-restart" and old:
+        old_pid = service.pid
+        if verb == "try-restart" and old_pid:
             verb = "restart"
         if verb == "kill":
             service.send(request["signal"])
@@ -179,9 +181,9 @@ class Init:
             service.stop()
         if verb in ("start", "restart"):
             service.start()
-        waits = old and verb in ("stop", "restart") and not request.get("no_block")
+        waits = old_pid and verb in ("stop", "restart") and not request.get("no_block")
         if waits:
-            return lambda: service.pid != old, service.state()
+            return lambda: service.pid != old_pid, service.state()
         return None, service.state()
 
 

@@ -69,7 +69,7 @@ class Stream:
         _notice_a_dead_peer(sock)
         sock.sendall(request)
         while b"\r\n\r\n" not in self.raw:
-            self._take(sock.recv(65536))
+            self._append(sock.recv(65536))
         head, _, self.raw = self.raw.partition(b"\r\n\r\n")
         first, *headers = head.decode("latin-1").split("\r\n")
         self.status = int(first.split()[1])
@@ -82,27 +82,27 @@ class Stream:
 
         Raises StreamEnded at the end of the answer and for a broken connection.
         """
-        limit = None if timeout is None else time.monotonic() + timeout
+        deadline = None if timeout is None else time.monotonic() + timeout
         while True:
             self._unframe()
-            line, found, rest = self.text.partition(b"\n")
-            if found or (line and self.left == 0):
+            line, newline, rest = self.text.partition(b"\n")
+            if newline or (line and self.left == 0):
                 self.text = rest
                 document: Json = json.loads(line)
                 return document
             if self.left == 0:
                 raise StreamEnded("the server ended its answer")
             try:
-                self._take(self.sock.recv(65536))
+                self._append(self.sock.recv(65536))
             except (ssl.SSLWantReadError, BlockingIOError):
-                wait = None if limit is None else max(0.0, limit - time.monotonic())
-                readable, _, _ = select.select([s for s in (self.sock, beside) if s], [], [], wait)
+                wait = None if deadline is None else max(0.0, deadline - time.monotonic())
+                readable, _, _ = select.select([sock for sock in (self.sock, beside) if sock], [], [], wait)
                 if self.sock not in readable:
                     return None
             except OSError as error:
                 raise StreamEnded(str(error)) from error
 
-    def _take(self, data: bytes) -> None:
+    def _append(self, data: bytes) -> None:
         if not data:
             raise StreamEnded("the server closed the connection")
         self.raw += data
@@ -114,8 +114,8 @@ class Stream:
             self.left -= len(self.raw)
             self.raw = b""
         while self.left < 0:
-            size_line, found, rest = self.raw.partition(b"\r\n")
-            if not found:
+            size_line, newline, rest = self.raw.partition(b"\r\n")
+            if not newline:
                 return
             size = int(size_line.split(b";")[0], 16)
             if size == 0:
@@ -155,18 +155,18 @@ class Client:
         """Send and receive JSON; raises OSError if the server does not answer."""
         fresh = self.sock is None
         try:
-            return self._once(method, path, body)
+            return self._request_once(method, path, body)
         except OSError:
             self.close()
             if fresh:
                 raise
-            return self._once(method, path, body)  # the server may have closed the kept connection
+            return self._request_once(method, path, body)  # the server may have closed the kept connection
 
-    def _once(self, method: str, path: str, body: Any) -> tuple[int, Json]:
+    def _request_once(self, method: str, path: str, body: Any) -> tuple[int, Json]:
         if self.sock is None or self.reader is None:
             self.sock = self._connect()
             self.reader = _Reader(self.sock)
-        self.sock.sendall(self._request(method, path, body))
+        self.sock.sendall(self._encode_request(method, path, body))
         first, headers = self.reader.head()
         if not first:
             raise ConnectionResetError("the server closed the connection")
@@ -183,7 +183,7 @@ class Client:
         """Send a request over a new connection for its answer; raises OSError if the server does not answer."""
         sock = self._connect()
         try:
-            return Stream(sock, self._request(method, path, body))
+            return Stream(sock, self._encode_request(method, path, body))
         except BaseException:
             sock.close()
             raise
@@ -201,7 +201,7 @@ class Client:
             raise
         return sock
 
-    def _request(self, method: str, path: str, body: Any) -> bytes:
+    def _encode_request(self, method: str, path: str, body: Any) -> bytes:
         data = b"" if body is None else json.dumps(body).encode()
         head = f"{method} {path} HTTP/1.1\r\nHost: {self.authority}\r\nAccept: application/json\r\n"
         head += f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
@@ -267,12 +267,12 @@ def serve(address: str, port: int, context: ssl.SSLContext, handler: Handler) ->
     with contextlib.suppress(_Terminated), listener:
         while True:
             plain, _ = listener.accept()
-            threading.Thread(target=_converse, args=(plain, context, handler), daemon=True).start()
+            threading.Thread(target=_serve_connection, args=(plain, context, handler), daemon=True).start()
     while _watches:
         time.sleep(0.1)
 
 
-def _converse(plain: socket.socket, context: ssl.SSLContext, handler: Handler) -> None:
+def _serve_connection(plain: socket.socket, context: ssl.SSLContext, handler: Handler) -> None:
     try:
         plain.settimeout(60)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

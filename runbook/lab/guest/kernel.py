@@ -46,16 +46,16 @@ PIDFD_SEND_SIGNAL = 424
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def _check(result: int, what: str) -> int:
+def _require_success(result: int, action: str) -> int:
     if result < 0:
         number = ctypes.get_errno()
-        raise OSError(number, f"{what}: {os.strerror(number)}")
+        raise OSError(number, f"{action}: {os.strerror(number)}")
     return result
 
 
 def unshare(flags: int) -> None:
     """Give the calling process new namespaces; a new pid namespace takes effect for its children."""
-    _check(_libc.unshare(flags), f"unshare {flags:#x}")
+    _require_success(_libc.unshare(flags), f"unshare {flags:#x}")
 
 
 def setns(pid: int, /, **kinds: int) -> None:
@@ -65,7 +65,7 @@ def setns(pid: int, /, **kinds: int) -> None:
     ]
     try:
         for fd, kind, flag in files:
-            _check(_libc.setns(fd, flag), f"enter the {kind} namespace of process {pid}")
+            _require_success(_libc.setns(fd, flag), f"enter the {kind} namespace of process {pid}")
     finally:
         for fd, _, _ in files:
             os.close(fd)
@@ -73,10 +73,10 @@ def setns(pid: int, /, **kinds: int) -> None:
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
     """Mount a file system; an empty `kind` for binds and changes of flags."""
-    done = _libc.mount(
+    result = _libc.mount(
         source.encode(), target.encode(), kind.encode() or None, ctypes.c_ulong(flags), data.encode() or None
     )
-    _check(done, f"mount {source} on {target}")
+    _require_success(result, f"mount {source} on {target}")
 
 
 def bind(source: str, target: str, *, read_only: bool = False) -> None:
@@ -95,19 +95,19 @@ def pivot_root(new_root: str) -> None:
     """Make `new_root`, a mount point, the root, and detach the old one with everything mounted below it."""
     os.chdir(new_root)
     number = {"x86_64": 155, "aarch64": 41, "riscv64": 41}[os.uname().machine]
-    _check(_libc.syscall(ctypes.c_long(number), b".", b"."), f"pivot_root {new_root}")
-    _check(_libc.umount2(b".", MNT_DETACH), "unmount the old root")
+    _require_success(_libc.syscall(ctypes.c_long(number), b".", b"."), f"pivot_root {new_root}")
+    _require_success(_libc.umount2(b".", MNT_DETACH), "unmount the old root")
     os.chdir("/")
 
 
 def set_hostname(name: str) -> None:
     """sethostname(2), in this uts namespace."""
-    _check(_libc.sethostname(name.encode(), len(name.encode())), f"set the host name {name}")
+    _require_success(_libc.sethostname(name.encode(), len(name.encode())), f"set the host name {name}")
 
 
 def prctl(option: int, value: int) -> None:
     """Set an attribute of this process."""
-    _check(_libc.prctl(option, *map(ctypes.c_ulong, (value, 0, 0, 0))), f"prctl {option}")
+    _require_success(_libc.prctl(option, *map(ctypes.c_ulong, (value, 0, 0, 0))), f"prctl {option}")
 
 
 def set_process_name(name: str) -> None:
@@ -119,10 +119,10 @@ class Watch:
     """An inotify watch on one directory; `fd` becomes readable when a file in it changes."""
 
     def __init__(self, path: str) -> None:
-        self.fd = _check(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify")
+        self.fd = _require_success(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify")
         mask = IN_CLOSE_WRITE | IN_MOVED_FROM | IN_MOVED_TO | IN_CREATE | IN_DELETE
         try:
-            _check(_libc.inotify_add_watch(self.fd, path.encode(), mask), f"watch {path}")
+            _require_success(_libc.inotify_add_watch(self.fd, path.encode(), mask), f"watch {path}")
         except OSError:
             os.close(self.fd)
             raise
@@ -135,11 +135,11 @@ class Watch:
                 data = os.read(self.fd, 65536)
             except BlockingIOError:
                 return gone
-            at = 0
-            while at < len(data):
-                _, mask, _, length = struct.unpack_from("iIII", data, at)
+            offset = 0
+            while offset < len(data):
+                _, mask, _, length = struct.unpack_from("iIII", data, offset)
                 gone = gone or bool(mask & 0x8000)  # IN_IGNORED
-                at += 16 + length
+                offset += 16 + length
 
     def close(self) -> None:
         """Stop watching."""
@@ -161,13 +161,15 @@ def started_at(pid: int) -> str | None:
 def kill_exactly(pid: int, start: str, number: int = signal.SIGKILL) -> bool:
     """Send a signal to the process that had `pid` and `start`; return False if it is gone."""
     try:
-        handle = _check(_libc.syscall(ctypes.c_long(PIDFD_OPEN), pid, 0), f"open process {pid}")
+        handle = _require_success(_libc.syscall(ctypes.c_long(PIDFD_OPEN), pid, 0), f"open process {pid}")
     except ProcessLookupError:
         return False
     try:
         if started_at(pid) != start:
             return False
-        _check(_libc.syscall(ctypes.c_long(PIDFD_SEND_SIGNAL), handle, number, None, 0), f"signal process {pid}")
+        _require_success(
+            _libc.syscall(ctypes.c_long(PIDFD_SEND_SIGNAL), handle, number, None, 0), f"signal process {pid}"
+        )
     except ProcessLookupError:
         return False
     finally:

@@ -22,9 +22,9 @@ class Api:
         with open(kubeconfig) as file:
             text = file.read()
         servers = re.findall(r"^\s*server: (\S+)$", text, re.M)
-        ca = _field(text, "certificate-authority-data")
-        cert = _field(text, "client-certificate-data")
-        key = _field(text, "client-key-data")
+        ca = _decoded_field(text, "certificate-authority-data")
+        cert = _decoded_field(text, "client-certificate-data")
+        key = _decoded_field(text, "client-key-data")
         if cert and key:
             # ssl loads a chain only from files
             with tempfile.NamedTemporaryFile("w", suffix=".pem") as pem:
@@ -38,21 +38,21 @@ class Api:
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Json]:
         """Like `Client.request`."""
-        return self._first(lambda client: client.request(method, path, body))
+        return self._ask_in_turn(lambda client: client.request(method, path, body))
 
     def stream(self, path: str) -> Stream:
         """Like `Client.stream`, for a watch."""
-        return self._first(lambda client: client.stream("GET", path))
+        return self._ask_in_turn(lambda client: client.stream("GET", path))
 
-    def _first(self, ask: Callable[[Client], T]) -> T:
-        last: OSError = ConnectionError("the kubeconfig names no server")
+    def _ask_in_turn(self, ask: Callable[[Client], T]) -> T:
+        last_error: OSError = ConnectionError("the kubeconfig names no server")
         for client in list(self.clients):
             try:
                 return ask(client)
             except OSError as error:
-                last = error
+                last_error = error
                 self.clients.append(self.clients.pop(0))
-        raise last
+        raise last_error
 
     def put(self, path: str, body: Json) -> bool:
         """Create or replace an object, whatever its version; return False if the server refuses."""
@@ -60,21 +60,21 @@ class Api:
         return status < 300
 
 
-def _field(text: str, name: str) -> str | None:
-    found = re.search(rf"^\s*{name}: (\S+)$", text, re.M)
-    return base64.b64decode(found[1]).decode() if found else None
+def _decoded_field(text: str, name: str) -> str | None:
+    match = re.search(rf"^\s*{name}: (\S+)$", text, re.M)
+    return base64.b64decode(match[1]).decode() if match else None
 
 
 def rfc3339(at: float | None = None, *, micro: bool = False) -> str:
     """Format a time like Kubernetes; the default is now."""
     at = time.time() if at is None else at
-    whole = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at))
-    return f"{whole}.{int(at % 1 * 1e6):06d}Z" if micro else f"{whole}Z"
+    to_the_second = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at))
+    return f"{to_the_second}.{int(at % 1 * 1e6):06d}Z" if micro else f"{to_the_second}Z"
 
 
 def parse_rfc3339(text: str) -> float:
     """Return seconds since the epoch; 0 for an invalid time."""
-    found = re.fullmatch(r"(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)(\.\d+)?Z", text or "")
-    if not found:
+    match = re.fullmatch(r"(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)(\.\d+)?Z", text or "")
+    if not match:
         return 0.0
-    return calendar.timegm(tuple(int(part) for part in found.groups()[:6])) + float(found[7] or 0)
+    return calendar.timegm(tuple(int(part) for part in match.groups()[:6])) + float(match[7] or 0)

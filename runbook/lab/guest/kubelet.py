@@ -49,11 +49,11 @@ class Volumes(Exception):
 def prepare_volumes(pod: Json) -> None:
     """Check or create each hostPath by its type, like the real kubelet."""
     for volume in pod["spec"].get("volumes") or []:
-        host = volume.get("hostPath")
-        if not host:
+        host_path = volume.get("hostPath")
+        if not host_path:
             continue
-        path = host["path"]
-        kind = host.get("type") or ""
+        path = host_path["path"]
+        kind = host_path.get("type") or ""
         if kind == "DirectoryOrCreate":
             os.makedirs(path, mode=0o755, exist_ok=True)
         elif kind == "FileOrCreate":
@@ -123,13 +123,15 @@ class Kubelet:
     def look(self) -> tuple[list[Json], list[Json]]:
         """Return the runtime's containers and sandboxes, newest first."""
         with open(f"{STATE}/all.json") as file:
-            found: Json = json.load(file)
-        return found["containers"], found["sandboxes"]
+            state: Json = json.load(file)
+        return state["containers"], state["sandboxes"]
 
     def describe(self) -> list[tuple[Json, list[Json]]]:
         """Return each pod with its containers, for the API."""
         containers, _ = self.look()
-        return [(pod, [c for c in containers if uid_of(c) == uid]) for uid, pod in self.pods.items()]
+        return [
+            (pod, [container for container in containers if uid_of(container) == uid]) for uid, pod in self.pods.items()
+        ]
 
     def sync(self) -> None:
         """Run one round."""
@@ -144,15 +146,17 @@ class Kubelet:
         alive += [sandbox for sandbox in sandboxes if sandbox["state"] == READY]
         # A pod that an earlier kubelet has left holds no name (pod_workers.go, allowStaticPodStart).
         alive = [item for item in alive if uid_of(item) in self.started]
-        held = {full_name(item["labels"]): uid_of(item) for item in alive if uid_of(item) not in self.pods}
+        uid_by_name = {full_name(item["labels"]): uid_of(item) for item in alive if uid_of(item) not in self.pods}
         for item in alive:
-            held.setdefault(full_name(item["labels"]), uid_of(item))
+            uid_by_name.setdefault(full_name(item["labels"]), uid_of(item))
         for uid, pod in self.pods.items():
             name = (pod["metadata"]["namespace"], pod["metadata"]["name"])
-            if held.setdefault(name, uid) == uid:
+            if uid_by_name.setdefault(name, uid) == uid:
                 self.started.add(uid)
-                mine = [s for s in sandboxes if uid_of(s) == uid]
-                self.run_pod(uid, pod, [c for c in containers if uid_of(c) == uid], mine)
+                pod_sandboxes = [sandbox for sandbox in sandboxes if uid_of(sandbox) == uid]
+                self.run_pod(
+                    uid, pod, [container for container in containers if uid_of(container) == uid], pod_sandboxes
+                )
             else:
                 say(f"pod {name[1]} waits: another pod of the same name exists")
 
@@ -163,34 +167,36 @@ class Kubelet:
         The dead containers stay for a while, because a pod of the same manifest has the same uid and continues their
         back-off.
         """
-        busy = {uid_of(c) for c in containers if c["state"] == RUNNING}
+        busy = {uid_of(container) for container in containers if container["state"] == RUNNING}
         kept: set[str] = set()
-        for c in containers:
-            if uid_of(c) in self.pods:
+        for container in containers:
+            if uid_of(container) in self.pods:
                 continue
             if not self.ready:
-                say(f"skipping delete of {c['labels']['io.kubernetes.pod.name']} because sources aren't ready yet")
+                say(
+                    f"skipping delete of {container['labels']['io.kubernetes.pod.name']} because sources aren't ready yet"
+                )
                 self.due = min(self.due, 2.0)
-            elif c["state"] == RUNNING:
-                grace = float(c["annotations"]["io.kubernetes.pod.terminationGracePeriod"])
-                ask({"op": "stop", "id": c["id"], "grace": grace})
-            elif uid_of(c) not in busy:
-                shutil.rmtree(os.path.dirname(os.path.dirname(c["logPath"])), ignore_errors=True)
-                left = int(c["finishedAt"]) / 1e9 + DEAD_KEPT - time.time()
-                if left <= 0:
-                    ask({"op": "remove", "id": c["id"]})
+            elif container["state"] == RUNNING:
+                grace = float(container["annotations"]["io.kubernetes.pod.terminationGracePeriod"])
+                ask({"op": "stop", "id": container["id"], "grace": grace})
+            elif uid_of(container) not in busy:
+                shutil.rmtree(os.path.dirname(os.path.dirname(container["logPath"])), ignore_errors=True)
+                seconds_left = int(container["finishedAt"]) / 1e9 + DEAD_KEPT - time.time()
+                if seconds_left <= 0:
+                    ask({"op": "remove", "id": container["id"]})
                 else:
-                    self.due = min(self.due, left)
-                    kept.add(uid_of(c))
-        for s in sandboxes:
-            if uid_of(s) in self.pods or uid_of(s) in busy or not self.ready:
+                    self.due = min(self.due, seconds_left)
+                    kept.add(uid_of(container))
+        for sandbox in sandboxes:
+            if uid_of(sandbox) in self.pods or uid_of(sandbox) in busy or not self.ready:
                 continue
-            if s["state"] != READY and uid_of(s) in kept:
+            if sandbox["state"] != READY and uid_of(sandbox) in kept:
                 continue
-            if s["state"] == READY:
-                ask({"op": "stopp", "id": s["id"]})
+            if sandbox["state"] == READY:
+                ask({"op": "stopp", "id": sandbox["id"]})
             else:
-                ask({"op": "rmp", "id": s["id"]})
+                ask({"op": "rmp", "id": sandbox["id"]})
 
     def run_pod(self, uid: str, pod: Json, containers: list[Json], sandboxes: list[Json]) -> None:
         """Start the containers that should run, in a sandbox that is ready."""
@@ -198,16 +204,18 @@ class Kubelet:
             self.due = min(self.due, MOUNT_RETRY)
             return
         for container in pod["spec"]["containers"]:
-            mine = [c for c in containers if c["metadata"]["name"] == container["name"]]  # newest first
+            instances = [
+                instance for instance in containers if instance["metadata"]["name"] == container["name"]
+            ]  # newest first
             # Keep one dead container for its log (MaxPerPodContainer), next to the running one.
-            is_running = bool(mine) and mine[0]["state"] == RUNNING
+            is_running = bool(instances) and instances[0]["state"] == RUNNING
             kept_count = 2 if is_running else 1
-            for old in mine[kept_count:]:
+            for old in instances[kept_count:]:
                 if old["state"] != RUNNING:
                     ask({"op": "remove", "id": old["id"]})
-            if is_running or (mine and not self.may_restart(uid, pod, mine[0])):
+            if is_running or (instances and not self.may_restart(uid, pod, instances[0])):
                 continue
-            attempt = mine[0]["metadata"]["attempt"] + 1 if mine else 0
+            attempt = instances[0]["metadata"]["attempt"] + 1 if instances else 0
             try:
                 prepare_volumes(pod)
             except (Volumes, OSError) as error:
@@ -215,12 +223,12 @@ class Kubelet:
                 self.retry_at[uid] = time.monotonic() + MOUNT_RETRY
                 self.due = min(self.due, MOUNT_RETRY)
                 return
-            ready = next((s["id"] for s in sandboxes if s["state"] == READY), "")
-            if not ready:
-                again = sandboxes[0]["metadata"]["attempt"] + 1 if sandboxes else 0
-                ready = ask({"op": "sandbox", "pod": pod, "attempt": again})["id"]
-                sandboxes = [{"id": ready, "state": READY}, *sandboxes]
-            wanted = {"pod": pod, "container": container, "attempt": attempt, "sandbox": ready}
+            sandbox_id = next((sandbox["id"] for sandbox in sandboxes if sandbox["state"] == READY), "")
+            if not sandbox_id:
+                sandbox_attempt = sandboxes[0]["metadata"]["attempt"] + 1 if sandboxes else 0
+                sandbox_id = ask({"op": "sandbox", "pod": pod, "attempt": sandbox_attempt})["id"]
+                sandboxes = [{"id": sandbox_id, "state": READY}, *sandboxes]
+            wanted = {"pod": pod, "container": container, "attempt": attempt, "sandbox": sandbox_id}
             answer = ask({"op": "start", **wanted})
             say(f"started {container['name']} of {pod['metadata']['name']}, attempt {attempt}: {answer}")
 
@@ -234,9 +242,9 @@ class Kubelet:
         wait = self.back_off.get(key, 0.0)
         if finished - int(last["createdAt"]) / 1e9 > BACK_OFF_RESET:
             wait = 0.0
-        left = finished + wait - time.time()
-        if left > 0:
-            self.due = min(self.due, left + 0.05)
+        seconds_left = finished + wait - time.time()
+        if seconds_left > 0:
+            self.due = min(self.due, seconds_left + 0.05)
             return False
         self.back_off[key] = min(max(wait * 2, BACK_OFF_FIRST), BACK_OFF_MOST)
         return True
@@ -258,7 +266,7 @@ class Kubelet:
                 self.due = 1.0
             self.status.poke()
             due = self.due if manifests else min(self.due, 1.0)
-            select.select([w.fd for w in (state, manifests, self.assigned) if w], [], [], due)
+            select.select([watch.fd for watch in (state, manifests, self.assigned) if watch], [], [], due)
             time.sleep(0.01)  # combines simultaneous changes
             state.drain()
             self.assigned.drain()

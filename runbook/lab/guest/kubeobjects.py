@@ -62,7 +62,7 @@ RESOURCES = (
     Resource(RBAC, "v1", "roles", "Role", True, "roles"),
     Resource(RBAC, "v1", "rolebindings", "RoleBinding", True, "rolebindings"),
 )
-BY_PATH = {(r.group, r.version, r.plural): r for r in RESOURCES}
+BY_PATH = {(resource.group, resource.version, resource.plural): resource for resource in RESOURCES}
 
 
 @dataclass(frozen=True)
@@ -98,30 +98,39 @@ def parse_path(path: str) -> Target | None:
 
 def discovery(path: str) -> Json | None:
     """Return the answer to /api, /apis, /api/v1, /apis/GROUP and /apis/GROUP/VERSION; None for other paths."""
-    groups = sorted({(r.group, r.version) for r in RESOURCES if r.group})
-    listed = [_group(group, version) for group, version in groups]
+    groups = sorted({(resource.group, resource.version) for resource in RESOURCES if resource.group})
+    group_documents = [_group_document(group, version) for group, version in groups]
     if path == "/api":
         return {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []}
     if path == "/apis":
-        return {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}
+        return {"kind": "APIGroupList", "apiVersion": "v1", "groups": group_documents}
     for group, version in [("", "v1"), *groups]:
         if path == (f"/apis/{group}/{version}" if group else f"/api/{version}"):
-            found = [_resource(r) for r in RESOURCES if (r.group, r.version) == (group, version)]
+            resources = [
+                _resource_document(resource)
+                for resource in RESOURCES
+                if (resource.group, resource.version) == (group, version)
+            ]
             name = f"{group}/{version}" if group else version
-            return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": name, "resources": found}
+            return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": name, "resources": resources}
         if group and path == f"/apis/{group}":
-            return {"kind": "APIGroup", "apiVersion": "v1", **_group(group, version)}
+            return {"kind": "APIGroup", "apiVersion": "v1", **_group_document(group, version)}
     return None
 
 
-def _group(group: str, version: str) -> Json:
-    spoken = {"groupVersion": f"{group}/{version}", "version": version}
-    return {"name": group, "versions": [spoken], "preferredVersion": spoken}
+def _group_document(group: str, version: str) -> Json:
+    group_version = {"groupVersion": f"{group}/{version}", "version": version}
+    return {"name": group, "versions": [group_version], "preferredVersion": group_version}
 
 
-def _resource(r: Resource) -> Json:
-    entry: Json = {"name": r.plural, "singularName": r.kind.lower(), "namespaced": r.namespaced, "kind": r.kind}
-    return {**entry, "verbs": VERBS, "shortNames": list(r.short)}
+def _resource_document(resource: Resource) -> Json:
+    entry: Json = {
+        "name": resource.plural,
+        "singularName": resource.kind.lower(),
+        "namespaced": resource.namespaced,
+        "kind": resource.kind,
+    }
+    return {**entry, "verbs": VERBS, "shortNames": list(resource.short)}
 
 
 def status_object(code: int, reason: str, message: str, details: Json | None = None) -> Json:
@@ -153,7 +162,7 @@ def decode(key: bytes, value: bytes, revision: int) -> Json:
 
 def _outline(key: bytes) -> Json:
     """Return what the key says about an object that only a real API server can decode."""
-    resource = next(r for r in RESOURCES if key.startswith(r.key("", "")))
+    resource = next(resource for resource in RESOURCES if key.startswith(resource.key("", "")))
     namespace, _, name = key.removeprefix(resource.key("", "")).decode().rpartition("/")
     meta = {"name": name, "annotations": {"lab.runbook/not-decoded": "true"}}
     if namespace:
@@ -174,19 +183,20 @@ def not_found(target: Target | None) -> Json:
     """Return a 404 with the real API server's text."""
     if target is None:
         return status_object(404, "NotFound", "the server could not find the requested resource")
-    r = target.resource
-    what = f"{r.plural}.{r.group}" if r.group else r.plural
-    details = {"name": target.name, "kind": r.plural}
-    if r.group:
-        details["group"] = r.group
-    return status_object(404, "NotFound", f'{what} "{target.name}" not found', details)
+    resource = target.resource
+    qualified_name = f"{resource.plural}.{resource.group}" if resource.group else resource.plural
+    details = {"name": target.name, "kind": resource.plural}
+    if resource.group:
+        details["group"] = resource.group
+    return status_object(404, "NotFound", f'{qualified_name} "{target.name}" not found', details)
 
 
 def table(resource: Resource, items: list[Json], revision: int) -> Json:
     """Return the table that kubectl requests to print a list for people."""
     columns, row = {"Node": NODE, "Pod": POD}.get(resource.kind, PLAIN)
     definitions = [
-        {"name": c, "type": "string", "format": "name" if c == "Name" else "", "priority": 0} for c in columns
+        {"name": column, "type": "string", "format": "name" if column == "Name" else "", "priority": 0}
+        for column in columns
     ]
     rows = []
     for item in items:
@@ -225,10 +235,10 @@ def _node_row(item: Json) -> list[str]:
 
 def _pod_row(item: Json) -> list[str]:
     statuses = item.get("status", {}).get("containerStatuses", [])
-    ready_count = sum(bool(s.get("ready")) for s in statuses)
+    ready_count = sum(bool(status.get("ready")) for status in statuses)
     container_count = len(item.get("spec", {}).get("containers", []))
     ready = f"{ready_count}/{container_count}"
-    restarts = str(sum(int(s.get("restartCount", 0)) for s in statuses))
+    restarts = str(sum(int(status.get("restartCount", 0)) for status in statuses))
     return [item["metadata"]["name"], ready, item.get("status", {}).get("phase", ""), restarts, _age(item)]
 
 

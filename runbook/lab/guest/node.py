@@ -100,9 +100,9 @@ class NodeStatus(threading.Thread):
             "reason": "KubeletReady",
             "message": "kubelet is posting ready status",
         }
-        control = os.path.exists(f"{ROOT}/etc/kubernetes/admin.conf")
+        is_control_plane = os.path.exists(f"{ROOT}/etc/kubernetes/admin.conf")
         labels = {"kubernetes.io/hostname": self.node, "kubernetes.io/os": "linux"}
-        if control:
+        if is_control_plane:
             labels["node-role.kubernetes.io/control-plane"] = ""
         system = {"kubeletVersion": "v0.0.0-runbook-lab", "operatingSystem": "linux", "osImage": "runbook lab"}
         return {
@@ -142,7 +142,8 @@ def mirror_pod(pod: Json, containers: list[Json], node: str) -> Json:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {k: meta[k] for k in ("name", "namespace", "labels") if k in meta} | {"annotations": annotations},
+        "metadata": {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
+        | {"annotations": annotations},
         "spec": {**pod["spec"], "nodeName": node},
         "status": pod_status(pod, containers),
     }
@@ -152,13 +153,18 @@ def pod_status(pod: Json, containers: list[Json]) -> Json:
     """Return a pod's status, based on the runtime's containers."""
     statuses = []
     for container in pod["spec"]["containers"]:
-        mine = [c for c in containers if c["metadata"]["name"] == container["name"]]
-        runs = bool(mine) and mine[0]["state"] == RUNNING
-        restarts = mine[0]["metadata"]["attempt"] if mine else 0
+        instances = [instance for instance in containers if instance["metadata"]["name"] == container["name"]]
+        is_running = bool(instances) and instances[0]["state"] == RUNNING
+        restarts = instances[0]["metadata"]["attempt"] if instances else 0
         statuses.append(
-            {"name": container["name"], "ready": runs, "restartCount": restarts, "image": container.get("image", "")}
+            {
+                "name": container["name"],
+                "ready": is_running,
+                "restartCount": restarts,
+                "image": container.get("image", ""),
+            }
         )
-    ready = bool(statuses) and all(s["ready"] for s in statuses)
+    ready = bool(statuses) and all(status["ready"] for status in statuses)
     return {
         "phase": "Running" if ready else "Pending",
         "conditions": [{"type": "Ready", "status": str(ready)}],

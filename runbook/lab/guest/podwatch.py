@@ -58,19 +58,19 @@ class AssignedPods(threading.Thread):
     def run(self) -> None:
         """Run forever."""
         api: Api | None = None
-        said = ""
+        last_error = ""
         while True:
             try:
                 api = api or Api(KUBECONFIG, timeout=10)
                 if not self.last:
                     self.list(api)
-                said = ""
+                last_error = ""
                 self.watch(api)
             except Gone:
                 self.last = ""
             except (OSError, ValueError, KeyError, IndexError) as error:
-                if said != str(error):  # once per outage, however many retries there are
-                    said = str(error)
+                if last_error != str(error):  # once per outage, however many retries there are
+                    last_error = str(error)
                     say(f"pods of the API: {error}")
                 time.sleep(RETRY)
 

@@ -39,9 +39,9 @@ class Runtime:
     def run_sandbox(self, pod: Json, attempt: int) -> str:
         """Create a sandbox for a pod, with the labels that the kubelet gives it: the pod's own, and its names."""
         meta = pod["metadata"]
-        ident = os.urandom(32).hex()
-        self.sandboxes[ident] = {
-            "id": ident,
+        sandbox_id = os.urandom(32).hex()
+        self.sandboxes[sandbox_id] = {
+            "id": sandbox_id,
             "metadata": {"name": meta["name"], "uid": meta["uid"], "namespace": meta["namespace"], "attempt": attempt},
             "state": READY,
             "createdAt": str(time.time_ns()),
@@ -50,28 +50,33 @@ class Runtime:
             "runtimeHandler": "",
         }
         self.publish()
-        return ident
+        return sandbox_id
 
     def kill_inside(self, sandbox: str) -> None:
         """Kill the containers in a sandbox without a grace period, as containerd does before it stops one."""
-        for ident, container in self.containers.items():
+        for container_id, container in self.containers.items():
             if container["podSandboxId"] == sandbox:
-                self.stop(ident, 0.0)
+                self.stop(container_id, 0.0)
 
-    def stop_sandbox(self, ident: str) -> bool:
+    def stop_sandbox(self, sandbox_id: str) -> bool:
         """Mark a sandbox as not ready once nothing runs in it; return False until then."""
-        if any(c["podSandboxId"] == ident and c["state"] == RUNNING for c in self.containers.values()):
+        if any(
+            container["podSandboxId"] == sandbox_id and container["state"] == RUNNING
+            for container in self.containers.values()
+        ):
             return False
-        if self.sandboxes[ident]["state"] == READY:
-            self.sandboxes[ident]["state"] = NOTREADY
+        if self.sandboxes[sandbox_id]["state"] == READY:
+            self.sandboxes[sandbox_id]["state"] = NOTREADY
             self.publish()
         return True
 
-    def remove_sandbox(self, ident: str) -> None:
+    def remove_sandbox(self, sandbox_id: str) -> None:
         """Remove a stopped sandbox that has no containers any more."""
-        if self.sandboxes[ident]["state"] == READY or any(c["podSandboxId"] == ident for c in self.containers.values()):
-            raise ValueError(f"sandbox {ident} is in use: stop it first")
-        del self.sandboxes[ident]
+        if self.sandboxes[sandbox_id]["state"] == READY or any(
+            container["podSandboxId"] == sandbox_id for container in self.containers.values()
+        ):
+            raise ValueError(f"sandbox {sandbox_id} is in use: stop it first")
+        del self.sandboxes[sandbox_id]
         self.publish()
 
     def start(self, pod: Json, container: Json, attempt: int, sandbox: str) -> str:
@@ -79,7 +84,7 @@ class Runtime:
         if self.sandboxes[sandbox]["state"] != READY:
             raise ValueError(f"sandbox {sandbox} is not ready")
         meta = pod["metadata"]
-        ident = os.urandom(32).hex()
+        container_id = os.urandom(32).hex()
         folder = f"{ROOT}/var/log/pods/{meta['namespace']}_{meta['name']}_{meta['uid']}/{container['name']}"
         os.makedirs(folder, exist_ok=True)
         number = attempt
@@ -87,10 +92,10 @@ class Runtime:
             number += 1
         pid = os.fork()
         if pid == 0:
-            become_container(pod, container, ident, log)
+            become_container(pod, container, container_id, log)
         now = time.time_ns()
-        self.containers[ident] = {
-            "id": ident,
+        self.containers[container_id] = {
+            "id": container_id,
             "podSandboxId": sandbox,
             "metadata": {"name": container["name"], "attempt": attempt},
             "image": {
@@ -112,28 +117,28 @@ class Runtime:
             "exitCode": 0,
         }
         self.publish()
-        return ident
+        return container_id
 
-    def stop(self, ident: str, grace: float) -> None:
+    def stop(self, container_id: str, grace: float) -> None:
         """Ask a container to end, and kill it after `grace` seconds; a second call may only shorten the wait.
 
         Without a grace period it is killed at once (containerd, `container_stop.go`).
         """
-        container = self.containers[ident]
+        container = self.containers[container_id]
         if container["state"] != RUNNING:
             return
         deadline = time.monotonic() + grace
-        if ident not in self.kill_at or grace <= 0:
+        if container_id not in self.kill_at or grace <= 0:
             self._signal(container, signal.SIGTERM if grace > 0 else signal.SIGKILL)
-        self.kill_at[ident] = min(deadline, self.kill_at.get(ident, deadline))
+        self.kill_at[container_id] = min(deadline, self.kill_at.get(container_id, deadline))
 
     def kill_overdue(self) -> float | None:
         """Kill containers after their grace period; return the seconds until the next is due, None if none waits."""
         now = time.monotonic()
-        for ident, due in list(self.kill_at.items()):
+        for container_id, due in list(self.kill_at.items()):
             if due <= now:
-                self._signal(self.containers[ident], signal.SIGKILL)
-                self.kill_at[ident] = now + 5
+                self._signal(self.containers[container_id], signal.SIGKILL)
+                self.kill_at[container_id] = now + 5
         return max(0.0, min(self.kill_at.values()) - now) if self.kill_at else None
 
     def _signal(self, container: Json, number: int) -> None:
@@ -145,22 +150,22 @@ class Runtime:
 
     def ended(self, pid: int, status: int) -> Json | None:
         """Record that process `pid` has ended; return its container, if any."""
-        for ident, container in self.containers.items():
+        for container_id, container in self.containers.items():
             if container["pid"] == pid and container["state"] == RUNNING:
                 code = os.waitstatus_to_exitcode(status)
                 container.update(
                     state=EXITED, finishedAt=str(time.time_ns()), exitCode=code if code >= 0 else 128 - code
                 )
-                self.kill_at.pop(ident, None)
+                self.kill_at.pop(container_id, None)
                 self.publish()
                 return container
         return None
 
-    def remove(self, ident: str) -> None:
+    def remove(self, container_id: str) -> None:
         """Remove a container that has ended."""
-        if self.containers[ident]["state"] == RUNNING:
-            raise ValueError(f"container {ident} is running: stop it first")
-        del self.containers[ident]
+        if self.containers[container_id]["state"] == RUNNING:
+            raise ValueError(f"container {container_id} is running: stop it first")
+        del self.containers[container_id]
         self.publish()
 
     def publish(self) -> None:
@@ -168,14 +173,14 @@ class Runtime:
 
         `ps.txt` and `pods.txt` have a line for each container or sandbox: id, state, labels, a tab, and its JSON.
         """
-        everything = sorted(self.containers.values(), key=lambda c: int(c["createdAt"]), reverse=True)
-        sandboxes = sorted(self.sandboxes.values(), key=lambda s: int(s["createdAt"]), reverse=True)
-        shown = [{k: v for k, v in c.items() if k not in HIDDEN} for c in everything]
+        containers = sorted(self.containers.values(), key=lambda container: int(container["createdAt"]), reverse=True)
+        sandboxes = sorted(self.sandboxes.values(), key=lambda sandbox: int(sandbox["createdAt"]), reverse=True)
+        shown = [{key: value for key, value in container.items() if key not in HIDDEN} for container in containers]
         texts = {
             "pods.txt": "".join(map(line_of, sandboxes)),
             "ps.txt": "".join(map(line_of, shown)),
-            "pids.txt": "".join(f"{c['id']} {c['pid']}\n" for c in everything),
-            "all.json": json.dumps({"containers": everything, "sandboxes": sandboxes}),
+            "pids.txt": "".join(f"{container['id']} {container['pid']}\n" for container in containers),
+            "all.json": json.dumps({"containers": containers, "sandboxes": sandboxes}),
         }
         for name, text in texts.items():
             with open(f"{STATE}/.{name}", "w") as file:
@@ -214,7 +219,7 @@ def expanded(text: str, variables: dict[str, str]) -> str:
     return re.sub(r"\$\$|\$\(([^)]*)\)", resolve, text)
 
 
-def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
+def become_container(pod: Json, container: Json, container_id: str, log: str) -> None:
     """Become the container's program; never returns."""
     try:
         os.setsid()
@@ -224,7 +229,7 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         if not ROOT:
             kernel.unshare(kernel.CLONE_NEWNS)
             kernel.make_private()
-            enter_root(pod, container, ident)
+            enter_root(pod, container, container_id)
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         signal.set_wakeup_fd(-1)
         argv = [str(word) for word in (container.get("command") or []) + (container.get("args") or [])]
@@ -232,11 +237,11 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         env = {"PATH": PATH, "HOSTNAME": hostname(), "GOMAXPROCS": "1"}
         if ROOT:
             env = {**os.environ, **env}
-        own: dict[str, str] = {}
+        variables: dict[str, str] = {}
         for variable in container.get("env") or []:
-            own[variable["name"]] = expanded(str(variable.get("value", "")), own)
-        env.update(own)
-        argv = [expanded(word, own) for word in argv] or ["sleep", "infinity"]
+            variables[variable["name"]] = expanded(str(variable.get("value", "")), variables)
+        env.update(variables)
+        argv = [expanded(word, variables) for word in argv] or ["sleep", "infinity"]
         if "heartbeat-interval" not in str(argv):  # halves the cost of an idle etcd; elections take as long as ever
             env.setdefault("ETCD_HEARTBEAT_INTERVAL", "200")
         argv += bootstrap_args(container["name"])
@@ -249,9 +254,9 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         os._exit(128)  # containerd's code for a container that could not be started
 
 
-def enter_root(pod: Json, container: Json, ident: str) -> None:
+def enter_root(pod: Json, container: Json, container_id: str) -> None:
     """Enter a new root: the host's programs, otherwise empty directories, and the volumes."""
-    root = f"/run/runbook-lab/roots/{ident}"
+    root = f"/run/runbook-lab/roots/{container_id}"
     os.makedirs(root)
     kernel.mount("tmpfs", root, "tmpfs", 0, "mode=0755,size=1g")
     for name in ("usr", "opt/runbook-lab", "proc", "dev", "sys"):
@@ -270,20 +275,20 @@ def enter_root(pod: Json, container: Json, ident: str) -> None:
         if os.path.exists(f"/etc/{name}"):
             open(f"{root}/etc/{name}", "w").close()
             kernel.bind(f"/etc/{name}", f"{root}/etc/{name}", read_only=True)
-    volumes = {v["name"]: v for v in pod["spec"].get("volumes") or []}
-    for place in container.get("volumeMounts") or []:
-        volume = volumes[place["name"]]
+    volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or []}
+    for mount in container.get("volumeMounts") or []:
+        volume = volumes[mount["name"]]
         source = (volume.get("hostPath") or {}).get("path")
-        target = root + place["mountPath"]
+        target = root + mount["mountPath"]
         if source is None:  # emptyDir and similar volumes
             os.makedirs(target, exist_ok=True)
         elif os.path.isdir(source):
             os.makedirs(target, exist_ok=True)
-            kernel.bind(source, target, read_only=bool(place.get("readOnly")))
+            kernel.bind(source, target, read_only=bool(mount.get("readOnly")))
         else:
             os.makedirs(os.path.dirname(target), exist_ok=True)
             open(target, "a").close()
-            kernel.bind(source, target, read_only=bool(place.get("readOnly")))
+            kernel.bind(source, target, read_only=bool(mount.get("readOnly")))
     kernel.pivot_root(root)
 
 

@@ -37,19 +37,19 @@ def _read(path: str) -> str:
         return file.read()
 
 
-def _texts(name: str) -> dict[str, str]:
+def _read_unit_files(name: str) -> dict[str, str]:
     """Return the unit's file and its drop-ins, by path."""
     paths = [*glob.glob(f"{UNITS}/{name}.service"), *sorted(glob.glob(f"{UNITS}/{name}.service.d/*.conf"))]
     return {path: _read(path) for path in paths}
 
 
-def _pairs(text: str) -> list[tuple[str, str]]:
+def _parse_assignments(text: str) -> list[tuple[str, str]]:
     lines = (line.strip() for line in text.replace("\\\n", " ").splitlines())
-    found = (line.partition("=") for line in lines if not line.startswith(("#", ";")))
-    return [(key.strip(), value.strip()) for key, equals, value in found if equals]
+    parts = (line.partition("=") for line in lines if not line.startswith(("#", ";")))
+    return [(key.strip(), value.strip()) for key, equals, value in parts if equals]
 
 
-def _arguments(line: str, env: dict[str, str]) -> list[str]:
+def _expand_arguments(line: str, env: dict[str, str]) -> list[str]:
     """``$NAME`` as a whole word becomes several words, and ``${NAME}`` a part of one."""
     arguments = []
     for word in shlex.split(line):
@@ -78,14 +78,14 @@ class Service:
 
     def setting(self, key: str) -> list[str]:
         """Return the loaded values of a key. An empty value drops those before it."""
-        found = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
+        values = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
         for text in self.texts.values():
-            for name, value in _pairs(text):
+            for name, value in _parse_assignments(text):
                 if name == key:
-                    found = [*found, self._specified(value)] if value else []
-        return found
+                    values = [*values, self._resolve_specifiers(value)] if value else []
+        return values
 
-    def _specified(self, value: str) -> str:
+    def _resolve_specifiers(self, value: str) -> str:
         if "%m" in value:
             value = value.replace("%m", _read("/etc/machine-id").strip())
         return value.replace("%p", self.name).replace("%H", os.uname().nodename)
@@ -104,11 +104,11 @@ class Service:
         self.starts = [*self.starts[-50:], (self.pid, logged)]
         if self.pid == 0:
             try:
-                self._become()
+                self._exec_program()
             finally:
                 os._exit(203)
 
-    def _become(self) -> None:
+    def _exec_program(self) -> None:
         os.setsid()
         signal.set_wakeup_fd(-1)
         log = os.open(self.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
@@ -118,8 +118,8 @@ class Service:
         env |= dict(word.split("=", 1) for value in self.setting("Environment") for word in shlex.split(value))
         for path in self.setting("EnvironmentFile"):
             if not path.startswith("-") or os.path.exists(path[1:]):
-                env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
-        argv = _arguments(self.setting("ExecStart")[0], env)
+                env |= {key: value.strip("\"'") for key, value in _parse_assignments(_read(path.lstrip("-")))}
+        argv = _expand_arguments(self.setting("ExecStart")[0], env)
         if not ROOT:
             self._give_up_root()  # after the files above: systemd reads them as root
         self._enter_directory()
@@ -196,7 +196,7 @@ class Service:
             **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
             **{key: self.last(key) for key in ("User", "Group")},
             "active": self._active_state(),
-            "outdated": self.name not in OWN and self.texts != _texts(self.name),
+            "outdated": self.name not in OWN and self.texts != _read_unit_files(self.name),
         }
 
 
@@ -205,13 +205,13 @@ def reload(services: dict[str, Service], *, boots: bool = False) -> None:
     for path in glob.glob(f"{UNITS}/*.service"):
         name = os.path.basename(path).removesuffix(".service")
         if name not in OWN:
-            services.setdefault(name, Service(name, boots)).texts = _texts(name)
+            services.setdefault(name, Service(name, boots)).texts = _read_unit_files(name)
 
 
 def at_boot() -> dict[str, Service]:
     """Return all services, due to start."""
-    found = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
-    reload(found, boots=True)
-    if found.keys() - OWN.keys():
+    services = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
+    reload(services, boots=True)
+    if services.keys() - OWN.keys():
         os.makedirs(f"{ROOT}/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
-    return found
+    return services

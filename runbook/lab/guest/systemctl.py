@@ -42,9 +42,9 @@ def parse(argv: list[str]) -> tuple[list[str], Options]:
     return words, options
 
 
-def service(verb: str, name: str, **more: object) -> Json:
+def service(verb: str, name: str, **fields: object) -> Json:
     """Ask the host's first process about a service."""
-    return ask({"op": "service", "verb": verb, "name": name, **more})
+    return ask({"op": "service", "verb": verb, "name": name, **fields})
 
 
 def unit(name: str) -> str:
@@ -106,7 +106,7 @@ def _properties(state: Json) -> list[tuple[str, object]]:
     if state.get("unknown"):
         return [("LoadState", "not-found"), ("ActiveState", "inactive"), ("SubState", "dead"), ("MainPID", 0)]
     paths = list(state["texts"])
-    ended = os.waitstatus_to_exitcode(state["last_status"])
+    exit_code = os.waitstatus_to_exitcode(state["last_status"])
     optional = ((path.lstrip("-"), "yes" if path.startswith("-") else "no") for path in state["EnvironmentFile"])
     return [
         ("LoadState", "loaded"),
@@ -122,8 +122,8 @@ def _properties(state: Json) -> list[tuple[str, object]]:
         *(("EnvironmentFiles", f"{path} (ignore_errors={ignored})") for path, ignored in optional),
         *(("ExecStart", f"{{ path={line.split()[0]} ; argv[]={line} }}") for line in state["ExecStart"]),
         ("ExecMainPID", state["last_pid"]),
-        ("ExecMainCode", 2 if ended < 0 else 1),
-        ("ExecMainStatus", abs(ended)),
+        ("ExecMainCode", 2 if exit_code < 0 else 1),
+        ("ExecMainStatus", abs(exit_code)),
     ]
 
 
