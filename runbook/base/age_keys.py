@@ -31,8 +31,8 @@ def recipient(text: str) -> Any:
     try:
         return kind.from_str(text)
     except pyrage.RecipientError as error:
-        shown = f"{masked(text)!r} is not a public key of age (age1…) or SSH (ssh-…)"
-        raise NoKey(f"{shown}: {error}" if text == masked(text) else shown) from None
+        message = f"{masked(text)!r} is not a public key of age (age1…) or SSH (ssh-…)"
+        raise NoKey(f"{message}: {error}" if text == masked(text) else message) from None
 
 
 def identities_of(path: Path) -> list[Any]:
@@ -41,7 +41,7 @@ def identities_of(path: Path) -> list[Any]:
     A passphrase is asked for on the terminal, once. Raises NoKey if the file has no usable identity, OSError if it
     cannot be read.
     """
-    return list(_parsed(path, path.read_bytes()))
+    return list(_parse_identities(path, path.read_bytes()))
 
 
 def public_key_of(path: Path) -> str:
@@ -53,24 +53,24 @@ def public_key_of(path: Path) -> str:
 
 
 @functools.cache
-def _parsed(path: Path, data: bytes) -> tuple[Any, ...]:
+def _parse_identities(path: Path, data: bytes) -> tuple[Any, ...]:
     if data.lstrip().startswith(_ENCRYPTED):
         try:
-            data = pyrage.passphrase.decrypt(data, _passphrase(path, f"age -d -o COPY {shlex.quote(str(path))}"))
+            data = pyrage.passphrase.decrypt(data, _ask_passphrase(path, f"age -d -o COPY {shlex.quote(str(path))}"))
         except pyrage.DecryptError:
             raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
     if b"PRIVATE KEY-----" in data:
         try:
-            return (pyrage.ssh.Identity.from_buffer(_unlocked(path, data)),)
+            return (pyrage.ssh.Identity.from_buffer(_remove_passphrase(path, data)),)
         except pyrage.IdentityError as error:
             raise NoKey(f"the private key in {path} cannot be read: {error}") from None
     lines = [line.strip() for line in data.decode("utf-8-sig", "replace").splitlines()]
-    found = []
+    identities = []
     for line in lines:
         with contextlib.suppress(pyrage.IdentityError):  # a key of another kind must not hide the others
-            found.append(pyrage.x25519.Identity.from_str(line))
-    if found:
-        return tuple(found)
+            identities.append(pyrage.x25519.Identity.from_str(line))
+    if identities:
+        return tuple(identities)
     if any(line.startswith(("AGE-SECRET-KEY-PQ-", "AGE-PLUGIN-")) for line in lines):
         raise NoKey(
             f"{path} has only post-quantum or plugin identities, and runbook encrypts to neither: "
@@ -81,7 +81,7 @@ def _parsed(path: Path, data: bytes) -> tuple[Any, ...]:
     raise NoKey(f"{path} has neither an age identity (a line AGE-SECRET-KEY-…) nor an SSH private key")
 
 
-def _unlocked(path: Path, data: bytes) -> bytes:
+def _remove_passphrase(path: Path, data: bytes) -> bytes:
     """Return an SSH private key without its passphrase."""
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization as forms
@@ -90,7 +90,7 @@ def _unlocked(path: Path, data: bytes) -> bytes:
     try:
         load(data, None)
     except TypeError:  # it has a passphrase
-        secret = _passphrase(path, f"cp -p {shlex.quote(str(path))} COPY && ssh-keygen -p -N '' -f COPY")
+        secret = _ask_passphrase(path, f"cp -p {shlex.quote(str(path))} COPY && ssh-keygen -p -N '' -f COPY")
         try:
             key = load(data, secret.encode())
         except (ValueError, TypeError, UnsupportedAlgorithm):
@@ -101,11 +101,13 @@ def _unlocked(path: Path, data: bytes) -> bytes:
     return data
 
 
-def _passphrase(path: Path, removal: str) -> str:
+def _ask_passphrase(path: Path, removal_command: str) -> str:
     if sys.stdin and sys.stdin.isatty():
         with contextlib.suppress(EOFError):
             return getpass.getpass(f"Passphrase of {path}: ")
-    raise NoKey(f"{path} has a passphrase, which can only be typed on a terminal; or use a copy without one: {removal}")
+    raise NoKey(
+        f"{path} has a passphrase, which can only be typed on a terminal; or use a copy without one: {removal_command}"
+    )
 
 
 def missing_from_environment(recipients: Sequence[str]) -> str:
@@ -125,5 +127,5 @@ def _may_decrypt(identity: Any, recipients: Sequence[str]) -> bool:
 
 def of_environment() -> list[Any]:
     """Return the identities in the file that :data:`IDENTITY` names; [] if it is not set. Raises NoKey and OSError."""
-    named = os.environ.get(IDENTITY)
-    return identities_of(Path(named).expanduser()) if named else []
+    file_name = os.environ.get(IDENTITY)
+    return identities_of(Path(file_name).expanduser()) if file_name else []

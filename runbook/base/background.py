@@ -16,11 +16,11 @@ from typing import TypeVar
 T = TypeVar("T")
 Look = Callable[[], None]
 """Called regularly while waiting for the other thread."""
-_LOOK = 0.2
+_POLL_INTERVAL = 0.2
 """Seconds between two checks whether the other thread has finished."""
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Do nothing."""
 
 
@@ -43,10 +43,10 @@ def ends(call: Future[T], within: float) -> bool:
     return bool(wait([call], within).done)
 
 
-def awaited(call: Future[T], look: Look = _nothing) -> T:
+def awaited(call: Future[T], on_wait: Look = _do_nothing) -> T:
     """Wait for the call to end. Return its result or raise its error."""
-    while not ends(call, _LOOK):
-        look()
+    while not ends(call, _POLL_INTERVAL):
+        on_wait()
     return call.result()
 
 
@@ -60,13 +60,13 @@ class Feed:
     def __init__(self, depth: int) -> None:
         self._queue: queue.Queue[bytes | GivenUp | None] = queue.Queue(depth)
 
-    def give(self, piece: bytes | None, taker: Future[T], look: Look = _nothing) -> bool:
+    def give(self, piece: bytes | None, receiver: Future[T], on_wait: Look = _do_nothing) -> bool:
         """Queue a piece, or None for the end. Return False if the receiver has ended."""
-        while not taker.done():
+        while not receiver.done():
             with contextlib.suppress(queue.Full):
-                self._queue.put(piece, timeout=_LOOK)
+                self._queue.put(piece, timeout=_POLL_INTERVAL)
                 return True
-            look()
+            on_wait()
         return False
 
     def give_up(self) -> None:
@@ -88,36 +88,36 @@ class Feed:
         return item
 
 
-def ahead(source: Iterable[bytes], depth: int, look: Look = _nothing) -> Iterator[bytes]:
+def ahead(source: Iterable[bytes], depth: int, on_wait: Look = _do_nothing) -> Iterator[bytes]:
     """Yield the same pieces, reading up to ``depth`` of them ahead in another thread."""
     waiting: queue.Queue[bytes | None] = queue.Queue(depth)
-    left = threading.Event()
+    reader_gone = threading.Event()
 
     def read() -> None:
         try:
             for piece in source:
-                while not left.is_set():
+                while not reader_gone.is_set():
                     with contextlib.suppress(queue.Full):
-                        waiting.put(piece, timeout=_LOOK)
+                        waiting.put(piece, timeout=_POLL_INTERVAL)
                         break
                 else:
                     return
         finally:
-            while not left.is_set():
+            while not reader_gone.is_set():
                 with contextlib.suppress(queue.Full):
-                    waiting.put(None, timeout=_LOOK)
+                    waiting.put(None, timeout=_POLL_INTERVAL)
                     break
 
-    def coming() -> bytes | None:
+    def next_piece() -> bytes | None:
         while True:
             with contextlib.suppress(queue.Empty):
-                return waiting.get(timeout=_LOOK)
-            look()
+                return waiting.get(timeout=_POLL_INTERVAL)
+            on_wait()
 
     reader = beside(read)
     try:
-        while (piece := coming()) is not None:
+        while (piece := next_piece()) is not None:
             yield piece
         reader.result()
     finally:
-        left.set()
+        reader_gone.set()

@@ -27,7 +27,7 @@ def clean(value: object, key: str = "") -> object:
     if isinstance(value, Secret) or (key and NAMED.search(key) and value not in (None, "", True, False)):
         return MASK
     if isinstance(value, Mapping):
-        return {redact(str(k)): clean(v, str(k)) for k, v in value.items()}
+        return {redact(str(name)): clean(item, str(name)) for name, item in value.items()}
     if isinstance(value, list | tuple | set | frozenset):
         return [clean(item) for item in value]
     if value is None or isinstance(value, bool | int | float):
@@ -91,7 +91,7 @@ class _Sink:
             self.fd = -1
 
 
-class _Places:
+class _Destinations:
     """All places that get the lines: the run's own file, and those of :func:`also_to`."""
 
     def __init__(self) -> None:
@@ -102,8 +102,8 @@ class _Places:
         """Write one line everywhere."""
         if file := self.file:
             file.write(text)
-        for take in tuple(self.others):
-            take(text)
+        for write_line in tuple(self.others):
+            write_line(text)
 
     def flush(self) -> None:
         """Do nothing: writes are not buffered."""
@@ -111,7 +111,7 @@ class _Places:
 
 _SILENT: Log = _Silent()
 _logger: Log = _SILENT
-_places = _Places()
+_destinations = _Destinations()
 
 
 def logger() -> Log:
@@ -122,25 +122,25 @@ def logger() -> Log:
 def open_log(path: Path) -> Log:
     """Start logging to ``path`` (mode 0600, appended) and return the logger. Raises OSError if it cannot be opened."""
     close_log()
-    _places.file = _Sink(path)
+    _destinations.file = _Sink(path)
     return _open()
 
 
 @contextlib.contextmanager
-def also_to(take: Callable[[str], object]) -> Iterator[None]:
-    """Within the block, call ``take`` with each line, too. It must not block or raise."""
-    _places.others.append(take)
+def also_to(write_line: Callable[[str], object]) -> Iterator[None]:
+    """Within the block, call ``write_line`` with each line, too. It must not block or raise."""
+    _destinations.others.append(write_line)
     _open()
     try:
         yield
     finally:
-        _places.others.remove(take)
-        _silence()
+        _destinations.others.remove(write_line)
+        _silence_if_unused()
 
 
 def is_wanted() -> bool:
     """Return True if somebody asked for this log: it then has every command, which costs half a millisecond each."""
-    return bool(_places.others)
+    return bool(_destinations.others)
 
 
 def _open() -> Log:
@@ -149,7 +149,7 @@ def _open() -> Log:
         return _logger
     structlog = load()
     _logger = structlog.wrap_logger(
-        structlog.WriteLogger(_places),
+        structlog.WriteLogger(_destinations),
         processors=[
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True, key="at"),
@@ -165,17 +165,17 @@ def _open() -> Log:
 
 def close_log() -> None:
     """Close the run's file."""
-    file = _places.file
-    _places.file = None
+    file = _destinations.file
+    _destinations.file = None
     if file:
         file.close()
-    _silence()
+    _silence_if_unused()
 
 
-def _silence() -> None:
+def _silence_if_unused() -> None:
     """Discard later events if no place is left."""
     global _logger
-    if not _places.file and not _places.others:
+    if not _destinations.file and not _destinations.others:
         _logger = _SILENT
 
 

@@ -29,10 +29,10 @@ class NextStep(str):
     def __new__(cls, command: str, note: str = "") -> NextStep:
         """``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
-        made = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
-        made.command = command
-        made.note = note
-        return made
+        step = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
+        step.command = command
+        step.note = note
+        return step
 
     @property
     def verb(self) -> str:
@@ -80,12 +80,19 @@ def last_screen(
     commands. Only a verdict that has to be cut stands twice. Without ``headed``, the details contain the verdict.
     """
     head = screen.wrapped(verdict)
-    named = screen.labelled("Reference:", reference)
-    whole = [*(head if headed else ()), *named, *details, *summary, *essentials, *closing("", "", next, screen)]
-    if not screen.columns or screen.rows(whole) <= screen.room:
-        return whole
+    reference_lines = screen.labelled("Reference:", reference)
+    all_lines = [
+        *(head if headed else ()),
+        *reference_lines,
+        *details,
+        *summary,
+        *essentials,
+        *closing("", "", next, screen),
+    ]
+    if not screen.columns or screen.rows(all_lines) <= screen.room:
+        return all_lines
     essentials = [*screen.labelled("Read above:", above), *essentials]
-    room = screen.room - screen.rows([*named, *essentials])
+    room = screen.room - screen.rows([*reference_lines, *essentials])
     kept = list(next)
     room_for_commands = room - min(screen.rows(head), room // 3)
     while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room_for_commands:
@@ -96,8 +103,8 @@ def last_screen(
     if headed and shown != head:
         details = [*head, *details]
     if screen.rows([*shown, *summary, *commands]) <= room:
-        return [*details, *others, "", *shown, *named, *summary, *essentials, *commands]
-    return [*details, *others, *summary, "", *shown, *named, *essentials, *commands]
+        return [*details, *others, "", *shown, *reference_lines, *summary, *essentials, *commands]
+    return [*details, *others, *summary, "", *shown, *reference_lines, *essentials, *commands]
 
 
 class Sentences(TypedDict):
@@ -166,18 +173,18 @@ class RunbookError(Exception):
 
     def document(self) -> dict[str, object]:
         """Return the error for JSON output, with the commands but not their notes."""
-        next_ = [invocation.typed(step.command) for step in self.next]
-        found = {
+        commands = [invocation.typed(step.command) for step in self.next]
+        document = {
             "exit_code": self.code,
             "reference": self.reference,
             "error": self.message,
             "true": self.true,
             "means": self.means,
-            "next": next_,
+            "next": commands,
         }
         if self.by_hand:
-            found["by_hand"] = list(self.by_hand)
-        return found
+            document["by_hand"] = list(self.by_hand)
+        return document
 
 
 class UsageError(RunbookError):

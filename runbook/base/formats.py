@@ -29,13 +29,13 @@ class Format:
     def __str__(self) -> str:
         return f"{self.family}/v{self.number}"
 
-    def later(self, named: object) -> str:
-        """If ``named`` is a later version of this format, return words that continue "NAME is …"; else ""."""
+    def later(self, format_name: object) -> str:
+        """If ``format_name`` is a later version of this format, return words that continue "NAME is …"; else ""."""
         pattern = rf"{self.family}/v([0-9]{{1,9}})(?:(?:alpha|beta)[0-9]{{1,9}})?"
-        found = re.fullmatch(pattern, named) if isinstance(named, str) else None
-        if not found or int(found[1]) <= self.number:
+        match = re.fullmatch(pattern, format_name) if isinstance(format_name, str) else None
+        if not match or int(match[1]) <= self.number:
             return ""
-        return f"from a later release of runbook (format {named}; runbook {__version__} reads {self})"
+        return f"from a later release of runbook (format {format_name}; runbook {__version__} reads {self})"
 
 
 JOURNAL = Format("runbook/journal")
@@ -61,11 +61,11 @@ def first_event() -> dict[str, str]:
 
 def release(version: object) -> tuple[int, ...]:
     """Return the numbers of a version of runbook, for comparisons; () if it is not a version."""
-    found = _VERSION.fullmatch(version) if isinstance(version, str) else None
-    return tuple(map(int, found[1].split("."))) if found else ()
+    match = _VERSION.fullmatch(version) if isinstance(version, str) else None
+    return tuple(map(int, match[1].split("."))) if match else ()
 
 
 def later_writer(version: object) -> str:
     """Like :meth:`Format.later`, for a file that has a known format but values that this program does not know."""
-    newer = release(version) > release(__version__)
-    return f"from a later release of runbook ({version}; this is {__version__})" if newer else ""
+    is_newer = release(version) > release(__version__)
+    return f"from a later release of runbook ({version}; this is {__version__})" if is_newer else ""

@@ -32,7 +32,7 @@ def record() -> None:
     A script that starts runbook by its absolute path or as a module may parse the commands, and gets the plain name.
     """
     global _start, _is_repeated
-    words = [*_sudo(), *_program()]
+    words = [*_sudo_words(), *_program_words()]
     _start = shlex.join(words)
     _is_repeated = os.isatty(1) or bool(one_file.standalone()) or words[0] == "sudo" or words[0].startswith("./")
 
@@ -56,10 +56,10 @@ def sudo_user() -> str:
 
 def without_sudo(command: str) -> str:
     """Return a `runbook` command for that user. It has the program's path, so :func:`typed` leaves it alone."""
-    words = _program()
+    words = _program_words()
     if words == [NAME]:
-        found = shutil.which(NAME)
-        words = [found] if found else [sys.executable, "-m", NAME]
+        path = shutil.which(NAME)
+        words = [path] if path else [sys.executable, "-m", NAME]
     return shlex.join(words) + command.removeprefix(NAME)
 
 
@@ -80,17 +80,17 @@ def in_prose(text: str) -> str:
     return _IN_PROSE.sub(lambda _: _start, text) if _is_repeated else text
 
 
-def _sudo() -> list[str]:
+def _sudo_words() -> list[str]:
     """Return sudo's words if it has started this command. A shell that it has started passes its variables on."""
     verb = "".join(sys.argv[1:2])
-    started = os.environ.get("SUDO_COMMAND")
-    has_started_other_program = started and verb not in started.split()
+    sudo_command = os.environ.get("SUDO_COMMAND")
+    has_started_other_program = sudo_command and verb not in sudo_command.split()
     if os.geteuid() or not os.environ.get("SUDO_USER") or has_started_other_program:
         return []
     return ["sudo", *(f"{name}={os.environ[name]}" for name in CARRIED if os.environ.get(name))]
 
 
-def _program() -> list[str]:
+def _program_words() -> list[str]:
     program = one_file.as_started() or sys.argv[0]
     if Path(program).name == "__main__.py":
         is_module = "-m" in sys.orig_argv and shutil.which(NAME) != str(Path(sys.executable).with_name(NAME))

@@ -38,12 +38,12 @@ def holder_of(known_hosts: Path) -> int | None:
     return None
 
 
-def enter(holder: int) -> None:
+def enter(holder_pid: int) -> None:
     """Move the calling thread, and the threads and processes that it starts later, into the holder's network."""
-    file = os.open(f"/proc/{holder}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+    fd = os.open(f"/proc/{holder_pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if ctypes.CDLL(None, use_errno=True).setns(file, _CLONE_NEWNET) < 0:  # os.setns needs Python 3.12
-            number = ctypes.get_errno()
-            raise OSError(number, f"enter the net namespace of process {holder}: {os.strerror(number)}")
+        if ctypes.CDLL(None, use_errno=True).setns(fd, _CLONE_NEWNET) < 0:  # os.setns needs Python 3.12
+            error_number = ctypes.get_errno()
+            raise OSError(error_number, f"enter the net namespace of process {holder_pid}: {os.strerror(error_number)}")
     finally:
-        os.close(file)
+        os.close(fd)

@@ -66,7 +66,7 @@ class Screen:
                 size = os.get_terminal_size(stream.fileno())
                 columns = size.columns or 80
                 lines = size.lines or lines
-        return cls(_number("COLUMNS") or columns, _number("LINES") or lines)
+        return cls(_number_from_environment("COLUMNS") or columns, _number_from_environment("LINES") or lines)
 
     @property
     def room(self) -> int:
@@ -94,10 +94,10 @@ class Screen:
             match = _MARK.match(words)
             mark = match[0] if match else ""
             margin = rest if rows else first
-            rows += self._filled(words, margin + indent, rest + indent + " " * len(mark))
+            rows += self._fill_rows(words, margin + indent, rest + indent + " " * len(mark))
         return rows
 
-    def _filled(self, words: str, first: str, rest: str) -> list[str]:
+    def _fill_rows(self, words: str, first: str, rest: str) -> list[str]:
         rows = [first]
         for number, (spaces, word) in enumerate(_WORD.findall(words)):
             if number and self.columns and len(rows[-1] + spaces + word) > min(self.columns, WIDEST):
@@ -114,16 +114,19 @@ class Screen:
         """Align the cells in columns, and return the lines of each row. The widest columns wrap until all fit."""
         cells = list(zip(*rows, strict=True))
         widths = [max(map(len, column)) for column in cells]
-        words = [_longest_word(column) for column in cells]
+        word_widths = [_longest_word(column) for column in cells]
         while self.columns and len(indent) + sum(widths) + 2 * (len(widths) - 1) > self.columns:
-            loose = [at for at, width in enumerate(widths) if width > words[at]]
-            if not loose:
+            shrinkable = [index for index, width in enumerate(widths) if width > word_widths[index]]
+            if not shrinkable:
                 break
-            widths[max(loose, key=widths.__getitem__)] -= 1
+            widths[max(shrinkable, key=widths.__getitem__)] -= 1
         return [self._row(row, widths, indent) for row in rows]
 
     def _row(self, row: Sequence[str], widths: Sequence[int], indent: str) -> list[str]:
-        parts = [[cell] if len(cell) <= w else Screen(w).wrapped(cell) for cell, w in zip(row, widths, strict=True)]
+        parts = [
+            [cell] if len(cell) <= width else Screen(width).wrapped(cell)
+            for cell, width in zip(row, widths, strict=True)
+        ]
         lines = itertools.zip_longest(*parts, fillvalue="")
         return [(indent + "  ".join(map(str.ljust, line, widths))).rstrip() for line in lines]
 
@@ -133,16 +136,16 @@ class Screen:
         A line feed in a host's name or a path is escaped, so that it cannot begin another command.
         """
         rows: list[str] = []
-        noted = False
+        follows_note = False
         for step in steps:
             if step.note:
                 rows += self.comment(step.note, indent)
-            elif noted:
+            elif follows_note:
                 rows.append("")  # the note above is not about this command
-            noted = bool(step.note)
+            follows_note = bool(step.note)
             if isinstance(step.command, pasting.Prose):
                 rows += self.comment(step.command, indent)
-                noted = True
+                follows_note = True
                 continue
             command = step.command if self is UNLIMITED else invocation.typed(step.command)
             if command:
@@ -182,7 +185,7 @@ def _longest_word(cells: Iterable[str]) -> int:
     return max((len(word) for cell in cells for _, word in _WORD.findall(cell)), default=0)
 
 
-def _number(variable: str) -> int:
+def _number_from_environment(variable: str) -> int:
     value = os.environ.get(variable, "")
     return int(value) if value.isdecimal() else 0
 

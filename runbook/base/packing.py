@@ -12,7 +12,7 @@ READABLE = ("gzip", "zstd", "xz", "bzip2", "tar", "zip")
 TAR = b"ustar"
 TAR_AT = 257
 _CHECKSUM = slice(148, 156)
-_STARTS = {
+_MAGIC_NUMBERS = {
     b"\x1f\x8b": "gzip",
     b"\x28\xb5\x2f\xfd": "zstd",
     # Skippable frames: pzstd begins with one, and the seekable format ends with one.
@@ -31,9 +31,9 @@ def packing(head: bytes) -> str:
         return ""
     if _is_tar_header(head):  # it begins with a name, which may look like another format
         return "tar"
-    found = next((name for start, name in _STARTS.items() if head.startswith(start)), "")
-    if found:
-        return found
+    format_name = next((name for magic, name in _MAGIC_NUMBERS.items() if head.startswith(magic)), "")
+    if format_name:
+        return format_name
     return "tar" if head.startswith(TAR, TAR_AT) else ""
 
 

@@ -51,7 +51,7 @@ def softened(text: str) -> str:
 
 def without_backticks(text: str) -> str:
     """Put the commands that a sentence mentions in quotes. In backticks, every shell would run them."""
-    return _CODE.sub(lambda code: _quoted_command(code[1]), text)
+    return _CODE.sub(lambda code: _quote_command(code[1]), text)
 
 
 def inert(row: str) -> str:
@@ -59,7 +59,7 @@ def inert(row: str) -> str:
     with_quoted_commands = without_backticks(row)
     if _INERT.fullmatch(f" {with_quoted_commands}"):
         return with_quoted_commands
-    return _quoted(row) or shlex.quote(row)
+    return _quote(row) or shlex.quote(row)
 
 
 def _between_dashes(aside: re.Match[str]) -> str:
@@ -67,12 +67,12 @@ def _between_dashes(aside: re.Match[str]) -> str:
     return f"{_DASH} {aside[1]} {_DASH}" if sentence_goes_on else f"{_DASH} {aside[1]}"
 
 
-def _quoted_command(command: str) -> str:
+def _quote_command(command: str) -> str:
     """Whoever copies the command out of the comment must get one that works."""
-    return _quoted(command) or f"sh -c {shlex.quote(command)}"
+    return _quote(command) or f"sh -c {shlex.quote(command)}"
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     """Return the text unchanged between quotes; "" if neither kind of quote can hold it."""
     if not _ACTIVE_IN_DOUBLE_QUOTES.search(text):
         return f'"{text}"'

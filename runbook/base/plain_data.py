@@ -15,7 +15,7 @@ from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 from runbook.base.untrusted import ParseError, shown
 
 _hints: Callable[[Any], dict[str, Any]] = functools.cache(get_type_hints)
-_LARGEST = 2**64
+_MAX_NUMBER = 2**64
 
 
 @dataclass(frozen=True)
@@ -37,26 +37,26 @@ class Form:
 
     def values(self, instance: Any) -> dict[str, Any]:
         """Return what is stored of an instance, by key."""
-        found = {key: getattr(instance, name) for key, name in self.names.items()}
+        stored = {key: getattr(instance, name) for key, name in self.names.items()}
         for key in self.when_set.split():
-            if found[key] == getattr(type(instance), self.names[key]):
-                del found[key]
-        return found
+            if stored[key] == getattr(type(instance), self.names[key]):
+                del stored[key]
+        return stored
 
 
 Forms = Mapping[type, Form]
 """Data that outlasts the process needs a form for each class. Without any, the keys are the fields' names."""
 
 
-def _form(kind: Any, forms: Forms | None) -> Form:
+def _form_of(kind: Any, forms: Forms | None) -> Form:
     if not forms:
-        return _mirror(kind)
+        return _default_form(kind)
     return forms[next((base for base in kind.__mro__ if base in forms), kind)]
 
 
 @functools.cache
-def _mirror(kind: Any) -> Form:
-    return Form(" ".join(one.name for one in fields(kind)))
+def _default_form(kind: Any) -> Form:
+    return Form(" ".join(class_field.name for class_field in fields(kind)))
 
 
 def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None = None) -> Any:
@@ -64,7 +64,7 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
     if isinstance(value, Enum):
         return value.value
     if is_dataclass(value):
-        value = _form(type(value), forms).values(value)
+        value = _form_of(type(value), forms).values(value)
     if isinstance(value, Mapping):
         return {str(key): to_plain(item, text, forms) for key, item in value.items()}
     if isinstance(value, tuple | list | frozenset):
@@ -78,57 +78,63 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
 def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms: Forms | None = None) -> Any:
     """Return the value as that type, and add the paths of keys that it lacks to ``unknown``. Raises ParseError."""
     origin = get_origin(kind)
-    inner = get_args(kind)
+    arguments = get_args(kind)
     if origin in (Union, UnionType):
-        return _one_of(inner, value, unknown, path, forms)
+        return _parse_union(arguments, value, unknown, path, forms)
     if is_dataclass(kind) and isinstance(value, dict):
-        return _instance(kind, value, unknown, path, forms)
+        return _parse_dataclass(kind, value, unknown, path, forms)
     if origin in (Mapping, dict) and isinstance(value, dict):
-        return {key: from_plain(inner[1], item, unknown, f"{path}.{key}", forms) for key, item in value.items()}
+        return {key: from_plain(arguments[1], item, unknown, f"{path}.{key}", forms) for key, item in value.items()}
     if origin in (tuple, frozenset) and isinstance(value, list):
-        has_fixed_length = origin is tuple and inner[-1] is not ...
-        kinds = inner if has_fixed_length else inner[:1] * len(value)
+        has_fixed_length = origin is tuple and arguments[-1] is not ...
+        kinds = arguments if has_fixed_length else arguments[:1] * len(value)
         if len(kinds) == len(value):
-            return origin(from_plain(kinds[at], item, unknown, f"{path}[{at}]", forms) for at, item in enumerate(value))
+            return origin(
+                from_plain(kinds[index], item, unknown, f"{path}[{index}]", forms) for index, item in enumerate(value)
+            )
     with contextlib.suppress(ValueError):
-        return _scalar(kind, value)
+        return _parse_scalar(kind, value)
     raise ParseError(f"{path or 'the document'} cannot be {shown(value)}")
 
 
-def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, forms: Forms | None) -> Any:
+def _parse_union(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, forms: Forms | None) -> Any:
     """Return the value as the type of a union that knows most of its keys."""
     if value is None and NoneType in kinds:
         return None
     errors = []
     fitting = []
     for kind in kinds:
-        left: list[str] = []
+        unknown_keys: list[str] = []
         try:
-            fitting.append((from_plain(kind, value, left, path, forms), left))
+            fitting.append((from_plain(kind, value, unknown_keys, path, forms), unknown_keys))
         except ParseError as error:
             errors.append(error)
     if not fitting:
         raise errors[0]
-    found, left = min(fitting, key=lambda one: len(one[1]))
-    unknown += left
-    return found
+    parsed, unknown_keys = min(fitting, key=lambda candidate: len(candidate[1]))
+    unknown += unknown_keys
+    return parsed
 
 
-def _instance(kind: Any, value: dict[str, Any], unknown: list[str], path: str, forms: Forms | None) -> Any:
+def _parse_dataclass(kind: Any, value: dict[str, Any], unknown: list[str], path: str, forms: Forms | None) -> Any:
     hints = _hints(kind)
-    names = _form(kind, forms).names
-    known = {}
-    required = {one.name for one in fields(kind) if one.default is MISSING and one.default_factory is MISSING}
+    names = _form_of(kind, forms).names
+    arguments = {}
+    required = {
+        class_field.name
+        for class_field in fields(kind)
+        if class_field.default is MISSING and class_field.default_factory is MISSING
+    }
     for key, name in names.items():
         if key in value:
-            known[name] = from_plain(hints[name], value[key], unknown, f"{path}.{key}", forms)
+            arguments[name] = from_plain(hints[name], value[key], unknown, f"{path}.{key}", forms)
         elif name in required:
             raise ParseError(f"{path}.{key} is missing")
     unknown += [f"{path}.{key}" for key in value if key not in names]
-    return kind(**known)
+    return kind(**arguments)
 
 
-def _scalar(kind: Any, value: Any) -> Any:
+def _parse_scalar(kind: Any, value: Any) -> Any:
     """Return the value as that type. Raises ValueError."""
     if get_origin(kind) is Literal and value in get_args(kind):
         return value
@@ -136,7 +142,7 @@ def _scalar(kind: Any, value: Any) -> Any:
         return kind(value)
     if kind in (Path, datetime) and isinstance(value, str):
         return Path(value) if kind is Path else datetime.fromisoformat(value)
-    if kind in (int, float) and type(value) in (int, kind) and abs(value) <= _LARGEST:
+    if kind in (int, float) and type(value) in (int, kind) and abs(value) <= _MAX_NUMBER:
         return value
     if kind in (str, bool, datetime) and type(value) is kind:
         return value

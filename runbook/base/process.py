@@ -22,13 +22,13 @@ from collections.abc import Callable, Iterator
 from queue import Empty, SimpleQueue
 from typing import Any, NoReturn
 
-_PENDING = 64
+_MAX_PENDING_WRITES = 64
 """Maximum number of the main thread's writes that wait for a reader; further ones are lost."""
 _patience: float | None = None
 """Seconds that the main thread waits for a reader. None: no limit, as in any other program."""
 _had_terminal = False
 """Whether standard input was a terminal at the start. After a hang-up, the system denies that it is one."""
-_LOOK = 0.2
+_HANGUP_POLL_INTERVAL = 0.2
 """Seconds between two looks for a hang-up while a question is open."""
 SIMPLE = {"…": "...", "→": "->", "✓": "+", "✗": "x", "•": "*", "·": ".", "●": "*", "○": "o", "▶": ">", "↶": "<"}
 SIMPLE |= {"─": "-", "═": "=", "▲": "^", "▼": "v", "−": "-", "–": "-", "µ": "u", "μ": "u"}
@@ -39,15 +39,17 @@ class OutputLost(OSError):
     """Standard output cannot be written: its disk is full, for example."""
 
 
-def _simpler(error: UnicodeError) -> tuple[str, int]:
+def _replace_unencodable(error: UnicodeError) -> tuple[str, int]:
     """Replace characters that cannot be encoded: symbols by ASCII, others by their number."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
-    found = error.object[error.start : error.end]
-    return "".join(SIMPLE.get(c) or c.encode("ascii", "backslashreplace").decode() for c in found), error.end
+    characters = error.object[error.start : error.end]
+    return "".join(
+        SIMPLE.get(char) or char.encode("ascii", "backslashreplace").decode() for char in characters
+    ), error.end
 
 
-codecs.register_error("runbook", _simpler)
+codecs.register_error("runbook", _replace_unencodable)
 
 
 def hold() -> None:
@@ -72,13 +74,13 @@ def hold() -> None:
                 sys.stdin = open(number, closefd=False, encoding="utf-8")  # noqa: SIM115
             continue
         encoding = stream.encoding if stream else "utf-8"
-        setattr(sys, name, io.TextIOWrapper(_Raw(number), encoding, "runbook", write_through=True))
+        setattr(sys, name, io.TextIOWrapper(_RawStream(number), encoding, "runbook", write_through=True))
 
 
 def reader_left() -> bool:
     """Return True if standard output has no reader any more."""
     raw = getattr(sys.stdout, "buffer", None)
-    return isinstance(raw, _Raw) and raw.reader_left
+    return isinstance(raw, _RawStream) and raw.reader_left
 
 
 def hurry(patience: float = 1.0) -> None:
@@ -108,13 +110,13 @@ def terminal_lost() -> bool:
     if signal.SIGHUP in signal.sigpending() or (_had_terminal and not os.isatty(0)):
         return True
     raw = getattr(sys.stderr, "buffer", None)
-    return isinstance(raw, _Raw) and raw.reader_left
+    return isinstance(raw, _RawStream) and raw.reader_left
 
 
 def read_answer() -> str | None:
     """Return a line of standard input; None if the terminal is lost before the line is complete."""
     while _had_terminal and not terminal_lost():
-        if select.select([0], [], [], _LOOK)[0]:
+        if select.select([0], [], [], _HANGUP_POLL_INTERVAL)[0]:
             break
     if terminal_lost():
         return None
@@ -128,26 +130,26 @@ def read_answer() -> str | None:
 _AT_EXIT: list[Callable[[], object]] = []
 
 
-def at_exit(act: Callable[[], object]) -> None:
-    """Call ``act`` when :func:`leave` ends the process. It must not block. The last one is called first."""
-    _AT_EXIT.append(act)
+def at_exit(hook: Callable[[], object]) -> None:
+    """Call ``hook`` when :func:`leave` ends the process. It must not block. The last one is called first."""
+    _AT_EXIT.append(hook)
 
 
 def _run_exit_hooks() -> None:
-    for act in reversed(_AT_EXIT):
+    for hook in reversed(_AT_EXIT):
         with contextlib.suppress(Exception):
-            act()
+            hook()
 
 
-def leave(said: object) -> NoReturn:
+def leave(exit_argument: object) -> NoReturn:
     """Exit at once with the code of a :class:`SystemExit`; 2 instead of 0 if the last output could not be written."""
-    code = said if isinstance(said, int) else int(said is not None)
+    code = exit_argument if isinstance(exit_argument, int) else int(exit_argument is not None)
     _run_exit_hooks()
     try:
         for stream in (sys.stdout, sys.stderr):
             stream.flush()
             raw = getattr(stream, "buffer", None)
-            if isinstance(raw, _Raw):
+            if isinstance(raw, _RawStream):
                 raw.settle(0.3)
     except (OSError, ValueError):
         code = code or 2
@@ -155,7 +157,7 @@ def leave(said: object) -> NoReturn:
         os._exit(code)
 
 
-class _Raw(io.RawIOBase):
+class _RawStream(io.RawIOBase):
     """A file descriptor. Raises OutputLost. Output that is not read, or not in time, is silently lost."""
 
     def __init__(self, number: int) -> None:
@@ -163,7 +165,7 @@ class _Raw(io.RawIOBase):
         self._is_terminal = os.isatty(number)
         self.reader_left = False
         """True once the pipe, connection or terminal has no reader any more."""
-        self._orders: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]] | None = None
+        self._writes: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]] | None = None
         self._late: SimpleQueue[OSError | None] | None = None
         """Receives the outcome of the last write that timed out."""
 
@@ -181,16 +183,16 @@ class _Raw(io.RawIOBase):
 
     def write(self, data: Any) -> int:
         """Write all the data."""
-        octets = bytes(data)
+        content = bytes(data)
         if _patience is None:
-            self._put(octets)
-        elif octets:
-            main = threading.current_thread() is threading.main_thread()
-            self._order(octets, _patience if main else None)
-        return len(octets)
+            self._write_all(content)
+        elif content:
+            is_main_thread = threading.current_thread() is threading.main_thread()
+            self._write_in_thread(content, _patience if is_main_thread else None)
+        return len(content)
 
-    def _put(self, octets: bytes) -> None:
-        rest = memoryview(octets)
+    def _write_all(self, data: bytes) -> None:
+        rest = memoryview(data)
         while rest and not self.reader_left:
             try:
                 rest = rest[os.write(self._number, rest) :]
@@ -207,16 +209,16 @@ class _Raw(io.RawIOBase):
                     return
                 raise OutputLost(error.errno, error.strerror) from error
 
-    def _order(self, octets: bytes, patience: float | None) -> None:
+    def _write_in_thread(self, data: bytes, patience: float | None) -> None:
         """Let another thread write the data, so that this thread can stop waiting."""
-        orders = self._orders
-        if orders is None:
-            orders = self._orders = SimpleQueue()
-            threading.Thread(target=self._work, args=(orders,), name="writer", daemon=True).start()
-        if patience is not None and orders.qsize() > _PENDING:
+        writes = self._writes
+        if writes is None:
+            writes = self._writes = SimpleQueue()
+            threading.Thread(target=self._work, args=(writes,), name="writer", daemon=True).start()
+        if patience is not None and writes.qsize() > _MAX_PENDING_WRITES:
             return
         done: SimpleQueue[OSError | None] = SimpleQueue()
-        orders.put((octets, done))
+        writes.put((data, done))
         is_behind = self._late and patience is not None
         try:
             error = done.get(timeout=0.0 if is_behind else patience)
@@ -233,16 +235,16 @@ class _Raw(io.RawIOBase):
             with contextlib.suppress(Empty):
                 self._late.get(timeout=patience)
 
-    def _work(self, orders: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]]) -> None:
+    def _work(self, writes: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]]) -> None:
         while True:
-            octets, done = orders.get()
-            failed: OSError | None = None
+            data, done = writes.get()
+            failure: OSError | None = None
             try:
-                self._put(octets)
+                self._write_all(data)
             except OSError as error:
-                failed = error
+                failure = error
             with contextlib.suppress(Exception):
-                done.put(failed)
+                done.put(failure)
 
 
 USUAL = (signal.SIGTERM, signal.SIGINT)
@@ -261,7 +263,7 @@ def set_parting_line(text: str) -> None:
 
 def _owns_process() -> bool:
     """Return False if the process belongs to another program."""
-    return isinstance(getattr(sys.stderr, "buffer", None), _Raw)
+    return isinstance(getattr(sys.stderr, "buffer", None), _RawStream)
 
 
 @contextlib.contextmanager
@@ -300,7 +302,7 @@ def _end_at_once(*_: object) -> NoReturn:
 def _hand_back_terminal() -> None:
     for stream in (sys.stdout, sys.stderr):
         raw = getattr(stream, "buffer", None)
-        if isinstance(raw, _Raw):
+        if isinstance(raw, _RawStream):
             raw.reader_left = True  # so that the live view does not draw over the last line
     _run_exit_hooks()
     reset = _USABLE_TERMINAL if os.isatty(2) and not os.environ.get("NO_COLOR") else ""

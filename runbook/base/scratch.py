@@ -22,7 +22,7 @@ from runbook.base.state_directory import PLAIN_COPY, remove_abandoned_copies
 RESERVE = 64 << 20
 """Bytes that must remain free on this machine's disk."""
 PROC = Path("/proc")
-_NAMED: set[Path] = set()
+_NAMED_FILES: set[Path] = set()
 ROOT = Path("/")
 _MEMORY_SHARE = 4
 """The file may take one of so many parts of the memory, because etcd may run on this machine."""
@@ -48,51 +48,51 @@ def spooled() -> IO[bytes]:
 
 
 @contextlib.contextmanager
-def held(size: int, private: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Path]]:
+def held(size: int, get_private_dir: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Path]]:
     """Yield a file for ``size`` bytes, and a path by which this process and its children can open it.
 
-    The path is valid until the block ends. ``private`` returns a directory that only this user can access. It is used
-    on a machine without ``/proc`` (a Mac), or if this process may not use ``/proc``: other processes then cannot open
-    an unnamed file, so the file has a name until the block ends. It is also removed if this process is killed. After a
-    power cut, the next command removes it.
+    The path is valid until the block ends. ``get_private_dir`` returns a directory that only this user can access.
+    It is used on a machine without ``/proc`` (a Mac), or if this process may not use ``/proc``: other processes then
+    cannot open an unnamed file, so the file has a name until the block ends. It is also removed if this process is
+    killed. After a power cut, the next command removes it.
 
     Raises:
         OSError: there is not enough room.
     """
-    mine = PROC / str(os.getpid())
-    if _children_may_look(mine):
+    proc_entry = PROC / str(os.getpid())
+    if _can_children_open(proc_entry):
         with room(size) as file:
-            yield file, mine / "fd" / str(file.fileno())
+            yield file, proc_entry / "fd" / str(file.fileno())
         return
-    own = private()
-    remove_abandoned_copies(own)
-    require_room(str(own), size)
-    with own_disk(str(own)):
-        named = tempfile.NamedTemporaryFile(dir=own, prefix=PLAIN_COPY, delete=False)  # noqa: SIM115 # closed below
+    private_dir = get_private_dir()
+    remove_abandoned_copies(private_dir)
+    require_room(str(private_dir), size)
+    with own_disk(str(private_dir)):
+        named = tempfile.NamedTemporaryFile(dir=private_dir, prefix=PLAIN_COPY, delete=False)  # noqa: SIM115 # closed below
     path = Path(named.name)
     with contextlib.ExitStack() as stack:
         stack.enter_context(named)
         stack.callback(path.unlink, missing_ok=True)
         fcntl.flock(named, fcntl.LOCK_EX)
         stack.enter_context(leftovers.remover(path))
-        _NAMED.add(path)
-        stack.callback(_NAMED.discard, path)
+        _NAMED_FILES.add(path)
+        stack.callback(_NAMED_FILES.discard, path)
         yield named.file, path
 
 
 def _remove_named() -> None:
     """A command may end within the block of :func:`held`, and its copies must be gone before it is."""
-    for path in list(_NAMED):
+    for path in list(_NAMED_FILES):
         path.unlink(missing_ok=True)
 
 
 process.at_exit(_remove_named)
 
 
-def _children_may_look(mine: Path) -> bool:
+def _can_children_open(proc_entry: Path) -> bool:
     """Return False if only root may use this process's ``/proc`` entry, as for a program with file capabilities."""
     try:
-        return mine.stat().st_uid == os.geteuid() and (mine / "fd").is_dir()
+        return proc_entry.stat().st_uid == os.geteuid() and (proc_entry / "fd").is_dir()
     except OSError:
         return False
 
@@ -112,8 +112,8 @@ def require_room(where: str, size: int) -> None:
         disk = os.statvfs(where)
     free = disk.f_bavail * disk.f_frsize
     if free < size + RESERVE:
-        has = f"{where} on this machine has only {free >> 20} MiB free, but {size + RESERVE >> 20} MiB are needed"
-        raise OSError(f"{has}: free some space there, or set TMPDIR to another directory")
+        shortage = f"{where} on this machine has only {free >> 20} MiB free, but {size + RESERVE >> 20} MiB are needed"
+        raise OSError(f"{shortage}: free some space there, or set TMPDIR to another directory")
 
 
 @contextlib.contextmanager
@@ -151,8 +151,8 @@ def _memory_limits() -> Iterator[int]:
     yield 1024 * int(available[1]) if available else 0
     for line in (ROOT / "proc/self/cgroup").read_text().splitlines():
         _, controller, path = line.split(":", 2)
-        own = Path(path.lstrip("/"))
+        cgroup = Path(path.lstrip("/"))
         name = "memory.limit_in_bytes" if controller else "memory.max"
-        for group in (own, *own.parents):
+        for group in (cgroup, *cgroup.parents):
             with contextlib.suppress(OSError, ValueError):  # no limit
                 yield int((ROOT / "sys/fs/cgroup" / controller / group / name).read_text())

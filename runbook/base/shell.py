@@ -24,18 +24,18 @@ class Script(str):
 
     def __new__(cls, name: str, text: str) -> Script:
         """Create a script with this name and text."""
-        made = super().__new__(cls, text)
-        made.name = name
-        return made
+        script = super().__new__(cls, text)
+        script.name = name
+        return script
 
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]  # str's own version returns only the text
         return self.name, str(self)
 
 
-def load(module: str, name: str, shown: str = "") -> Script:
+def load(module: str, name: str, display_name: str = "") -> Script:
     """Load the script from the file ``name``, in lower case, next to the module with this ``__file__``.
 
-    The comment lines at the top of the file are for readers and are not sent to hosts. ``shown`` is the name in
+    The comment lines at the top of the file are for readers and are not sent to hosts. ``display_name`` is the name in
     journals and previews, if different. Raises ValueError for a script without a command, which would always succeed.
     A script that calls the functions of ``must.sh`` or :data:`FUNCTIONS` begins with them.
     """
@@ -48,7 +48,7 @@ def load(module: str, name: str, shown: str = "") -> Script:
     for function in FUNCTIONS:
         if f"{function} " in body:
             functions += load(__file__, function)
-    return Script(shown or name, f"{functions}\n{body}")
+    return Script(display_name or name, f"{functions}\n{body}")
 
 
 def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[[str], Script]:
@@ -61,12 +61,12 @@ def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[
     names = [path.stem.upper() for path in folder.glob("[a-z]*.sh")]
     scripts = {name: Script(prefix + name, functions + load(module, name)) for name in names}
 
-    def named(name: str) -> Script:
+    def get_script(name: str) -> Script:
         if name not in scripts:
             raise AttributeError(f"there is no script {name}; create {folder / name.lower()}.sh")
         return scripts[name]
 
-    return named
+    return get_script
 
 
 SETTING = load(__file__, "setting")

@@ -40,21 +40,21 @@ def new_key(comment: str) -> tuple[bytes, bytes]:
 
 def sign(data: bytes, key: Key, namespace: str) -> bytes:
     """Return what `ssh-keygen -Y sign` writes."""
-    return _file(key.public_key().public_bytes_raw(), key.sign(message(data, namespace)), namespace)
+    return _signature_file(key.public_key().public_bytes_raw(), key.sign(message(data, namespace)), namespace)
 
 
 def message(data: bytes, namespace: str) -> bytes:
     """Return the bytes that the key signs."""
-    return _MAGIC + _strings(namespace.encode(), b"", b"sha512", hashlib.sha512(data).digest())
+    return _MAGIC + _encode_strings(namespace.encode(), b"", b"sha512", hashlib.sha512(data).digest())
 
 
 def parts(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
     """Return the raw public key and signature. Both are empty unless the file has exactly the form of :func:`sign`."""
-    blob = _unarmored(signature)
+    blob = _unarmor(signature)
     _, _, after_algorithm = blob.partition(_ALGORITHM)
     public = after_algorithm[4:36]  # 32 bytes, after their length
     raw = blob[-64:]
-    return (public, raw) if signature == _file(public, raw, namespace) else (b"", b"")
+    return (public, raw) if signature == _signature_file(public, raw, namespace) else (b"", b"")
 
 
 def public_keys(texts: Sequence[str]) -> list[PublicKey]:
@@ -79,77 +79,79 @@ def verifies(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
 
 def signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
     """Return the principal in this allowed-signers text who signed the data, or "". Raises Unavailable."""
-    blob = _unarmored(signature)
+    blob = _unarmor(signature)
     # OpenSSH ignores text after the signature, and accepts the version 0.
-    if signature != _armored(blob) or not blob.startswith(_MAGIC + _VERSION):
+    if signature != _armor(blob) or not blob.startswith(_MAGIC + _VERSION):
         return ""
-    principal, _ = _verified(data, signature, allowed, namespace)
+    principal, _ = _verify_with_keygen(data, signature, allowed, namespace)
     if not principal:
-        _check_keygen()
+        _require_working_keygen()
     return principal
 
 
 def fingerprint(key: Key) -> str:
     """Return what `ssh-keygen -l` prints for the key."""
-    return "SHA256:" + base64.b64encode(hashlib.sha256(_public(key)).digest()).decode().rstrip("=")
+    return "SHA256:" + base64.b64encode(hashlib.sha256(_public_blob(key)).digest()).decode().rstrip("=")
 
 
-def _verified(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> tuple[str, bytes]:
+def _verify_with_keygen(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> tuple[str, bytes]:
     """Return the principal or "", and ssh-keygen's last errors."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "signature").write_bytes(signature)
         Path(folder, "allowed").write_bytes(allowed)
-        both = ("-f", f"{folder}/allowed", "-s", f"{folder}/signature")
-        done = _keygen(b"", "find-principals", *both)
-        for principal in done.stdout.decode(errors="replace").splitlines():
-            done = _keygen(data, "verify", *both, "-n", namespace, "-I", principal)
-            if done.returncode == 0:
+        file_options = ("-f", f"{folder}/allowed", "-s", f"{folder}/signature")
+        result = _run_keygen(b"", "find-principals", *file_options)
+        for principal in result.stdout.decode(errors="replace").splitlines():
+            result = _run_keygen(data, "verify", *file_options, "-n", namespace, "-I", principal)
+            if result.returncode == 0:
                 return principal, b""
-    return "", done.stderr
+    return "", result.stderr
 
 
-def _check_keygen() -> None:
+def _require_working_keygen() -> None:
     """Raise Unavailable if ssh-keygen refuses a good signature. Its exit code does not tell a forgery from a fault."""
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     key = Ed25519PrivateKey.generate()
-    allowed = b"probe %s %s\n" % (_ALGORITHM, base64.b64encode(_public(key)))
-    principal, errors = _verified(b"", sign(b"", key, "probe"), allowed, "probe")
+    allowed = b"probe %s %s\n" % (_ALGORITHM, base64.b64encode(_public_blob(key)))
+    principal, errors = _verify_with_keygen(b"", sign(b"", key, "probe"), allowed, "probe")
     if not principal:
         why = errors.decode(errors="replace").strip().partition("\n")[0] or "it gives no reason"
         raise Unavailable(f"ssh-keygen cannot verify any signature here: {why}", reference="ssh-keygen-missing")
 
 
-def _keygen(data: bytes, *words: str) -> subprocess.CompletedProcess[bytes]:
+def _run_keygen(data: bytes, *arguments: str) -> subprocess.CompletedProcess[bytes]:
     try:
-        return subprocess.run(["ssh-keygen", "-Y", *words], input=data, capture_output=True, timeout=60, check=False)
+        return subprocess.run(
+            ["ssh-keygen", "-Y", *arguments], input=data, capture_output=True, timeout=60, check=False
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Unavailable(f"cannot run ssh-keygen: {error}", reference="ssh-keygen-missing") from error
 
 
-def _public(key: Key) -> bytes:
-    return _strings(_ALGORITHM, key.public_key().public_bytes_raw())
+def _public_blob(key: Key) -> bytes:
+    return _encode_strings(_ALGORITHM, key.public_key().public_bytes_raw())
 
 
-def _strings(*values: bytes) -> bytes:
+def _encode_strings(*values: bytes) -> bytes:
     return b"".join(len(value).to_bytes(4, "big") + value for value in values)
 
 
-def _file(public: bytes, raw: bytes, namespace: str) -> bytes:
-    fields = (_strings(_ALGORITHM, public), namespace.encode(), b"", b"sha512", _strings(_ALGORITHM, raw))
-    return _armored(_MAGIC + _VERSION + _strings(*fields))
+def _signature_file(public: bytes, raw: bytes, namespace: str) -> bytes:
+    fields = (_encode_strings(_ALGORITHM, public), namespace.encode(), b"", b"sha512", _encode_strings(_ALGORITHM, raw))
+    return _armor(_MAGIC + _VERSION + _encode_strings(*fields))
 
 
-def _unarmored(signature: bytes) -> bytes:
+def _unarmor(signature: bytes) -> bytes:
     try:
         return base64.b64decode(b"".join(signature.splitlines()[1:-1]))
     except ValueError:
         return b""
 
 
-def _armored(blob: bytes) -> bytes:
+def _armor(blob: bytes) -> bytes:
     text = base64.b64encode(blob)
-    lines = [text[at : at + 70] for at in range(0, len(text), 70)]
+    lines = [text[offset : offset + 70] for offset in range(0, len(text), 70)]
     return b"\n".join([b"-----BEGIN SSH SIGNATURE-----", *lines, b"-----END SSH SIGNATURE-----", b""])
 
 

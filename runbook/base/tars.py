@@ -10,9 +10,9 @@ from typing import IO, Any, cast
 DAMAGE = (tarfile.TarError, RecursionError, IndexError, OverflowError, ValueError)
 """What tarfile raises for a damaged archive, while it reads a header or an entry's content."""
 _PIECE = 1 << 20
-_HEADERS = 4 << 20
+_MAX_HEADER_BYTES = 4 << 20
 """The most bytes in the headers of one entry."""
-_GLOBAL_HEADERS = 4 << 10
+_MAX_GLOBAL_HEADER_CHARACTERS = 4 << 10
 """The most characters in all global headers. tarfile copies them for each later header."""
 
 
@@ -22,18 +22,18 @@ class Stream:
     def __init__(self, pieces: Iterable[bytes]) -> None:
         self._pieces = iter(pieces)
         self._waiting = bytearray()
-        self._at = 0
-        self._for_headers: int | None = None
+        self._position = 0
+        self._header_budget: int | None = None
         self.last_header = b""
 
     @contextlib.contextmanager
     def reading_headers(self) -> Iterator[None]:
         """Limit all reads together: tarfile keeps an entry's headers in memory, however long they claim to be."""
-        self._for_headers = _HEADERS
+        self._header_budget = _MAX_HEADER_BYTES
         try:
             yield
         finally:
-            self._for_headers = None
+            self._header_budget = None
 
     def peek(self, length: int) -> bytes:
         """Return the next bytes, and leave them to be read."""
@@ -43,29 +43,29 @@ class Stream:
 
     def read(self, length: int) -> bytes:
         """Return the next bytes. Raises ReadError beyond the limit on headers."""
-        if self._for_headers is None:
+        if self._header_budget is None:
             return self._take(length)
-        if not 0 <= length <= self._for_headers:
+        if not 0 <= length <= self._header_budget:
             raise tarfile.ReadError("the headers of an entry are too long")
-        self._for_headers -= length
+        self._header_budget -= length
         self.last_header = self._take(length)
         return self.last_header
 
     def _take(self, length: int) -> bytes:
         data = self.peek(length)
         del self._waiting[:length]
-        self._at += len(data)
+        self._position += len(data)
         return data
 
     def tell(self) -> int:
         """Return how many bytes were read or skipped."""
-        return self._at
+        return self._position
 
     def seek(self, offset: int) -> None:
         """Skip to this offset, or to the end. Raises ReadError for one that has passed."""
-        if offset < self._at:
+        if offset < self._position:
             raise tarfile.ReadError
-        while self._take(min(_PIECE, offset - self._at)):
+        while self._take(min(_PIECE, offset - self._position)):
             pass
 
     def __iter__(self) -> Iterator[bytes]:
@@ -75,7 +75,7 @@ class Stream:
 class _Entry(tarfile.TarInfo):
     def _proc_member(self, archive: tarfile.TarFile) -> Any:
         """Check before each header. The source of tarfile offers this method to subclasses."""
-        if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _GLOBAL_HEADERS:
+        if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _MAX_GLOBAL_HEADER_CHARACTERS:
             raise tarfile.ReadError("its global headers are too long")
         return super()._proc_member(archive)  # type: ignore[misc]
 

@@ -15,7 +15,7 @@ from runbook.base import process
 
 ASKING = threading.Event()
 """Set while a question is on the terminal. Nothing else may redraw it or read keys meanwhile."""
-_TURN = threading.Lock()
+_QUESTION_LOCK = threading.Lock()
 SETTLE = 0.3
 """Seconds for other threads to notice :data:`ASKING`."""
 WARNERS: list[Callable[[str], object]] = []
@@ -26,8 +26,8 @@ VIEW_PAUSERS: list[Callable[[], contextlib.AbstractContextManager[None]]] = []
 
 def is_terminal(stream: TextIO) -> bool:
     """Return True if the stream is a terminal that supports redrawing."""
-    dumb = os.environ.get("TERM", "") in ("", "dumb")
-    return stream.isatty() and not os.environ.get("NO_COLOR") and not dumb
+    is_dumb = os.environ.get("TERM", "") in ("", "dumb")
+    return stream.isatty() and not os.environ.get("NO_COLOR") and not is_dumb
 
 
 def has_keyboard() -> bool:
@@ -45,26 +45,26 @@ def tell(text: str) -> None:
 
 def warn(text: str) -> None:
     """Print a warning from any thread of any command, but not into an open question."""
-    with _TURN:
+    with _QUESTION_LOCK:
         for show in WARNERS[-1:]:
             show(f"warning: {text}")
 
 
 def ask(question: str, seconds: float) -> str:
     """Return a line that is typed; "" if nobody types one in time."""
-    return (_answer(question, seconds, echo=True) or b"").decode(errors="replace").strip()
+    return (_read_answer(question, seconds, echo=True) or b"").decode(errors="replace").strip()
 
 
 def ask_secret(question: str, seconds: float) -> bytes | None:
     """Return a line that is typed without echo; None if nobody types one in time."""
-    return _answer(question, seconds, echo=False)
+    return _read_answer(question, seconds, echo=False)
 
 
-def _answer(question: str, seconds: float, *, echo: bool) -> bytes | None:
+def _read_answer(question: str, seconds: float, *, echo: bool) -> bytes | None:
     if not has_keyboard():
         return None
     try:
-        with _others_paused(), _terminal() as fd, _whole_lines(fd, echo=echo):
+        with _others_paused(), _terminal() as fd, _line_mode(fd, echo=echo):
             os.write(fd, f"\n{question.rstrip()} ".encode())
             line = os.read(fd, 4096) if select.select([fd], [], [], seconds)[0] else b""
             if not (echo and line):
@@ -84,14 +84,14 @@ def reserved_for_question() -> Iterator[None]:
                 stack.enter_context(pause_view())
             with contextlib.suppress(OSError, termios.error):
                 fd = stack.enter_context(_terminal())
-                stack.enter_context(_whole_lines(fd, echo=True))
+                stack.enter_context(_line_mode(fd, echo=True))
                 os.write(fd, b"\n")
         yield
 
 
 @contextlib.contextmanager
 def _others_paused() -> Iterator[None]:
-    with _TURN:
+    with _QUESTION_LOCK:
         ASKING.set()
         try:
             time.sleep(SETTLE)
@@ -110,7 +110,7 @@ def _terminal() -> Iterator[int]:
 
 
 @contextlib.contextmanager
-def _whole_lines(fd: int, *, echo: bool) -> Iterator[None]:
+def _line_mode(fd: int, *, echo: bool) -> Iterator[None]:
     """Read whole lines. The terminal is restored also if Ctrl-C ends the process in another thread."""
     before = [termios.tcgetattr(fd)]
 

@@ -10,22 +10,22 @@ from datetime import UTC, datetime
 def printable(text: object) -> str:
     """Return one line without control characters, so that host output cannot control a terminal or break a table."""
     spaced = " ".join(str(text).split())
-    return "".join(c if c.isprintable() else "\ufffd" for c in spaced)
+    return "".join(char if char.isprintable() else "\ufffd" for char in spaced)
 
 
-def clipped(line: str, most: int) -> str:
+def clipped(line: str, max_length: int) -> str:
     """Cut a line after a word, so that it has at most so many characters."""
-    if len(line) <= most:
+    if len(line) <= max_length:
         return line
-    whole_words = line[: max(most - 1, 1)].rsplit(" ", 1)[0].rstrip(",;:")
-    return f"{whole_words[: most - 2]} …"
+    whole_words = line[: max(max_length - 1, 1)].rsplit(" ", 1)[0].rstrip(",;:")
+    return f"{whole_words[: max_length - 2]} …"
 
 
 def visible(text: str) -> str:
     """Keep the line breaks, and escape every other invisible character."""
     if text.replace("\n", "").isprintable():
         return text
-    return "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text)
+    return "".join(char if char.isprintable() or char == "\n" else ascii(char)[1:-1] for char in text)
 
 
 def as_json(document: object, indent: int | None = None) -> str:
@@ -33,7 +33,7 @@ def as_json(document: object, indent: int | None = None) -> str:
     text = json.dumps(document, indent=indent, ensure_ascii=False, default=str)
     if text.replace("\n", "").isprintable():
         return text
-    return "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
+    return "".join(char if char.isprintable() or char == "\n" else json.dumps(char)[1:-1] for char in text)
 
 
 def duration(seconds: float) -> str:
@@ -75,7 +75,7 @@ def columns(rows: Sequence[Sequence[str]], indent: str = "") -> list[str]:
 
 def listed(things: Iterable[object]) -> str:
     """Join things with commas, for a message."""
-    return ", ".join(str(t) for t in things)
+    return ", ".join(str(thing) for thing in things)
 
 
 def plural(count: int, noun: str, nouns: str = "") -> str:
@@ -90,9 +90,9 @@ def revisions(first: int, last: int) -> str:
     return f"revision {first}" if first == last else f"revisions {first} to {last}"
 
 
-def size(octets: int) -> str:
+def size(byte_count: int) -> str:
     """Format a number of bytes for people."""
-    value = float(octets)
+    value = float(byte_count)
     for unit in ("B", "KiB", "MiB"):
         if abs(round(value)) < 1024:
             return f"{value:.0f} {unit}"
@@ -100,27 +100,27 @@ def size(octets: int) -> str:
     return f"{value:.1f} GiB"
 
 
-def so_far(came: int, whole: int) -> str:
+def so_far(received: int, total: int) -> str:
     """Format progress in bytes, as ``3 of 12 MiB``, with the unit chosen by the total."""
     units = (("MiB", 2**20), ("KiB", 2**10))
-    unit, octets = next(((name, factor) for name, factor in units if whole >= factor), ("B", 1))
-    end = f"{whole / octets:.0f} {unit}"
-    return f"all {end}" if came >= whole else f"{came / octets:.0f} of {end}"
+    unit, unit_bytes = next(((name, factor) for name, factor in units if total >= factor), ("B", 1))
+    end = f"{total / unit_bytes:.0f} {unit}"
+    return f"all {end}" if received >= total else f"{received / unit_bytes:.0f} of {end}"
 
 
-def some(words: Sequence[str], most: int = 5, *, total: int = 0) -> str:
+def some(words: Sequence[str], limit: int = 5, *, total: int = 0) -> str:
     """Name the first few, and count the rest. ``total`` is their number if ``words`` has only some of them."""
-    rest = (total or len(words)) - len(words[:most])
-    return listed([*words[:most], f"and {rest} more"] if rest > 0 else words[:most])
+    rest = (total or len(words)) - len(words[:limit])
+    return listed([*words[:limit], f"and {rest} more"] if rest > 0 else words[:limit])
 
 
 def group_hosts_by_message(by_host: Iterable[tuple[str, str]]) -> list[str]:
     """Merge equal texts into one line, with all hosts that they apply to: ``m1, m2: …``."""
     hosts: dict[str, list[str]] = {}
-    for host, said in by_host:
-        hosts.setdefault(said, []).append(host)
+    for host, message in by_host:
+        hosts.setdefault(message, []).append(host)
     lines = []
-    for said, names in hosts.items():
+    for message, names in hosts.items():
         label = ", ".join(name for name in names if name)
-        lines.append(f"{label}: {said}" if label else said)
+        lines.append(f"{label}: {message}" if label else message)
     return lines

@@ -21,20 +21,20 @@ def readable(lines: list[str]) -> list[str]:
 
     If nothing else is left, return the routine entries: they show how far the program got.
     """
-    frames = {at for at, line in enumerate(lines) if _FRAME.fullmatch(line)}
+    frames = {index for index, line in enumerate(lines) if _FRAME.fullmatch(line)}
     kept = []
-    for at, line in enumerate(lines):
-        is_in_stack_trace = at in frames or at + 1 in frames  # a function precedes its file
+    for index, line in enumerate(lines):
+        is_in_stack_trace = index in frames or index + 1 in frames  # a function precedes its file
         if line.strip() and not is_in_stack_trace and not _GOROUTINE.fullmatch(line):
-            kept.append(_entry(line))
-    return [text for text, routine in kept if not routine] or [text for text, _ in kept]
+            kept.append(_parse_line(line))
+    return [text for text, is_routine in kept if not is_routine] or [text for text, _ in kept]
 
 
-def _entry(line: str) -> tuple[str, bool]:
+def _parse_line(line: str) -> tuple[str, bool]:
     """Return the line's text, and whether it is a routine log entry."""
-    found = _COLUMNS.match(line) or _JSON.match(line)
-    if not found:
+    match = _COLUMNS.match(line) or _JSON.match(line)
+    if not match:
         return line, False
     error = _ERROR.search(line)
-    text = f"{found['msg']}: {error[1]}" if error else found["msg"]
-    return text.replace('\\"', '"'), found["level"] in ("debug", "info")
+    text = f"{match['msg']}: {error[1]}" if error else match["msg"]
+    return text.replace('\\"', '"'), match["level"] in ("debug", "info")

@@ -40,10 +40,10 @@ def from_json(text: str, what: str) -> Any:
     """Parse one JSON document; ``what`` names the program in error messages."""
     try:
         return load(text)
-    except ValueError as e:
+    except ValueError as error:
         if CUT in text[-80:]:
             raise ParseError(f"{what}: the answer is too long: {text[text.rindex(CUT) :].strip()}") from None
-        raise ParseError(f"{what}: not JSON ({brief(e)}): {brief(text)}") from None
+        raise ParseError(f"{what}: not JSON ({brief(error)}): {brief(text)}") from None
 
 
 def load(text: str | bytes) -> Any:
@@ -57,9 +57,9 @@ def load(text: str | bytes) -> Any:
         raise ValueError("nested too deep") from None
 
 
-def whole(text: str, most: int = 19) -> int | None:
-    """Return the number if the text is 1 to ``most`` ASCII digits, else None. No file size has more than 19 digits."""
-    return int(text) if 0 < len(text) <= most and text.isascii() and text.isdecimal() else None
+def whole(text: str, max_digits: int = 19) -> int | None:
+    """Return the number if the text is 1 to ``max_digits`` ASCII digits, else None. No file size has more than 19."""
+    return int(text) if 0 < len(text) <= max_digits and text.isascii() and text.isdecimal() else None
 
 
 def from_yaml(text: str) -> Any:
@@ -72,14 +72,14 @@ def from_yaml(text: str) -> Any:
         raise ParseError(f"the YAML is too long: more than {MANIFEST} characters")
     loader = _loader()
     try:
-        _measure(text, loader)
+        _require_bounded(text, loader)
         reader = loader(text)
         try:
             return reader.get_data()
         finally:
             reader.dispose()
-    except (yaml.YAMLError, RecursionError) as e:
-        raise ParseError(f"not YAML: {brief(e)}") from None
+    except (yaml.YAMLError, RecursionError) as error:
+        raise ParseError(f"not YAML: {brief(error)}") from None
 
 
 def syntax_error(text: str) -> str:
@@ -124,7 +124,7 @@ class _Extent:
         self.characters += child.characters
 
 
-def _measure(text: str, loader: Any) -> None:
+def _require_bounded(text: str, loader: Any) -> None:
     """Raise ParseError if the first document is too deep, too large, or contains itself."""
     anchors: dict[str, _Extent] = {}
     open_collections = [_Extent()]
@@ -141,7 +141,7 @@ def _measure(text: str, loader: Any) -> None:
             node = open_collections.pop()
             node.depth += 1
         elif isinstance(event, yaml.ScalarEvent):
-            _readable(event)
+            _require_supported(event)
             node = _Extent(values=1, characters=len(event.value), anchor=event.anchor)
             values += 1
             characters += node.characters
@@ -168,7 +168,7 @@ def _require_within_limits(depth: int, values: int, characters: int) -> None:
         raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
 
 
-def _readable(scalar: Any) -> None:
+def _require_supported(scalar: Any) -> None:
     """Reject merge keys (`<<`) and type tags: the kubelet applies them, and this parser does not."""
     if scalar.value == "<<" and not scalar.style:
         raise ParseError("unsupported YAML: a merge key (<<)")
@@ -182,11 +182,11 @@ def brief(thing: object, limit: int = 120) -> str:
     return line if len(line) <= limit else line[: limit - 1] + "…"
 
 
-def cut(text: str, most: int = 4000) -> str:
+def cut(text: str, max_length: int = 4000) -> str:
     """Cut out the middle of a long text, for messages that quote another program."""
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
-    return f"{text[: most // 2]} […] {text[-most // 2 :]}"
+    return f"{text[: max_length // 2]} […] {text[-max_length // 2 :]}"
 
 
 def one_line(text: str) -> str:
@@ -219,7 +219,7 @@ class Untrusted:
         return self._get(key) is not None
 
     def __iter__(self) -> Iterator[str]:
-        return (k for k in self._value if isinstance(k, str))
+        return (key for key in self._value if isinstance(key, str))
 
     def text(self, key: str, default: str | None = None) -> str:
         """Return a string. If it is missing or null, return the default; without a default, raise ParseError."""
@@ -257,15 +257,15 @@ class Untrusted:
 
     def children(self, key: str) -> list[Untrusted]:
         """Return a list of objects; empty if missing or null, as in Go's JSON."""
-        return [Untrusted(v, f"{self.path}.{key}[{i}]") for i, v in enumerate(self._list(key))]
+        return [Untrusted(item, f"{self.path}.{key}[{index}]") for index, item in enumerate(self._list(key))]
 
     def texts(self, key: str) -> tuple[str, ...]:
         """Return a list of strings; empty if missing or null."""
-        found = self._list(key)
-        for i, v in enumerate(found):
-            if not isinstance(v, str):
-                raise ParseError(f"{self.path}.{key}[{i}]: expected a string, found {shown(v)}")
-        return tuple(found)
+        items = self._list(key)
+        for index, item in enumerate(items):
+            if not isinstance(item, str):
+                raise ParseError(f"{self.path}.{key}[{index}]: expected a string, found {shown(item)}")
+        return tuple(items)
 
     def _list(self, key: str) -> list[Any]:
         value = self._get(key)

@@ -36,7 +36,7 @@ def edited(text: str, change: Callable[[Any], object]) -> str:
     change(new)
     if new == old:
         return text
-    for write in (_spliced, _anew):
+    for write in (_write_spliced, _write_anew):
         with contextlib.suppress(ParseError, yaml.YAMLError, KeyError):
             # Only Python's parser counts positions in characters, and it takes no tab for a space.
             root = next(yaml.compose_all(text.replace("\t", " "), yaml.SafeLoader))
@@ -69,25 +69,25 @@ def _entries(node: Node, old: Any, new: Any) -> list[_Entry]:
         pairs = {key.value: (key, value) for key, value in node.value}
         kept = [_Entry(name, new[name], old[name], value, key) for name, (key, value) in pairs.items() if name in new]
         return kept + [_Entry(name, value) for name, value in new.items() if name not in old]
-    found = [_Entry(None, value) for value in new]
-    matcher = SequenceMatcher(None, [repr(one) for one in old], [repr(one) for one in new], autojunk=False)
+    entries = [_Entry(None, value) for value in new]
+    matcher = SequenceMatcher(None, [repr(item) for item in old], [repr(item) for item in new], autojunk=False)
     for _, old_start, old_end, new_start, new_end in matcher.get_opcodes():
-        for was, at in zip(range(old_start, old_end), range(new_start, new_end), strict=False):
-            found[at] = _Entry(None, new[at], old[was], node.value[was])
-    return found
+        for old_index, new_index in zip(range(old_start, old_end), range(new_start, new_end), strict=False):
+            entries[new_index] = _Entry(None, new[new_index], old[old_index], node.value[old_index])
+    return entries
 
 
-def _continues(old: Any, new: Any) -> bool:
+def _is_same_collection_type(old: Any, new: Any) -> bool:
     return isinstance(new, dict | list) and type(old) is type(new)
 
 
-def _spliced(text: str, root: Node, old: Any, new: Any) -> str:
-    return _applied(text, 0, len(text), _splices(text, root, old, new, in_flow=False))
+def _write_spliced(text: str, root: Node, old: Any, new: Any) -> str:
+    return _apply_splices(text, 0, len(text), _splices(text, root, old, new, in_flow=False))
 
 
-def _applied(text: str, start: int, end: int, splices: Iterator[_Splice]) -> str:
+def _apply_splices(text: str, start: int, end: int, splices: Iterator[_Splice]) -> str:
     parts = []
-    for splice in sorted(splices, key=lambda one: (one.start, one.end)):
+    for splice in sorted(splices, key=lambda splice: (splice.start, splice.end)):
         parts += [text[start : splice.start], splice.text]
         start = splice.end
     return "".join([*parts, text[start:end]])
@@ -96,32 +96,34 @@ def _applied(text: str, start: int, end: int, splices: Iterator[_Splice]) -> str
 def _splices(text: str, node: Any, old: Any, new: Any, *, in_flow: bool) -> Iterator[_Splice]:
     if old == new:
         return
-    if not _continues(old, new):
-        yield _Splice(node.start_mark.index, _end(node), _written(new, getattr(node, "style", None), in_flow=in_flow))
+    if not _is_same_collection_type(old, new):
+        yield _Splice(
+            node.start_mark.index, _end(node), _format_value(new, getattr(node, "style", None), in_flow=in_flow)
+        )
         return
     entries = _entries(node, old, new)
     same_items = len(entries) == len(node.value) and all(entry.node for entry in entries)
     if node.flow_style and not same_items:
         opens, closes = "{}" if isinstance(new, dict) else "[]"
-        items = ", ".join(_in_flow(text, entry) for entry in entries)
+        items = ", ".join(_format_flow_entry(text, entry) for entry in entries)
         yield _Splice(node.start_mark.index, _end(node), f"{opens}{items}{closes}")
         return
     for entry in entries:
         if entry.node:
             yield from _splices(text, entry.node, entry.old, entry.new, in_flow=bool(node.flow_style))
     if not same_items:
-        yield from _in_block(text, node, entries)
+        yield from _block_splices(text, node, entries)
 
 
-def _in_flow(text: str, entry: _Entry) -> str:
+def _format_flow_entry(text: str, entry: _Entry) -> str:
     if entry.node is None:
-        value = _written(entry.new, in_flow=True)
-        return value if entry.key is None else f"{_written(entry.key, in_flow=True)}: {value}"
+        value = _format_value(entry.new, in_flow=True)
+        return value if entry.key is None else f"{_format_value(entry.key, in_flow=True)}: {value}"
     splices = _splices(text, entry.node, entry.old, entry.new, in_flow=True)
-    return _applied(text, (entry.key_node or entry.node).start_mark.index, _end(entry.node), splices)
+    return _apply_splices(text, (entry.key_node or entry.node).start_mark.index, _end(entry.node), splices)
 
 
-def _in_block(text: str, node: Node, entries: list[_Entry]) -> Iterator[_Splice]:
+def _block_splices(text: str, node: Node, entries: list[_Entry]) -> Iterator[_Splice]:
     """Remove the lines of the items that go, and give each new item a line."""
     items = node.value if isinstance(node, MappingNode) else [(item, item) for item in node.value]
     kept = {entry.node for entry in entries}
@@ -129,17 +131,17 @@ def _in_block(text: str, node: Node, entries: list[_Entry]) -> Iterator[_Splice]
         if value not in kept:
             yield _Splice(_line_start(text, first), _line_end(text, value), "")
     first = items[0][0]
-    at = _line_start(text, first)
-    lead = " " * first.start_mark.column if isinstance(node, MappingNode) else text[at : first.start_mark.index]
+    position = _line_start(text, first)
+    lead = " " * first.start_mark.column if isinstance(node, MappingNode) else text[position : first.start_mark.index]
     newline = "\r\n" if "\r\n" in text else "\n"
     for entry in entries:
         if entry.node:
-            at = _line_end(text, entry.node)
+            position = _line_end(text, entry.node)
             continue
-        key = "" if entry.key is None else f"{_written(entry.key)}: "
-        line = f"{lead}{key}{_written(entry.new)}"
-        follows_unended_line = at == len(text) and not text.endswith("\n")
-        yield _Splice(at, at, newline + line if follows_unended_line else line + newline)
+        key = "" if entry.key is None else f"{_format_value(entry.key)}: "
+        line = f"{lead}{key}{_format_value(entry.new)}"
+        follows_unended_line = position == len(text) and not text.endswith("\n")
+        yield _Splice(position, position, newline + line if follows_unended_line else line + newline)
 
 
 def _end(node: Any) -> int:
@@ -154,8 +156,8 @@ def _line_start(text: str, node: Node) -> int:
 
 
 def _line_end(text: str, node: Node) -> int:
-    found = text.find("\n", _end(node) - 1)
-    return len(text) if found < 0 else found + 1
+    newline_at = text.find("\n", _end(node) - 1)
+    return len(text) if newline_at < 0 else newline_at + 1
 
 
 def _is_plain(value: str) -> bool:
@@ -165,7 +167,7 @@ def _is_plain(value: str) -> bool:
     return value.lower() not in _BOOLEANS_OF_GO and bool(yaml.safe_load(value) == value)
 
 
-def _written(value: Any, style: str | None = None, *, in_flow: bool = False) -> str:
+def _format_value(value: Any, style: str | None = None, *, in_flow: bool = False) -> str:
     """Return a value on one line. Within brackets it is JSON, because the whole file may have to be."""
     if isinstance(value, str) and style == "'" and value.isprintable():
         return "'" + value.replace("'", "''") + "'"
@@ -174,18 +176,23 @@ def _written(value: Any, style: str | None = None, *, in_flow: bool = False) -> 
     return json.dumps(value, ensure_ascii=False)
 
 
-def _anew(text: str, root: Node, old: Any, new: Any) -> str:
-    written: str = yaml.serialize(_node(root, old, new), Dumper=yaml.SafeDumper, width=1 << 20, allow_unicode=True)
+def _write_anew(text: str, root: Node, old: Any, new: Any) -> str:
+    written: str = yaml.serialize(
+        _build_node(root, old, new), Dumper=yaml.SafeDumper, width=1 << 20, allow_unicode=True
+    )
     return written + text[root.end_mark.index :]
 
 
-def _node(node: Node | None, old: Any, new: Any) -> Node:
+def _build_node(node: Node | None, old: Any, new: Any) -> Node:
     if isinstance(node, ScalarNode) and old == new:
         return ScalarNode(node.tag, new or node.value, style=node.style)
-    if node is None or not _continues(old, new):
-        return cast(Node, yaml.compose(_written(new), yaml.SafeLoader))
+    if node is None or not _is_same_collection_type(old, new):
+        return cast(Node, yaml.compose(_format_value(new), yaml.SafeLoader))
     entries = _entries(node, old, new)
     if isinstance(new, list):
-        return SequenceNode(node.tag, [_node(one.node, one.old, one.new) for one in entries])
-    pairs = [(_node(one.key_node, one.key, one.key), _node(one.node, one.old, one.new)) for one in entries]
+        return SequenceNode(node.tag, [_build_node(entry.node, entry.old, entry.new) for entry in entries])
+    pairs = [
+        (_build_node(entry.key_node, entry.key, entry.key), _build_node(entry.node, entry.old, entry.new))
+        for entry in entries
+    ]
     return MappingNode(node.tag, pairs)

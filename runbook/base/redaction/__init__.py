@@ -31,7 +31,7 @@ _FORGED = re.compile(f"[{''.join(_SHIELDS)}]")
 
 def redact(text: str) -> str:
     """Mask private keys, tokens and passwords, as far as their form or name identifies them."""
-    return _masked(text, Counter())
+    return _mask(text, Counter())
 
 
 def masked(text: str) -> tuple[str, Counter[str]]:
@@ -39,16 +39,16 @@ def masked(text: str) -> tuple[str, Counter[str]]:
 
     Colours and DOS line ends are removed first: they could separate a name from its secret.
     """
-    found: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     plain = _COLOURS.sub("", text.replace("\r\n", "\n")) if "\r" in text or "\x1b" in text else text
-    return only_text(_masked(plain, found), found), found
+    return only_text(_mask(plain, counts), counts), counts
 
 
-def _masked(text: str, found: Counter[str]) -> str:
+def _mask(text: str, counts: Counter[str]) -> str:
     shielded = _FORGED.sub("\ufffd", text)
     for shield, phrase in _SHIELDS.items():
         shielded = shielded.replace(phrase, shield)
-    hidden = by_line(without_inner_lines(by_form(shielded, found), found), found)
+    hidden = by_line(without_inner_lines(by_form(shielded, counts), counts), counts)
     for shield, phrase in _SHIELDS.items():
         hidden = hidden.replace(shield, phrase)
     return hidden

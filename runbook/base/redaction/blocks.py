@@ -57,7 +57,7 @@ _FLOW_BEGIN = r"""{}\\*["']?[ \t]*:[ \t]*"""
 _FLOW_PAIR = rf"""{_FLOW_BEGIN.format("name")}\\*["']?(?P<n>[\w.-]+)\\*["']?[ \t]*,[ \t]*{_FLOW_KEY.format("value")}"""
 _FLOW = rf"(?P<pre>{_FLOW_PAIR}){_FLOW_VALUE}"
 _FLOW_BACK = rf"""(?P<pre>{_FLOW_BEGIN.format("value")}){_FLOW_VALUE}(?P<post>[ \t]*,[ \t]*{_FLOW_NAME})?"""
-_KNOWN = re.compile(
+_HARMLESS_VARIABLE = re.compile(
     r"(?:ETCD_[A-Z_]+|GO[A-Z]+|(?:HTTPS?|NO|https?|no)_(?:PROXY|proxy)|(?:NODE|POD|HOST)_?[A-Z]+|TZ|LANG|LC_ALL|PATH)"
 )
 """Environment variables with values that are not secret; all others are masked."""
@@ -66,64 +66,68 @@ FAR = 40
 _NOT_TEXT = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\ufffd]")
 
 
-def by_line(text: str, found: Found) -> str:
+def by_line(text: str, counts: Found) -> str:
     """Mask secrets that a name or a position identifies, line by line."""
-    return "\n".join(_Lines(text.split("\n"), found).all())
+    return "\n".join(_LineMasker(text.split("\n"), counts).all())
 
 
-def only_text(text: str, found: Found) -> str:
+def only_text(text: str, counts: Found) -> str:
     """Replace binary lines, such as pieces of a database, with a note."""
-    return "\n".join(_readable(line, found) for line in text.split("\n"))
+    return "\n".join(_replace_if_binary(line, counts) for line in text.split("\n"))
 
 
-def _readable(line: str, found: Found) -> str:
+def _replace_if_binary(line: str, counts: Found) -> str:
     if line.isprintable():
         return line
-    odd = _NOT_TEXT.findall(line)
-    if len(odd) <= min(8, len(line) / 10):
+    unprintable = _NOT_TEXT.findall(line)
+    if len(unprintable) <= min(8, len(line) / 10):
         return line
-    found["not text"] += 1
-    return f"{MASK} (a line that is not text: {len(line)} characters, {len(odd)} of them not printable)"
+    counts["not text"] += 1
+    return f"{MASK} (a line that is not text: {len(line)} characters, {len(unprintable)} of them not printable)"
 
 
-class _Lines:
+class _LineMasker:
     """The pass over the lines.
 
     ``inside`` is set within a value: how to treat its lines, and the column beyond which they are indented.
     """
 
-    def __init__(self, lines: Sequence[str], found: Found) -> None:
+    def __init__(self, lines: Sequence[str], counts: Found) -> None:
         self.lines = lines
-        self.found = found
+        self.found = counts
         self.out: list[str] = []
         self.inside: tuple[str, int] | None = None
         self.next_item = False
 
     def all(self) -> list[str]:
-        for at, line in enumerate(self.lines):
-            if self.inside and self._within(line, *self.inside):
+        for index, line in enumerate(self.lines):
+            if self.inside and self._continue_value(line, *self.inside):
                 continue
-            low = line.lower()
-            if self.next_item or any(hint in low for hint in HINTS):
-                line = self._inline(self._placed(at, line), low)
+            lowered = line.lower()
+            if self.next_item or any(hint in lowered for hint in HINTS):
+                line = self._mask_inline(self._mask_by_position(index, line), lowered)
             self.out.append(line)
         return self.out
 
-    def _inline(self, line: str, low: str) -> str:
+    def _mask_inline(self, line: str, lowered: str) -> str:
         for form in LINE_FORMS:
-            line = form.sub(line, low, self.found)
-        if "value" in low and "name" in low:
-            line = re.sub(_FLOW, lambda m: self._flow(m, ""), line)
-            line = re.sub(_FLOW_BACK, lambda m: self._flow(m, m["post"]) if m["post"] else m[0], line)
+            line = form.sub(line, lowered, self.found)
+        if "value" in lowered and "name" in lowered:
+            line = re.sub(_FLOW, lambda match: self._mask_flow_value(match, ""), line)
+            line = re.sub(
+                _FLOW_BACK,
+                lambda match: self._mask_flow_value(match, match["post"]) if match["post"] else match[0],
+                line,
+            )
         return line
 
-    def _flow(self, match: re.Match[str], post: str) -> str:
-        if _known(match["n"]) or harmless(match["v"]):
+    def _mask_flow_value(self, match: re.Match[str], post: str) -> str:
+        if _is_harmless_variable(match["n"]) or harmless(match["v"]):
             return match[0]
         self.found["environment value"] += 1
         return f"{match['pre']}{hidden(match['v'])}{post}"
 
-    def _within(self, line: str, how: str, column: int) -> bool:
+    def _continue_value(self, line: str, how: str, column: int) -> bool:
         """Return True if the line belongs to the value that began above; it is then already processed."""
         if not line.strip():
             self.out.append(line)
@@ -145,13 +149,13 @@ class _Lines:
             self.inside = "block", column
         return True
 
-    def _go_on(self, value: str, column: int) -> None:
+    def _expect_continuation(self, value: str, column: int) -> None:
         """Remember that a value masked on its own line may continue below."""
         if not _WHOLE.fullmatch(value):
             how = "block" if _SCALAR.fullmatch(value) else "rest"
             self.inside = how, column
 
-    def _placed(self, at: int, line: str) -> str:
+    def _mask_by_position(self, index: int, line: str) -> str:
         """Return the line, masked if its position shows that it contains or begins a secret."""
         if self.next_item:
             self.next_item = False
@@ -159,16 +163,16 @@ class _Lines:
                 self.found["option"] += 1
                 return f"{item[1]}{hidden(item[2])}"
         if data := _DATA.fullmatch(line):
-            return self._data(data, line)
-        if (value := _VALUE.fullmatch(line)) and (name := self._name(at, len(value[1]))):
-            return self._environment(value, name, line)
+            return self._mask_data(data, line)
+        if (value := _VALUE.fullmatch(line)) and (name := self._find_sibling_name(index, len(value[1]))):
+            return self._mask_environment_value(value, name, line)
         if re.fullmatch(_OPTION, line):
             self.next_item = True
         if named := re.fullmatch(_NAMED, line):
-            return self._named(at, named, line)
+            return self._mask_named_value(index, named, line)
         return line
 
-    def _data(self, data: re.Match[str], line: str) -> str:
+    def _mask_data(self, data: re.Match[str], line: str) -> str:
         if not data[4].strip():
             self.inside = "data", len(data[1])
             return line
@@ -177,55 +181,55 @@ class _Lines:
             return f"{line[: data.start(4)]}{MASK}}}"
         return line
 
-    def _environment(self, value: re.Match[str], name: str, line: str) -> str:
-        if _known(name) or harmless(value[4]):
+    def _mask_environment_value(self, value: re.Match[str], name: str, line: str) -> str:
+        if _is_harmless_variable(name) or harmless(value[4]):
             return line
         self.found["environment value"] += 1
-        self._go_on(value[4], len(value[1]))
+        self._expect_continuation(value[4], len(value[1]))
         return f"{value[1]}{value[2]}{hidden(value[4])}{value[5]}"
 
-    def _name(self, at: int, column: int) -> str:
+    def _find_sibling_name(self, index: int, column: int) -> str:
         """Return the ``name`` that belongs to a ``value`` in the same list item, or ""."""
-        up = () if _item(self.lines[at]) else range(at - 1, max(-1, at - FAR), -1)
-        for steps in (up, range(at + 1, min(len(self.lines), at + FAR))):
-            for i in steps:
-                line = self.lines[i]
-                own = _column(self.lines[i])
-                head = _item(line) and own <= column
-                if line.strip() and (own < column or (head and i > at)):
+        upwards = () if _is_list_item(self.lines[index]) else range(index - 1, max(-1, index - FAR), -1)
+        for direction in (upwards, range(index + 1, min(len(self.lines), index + FAR))):
+            for other in direction:
+                line = self.lines[other]
+                key_column = _column(self.lines[other])
+                begins_item = _is_list_item(line) and key_column <= column
+                if line.strip() and (key_column < column or (begins_item and other > index)):
                     break
                 sibling = _SIBLING.match(line)
-                if sibling and own == column and sibling[2] == "name":
+                if sibling and key_column == column and sibling[2] == "name":
                     return sibling[3] or "?"
-                if sibling and own == column and sibling[2] == "value":
+                if sibling and key_column == column and sibling[2] == "value":
                     break
-                if head:
+                if begins_item:
                     break
         return ""
 
-    def _named(self, at: int, named: re.Match[str], line: str) -> str:
+    def _mask_named_value(self, index: int, named: re.Match[str], line: str) -> str:
         rest = named[3]
         column = len(named[1])
-        if _SCALAR.fullmatch(rest) or (not rest.strip() and self._continues(at, column)):
+        if _SCALAR.fullmatch(rest) or (not rest.strip() and self._continues(index, column)):
             self.found["named value"] += 1
             self.inside = "scalar", column
             return line
         if harmless(rest) or rest[0] in "{[":
             return line
         self.found["named value"] += 1
-        if whole := _WHOLE.fullmatch(rest):
-            return f"{named[1]}{named[2]}{hidden(whole[1])}{whole[2]}"
+        if quoted := _WHOLE.fullmatch(rest):
+            return f"{named[1]}{named[2]}{hidden(quoted[1])}{quoted[2]}"
         self.inside = "rest", column
         return f"{named[1]}{named[2]}{MASK}"
 
-    def _continues(self, at: int, column: int) -> bool:
+    def _continues(self, index: int, column: int) -> bool:
         """Return True if a key without a value on its line has a text on the lines below."""
-        below = next((line for line in self.lines[at + 1 : at + 4] if line.strip()), "")
+        below = next((line for line in self.lines[index + 1 : index + 4] if line.strip()), "")
         return _indent(below) > column and not _INNER.match(below)
 
 
-def _known(name: str) -> bool:
-    return _KNOWN.fullmatch(name) is not None and not NAMED.search(name)
+def _is_harmless_variable(name: str) -> bool:
+    return _HARMLESS_VARIABLE.fullmatch(name) is not None and not NAMED.search(name)
 
 
 def _indent(line: str) -> int:
@@ -238,5 +242,5 @@ def _column(line: str) -> int:
     return len(begun[0]) if begun else 0
 
 
-def _item(line: str) -> bool:
+def _is_list_item(line: str) -> bool:
     return line.lstrip().startswith("- ")

@@ -60,26 +60,26 @@ class Form:
     pattern: str
     hide: Callable[[re.Match[str]], str | None] = lambda m: f"{m[1]}{MASK}"
 
-    def sub(self, text: str, low: str, found: Found) -> str:
-        """Mask all matches; ``low`` is the text in lower case."""
-        if self.hints and not any(hint in low for hint in self.hints):
+    def sub(self, text: str, lowered: str, counts: Found) -> str:
+        """Mask all matches; ``lowered`` is the text in lower case."""
+        if self.hints and not any(hint in lowered for hint in self.hints):
             return text
 
         def replace(match: re.Match[str]) -> str:
-            instead = self.hide(match)
-            if instead is None:
+            replacement = self.hide(match)
+            if replacement is None:
                 return match[0]
-            found[self.kind] += 1
-            return instead
+            counts[self.kind] += 1
+            return replacement
 
         return re.compile(self.pattern).sub(replace, text)  # compiled on first use, then cached by re
 
 
-def _value(match: re.Match[str]) -> str | None:
+def _mask_value(match: re.Match[str]) -> str | None:
     return None if harmless(match["v"]) else f"{match[1]}{hidden(match['v'])}"
 
 
-def _encoded_key(match: re.Match[str]) -> str | None:
+def _mask_encoded_key(match: re.Match[str]) -> str | None:
     """Mask PEM in base64, unless it is only a certificate."""
     text = re.sub(r"\s", "", match[1])
     try:
@@ -89,7 +89,7 @@ def _encoded_key(match: re.Match[str]) -> str | None:
     return MASK if b"PRIVATE" in inside or b"CERTIFICATE" not in inside else None
 
 
-def _encoded_login(match: re.Match[str]) -> str | None:
+def _mask_encoded_login(match: re.Match[str]) -> str | None:
     """Mask a registry's ``auth``: user and password in base64."""
     try:
         inside = base64.b64decode(match["v"], validate=True)
@@ -98,7 +98,7 @@ def _encoded_login(match: re.Match[str]) -> str | None:
     return f"{match[1]}{MASK}" if b":" in inside and inside.isascii() else None
 
 
-def _login(match: re.Match[str]) -> str | None:
+def _mask_url_password(match: re.Match[str]) -> str | None:
     """Mask the password in a URL, which extends to the last @ before the next blank."""
     at = match["v"].rfind("@")
     return f"{match[1]}{MASK}{match['v'][at:]}" if at > 0 else None
@@ -114,7 +114,7 @@ _ACCESS = (
     r"|dckr_pat_[\w-]{20,}|SG\.[\w-]{16,}\.[\w-]{16,}|rk_(?:live|test)_\w{16,}|xapp-[\w-]{16,}"
     r"|hooks\.slack(?:-gov)?\.com\\?/(?:services|workflows|triggers)(?:\\?/[\w-]+)+))"
 )
-_SAID = r"(?!(?:authentications?|authorization|credentials?|tokens?|constraints?|information|configuration)\b)"
+_NOT_PROSE = r"(?!(?:authentications?|authorization|credentials?|tokens?|constraints?|information|configuration)\b)"
 
 _NO_PADDING = r"""(?!(?<=[a-z0-9+/]{40})pw==?["\\])"""
 """A journal's keys and signatures are in base64, and may happen to end in `/pw=`."""
@@ -140,7 +140,7 @@ _PLAIN_CSV = (
 """A line of that file with one group, which needs no quotes, or without groups."""
 
 
-def _joined(match: re.Match[str]) -> str | None:
+def _mask_joined_key_lines(match: re.Match[str]) -> str | None:
     """Mask a key's inner lines in one-line text. A certificate's lines stay if its first line is there."""
     before = match.string[max(0, match.start() - 200) : match.start()]
     return None if "-----BEGIN" in before and "PRIVATE" not in before else MASK
@@ -148,20 +148,20 @@ def _joined(match: re.Match[str]) -> str | None:
 
 FORMS = (
     Form("private key", ("private key",), rf"(?s)(){_PEM}", lambda _: f"{MASK} (a private key)"),
-    Form("private key", ("ls0tls1crudjti",), _KEY_ENCODED, _encoded_key),
-    Form("private key", ("\\n",), _JOINED, _joined),
+    Form("private key", ("ls0tls1crudjti",), _KEY_ENCODED, _mask_encoded_key),
+    Form("private key", ("\\n",), _JOINED, _mask_joined_key_lines),
     Form("Secret data", ("/registry/secrets/",), r"(?s)(/registry/secrets/\S+\s{1,4})k8s.*?(?=\n/registry/|\Z)"),
     Form("Secret data", ("k8s\x00",), rf"(?s)(){_STORED}.*?(?=\n/registry/|\Z)"),
     Form("Secret data", ("k8s\\", "k8s^"), rf"""(){_STORED}(?:\\.|[^"\\\n])*"""),
     Form("Secret data", ("azhzaa",), r"()\bazhzAA[A-Za-z0-9+/]{16,}={0,2}"),
     Form("named value", ("envvar{",), r"(EnvVar\{Name:[^,{\n]*,Value:)(?:(?!,ValueFrom:).)+"),
-    Form("JSON web token", ("eyj",), _JWT, lambda m: MASK if m[1] else None),
+    Form("JSON web token", ("eyj",), _JWT, lambda match: MASK if match[1] else None),
     Form(
         "bearer-or-basic",
         ("bearer", "basic"),
-        rf"(?i)(\b(?:bearer|basic)[ \t]+){_SAID}[A-Za-z0-9._~+/=-]{{6,}}",
+        rf"(?i)(\b(?:bearer|basic)[ \t]+){_NOT_PROSE}[A-Za-z0-9._~+/=-]{{6,}}",
     ),
-    Form("URL credential", ("://",), _LOGIN, _login),
+    Form("URL credential", ("://",), _LOGIN, _mask_url_password),
     Form("URL credential", ("://",), r"((?<=[a-zA-Z0-9])://)[\w.~%-]{20,}(?=@)"),
     Form("URL credential", ("sig", "x-amz"), _SIGNED),
     Form("server token", ("k10",), r"""(\bK10)[0-9a-f]{64}::[^\s"']+"""),
@@ -192,13 +192,13 @@ LINE_FORMS = (
         "named value",
         NAME_HINTS,
         rf"""(?i)((?:{NAME})\\*["']?[ \t]*(?:=>|[:=]=?|%3D)[ \t]*)(?P<v>{VALUE})""",
-        _value,
+        _mask_value,
     ),
     Form(
         "option",
         ("token", "pass", "secret", "-key"),
         rf"""(?i)((?<![\w-])--?{OPTION}\\*(?:[ \t]+|["'],[ \t]*))(?P<v>(?!--){VALUE})""",
-        _value,
+        _mask_value,
     ),
     Form("named value", NAME_HINTS, rf"(?i)(<(?:[\w.-]*)(?:{NAME})>)[^<\s]+"),
     Form("option", ("sshpass", "ipmitool"), r"(\b(?:sshpass|ipmitool)\b.{0,200}?[ \t]-[pP][ \t]*)\S+"),
@@ -206,7 +206,7 @@ LINE_FORMS = (
     Form("URL credential", ("@tcp(", "@unix("), r"((?<![\w.:-])[\w.-]{1,128}:)\S{1,512}(?=@(?:tcp|unix)\()"),
     Form("option", ("-u",), r"(?<!\S)((?:--user[= ]|-u ?)[^\s:/]*:)\S+"),
     Form("option", ("login",), r"(\blogin[ \t]+\S+[ \t]+password[ \t]+)\S+"),
-    Form("registry login", ("auth",), _REGISTRY, _encoded_login),
+    Form("registry login", ("auth",), _REGISTRY, _mask_encoded_login),
     Form("option", ("etcdctl_user",), r"""(?i)(etcdctl_user["']?[ \t]*[:=][ \t]*["']?[^\s:"']{1,128}:)[^\s"']+"""),
     Form("option", ("mysql", "mariadb"), r"(\b(?:mysql|mariadb)[\w-]*\b.{0,200}?[ \t]-p)[^\s-]\S*"),
     Form("named value", ("auth_pass",), r"(\bauth_pass[ \t]+)\S+"),
@@ -216,7 +216,7 @@ LINE_FORMS = (
         "named value",
         ("pw",),
         rf"""(?i)({_NO_PADDING}(?<![\w-])(?:bind)?pw\\*["']?[ \t]*[:=][ \t]*)(?P<v>{VALUE})""",
-        _value,
+        _mask_value,
     ),
 )
 """Applied line by line, and only to lines with a hint: these patterns can start in many places, so they are slow."""
@@ -225,34 +225,34 @@ _DATA = re.compile(r'(\\*)"(?:data|stringData|binaryData)\\*"\s*:\s*\{')
 _STRINGS = re.compile(r'\{(?:[^"{}]|"(?:\\.|[^"\\])*")*\}')
 
 
-def by_form(text: str, found: Found) -> str:
+def by_form(text: str, counts: Found) -> str:
     """Mask secrets that their form identifies, including those that span lines."""
-    low = text.lower()
-    if "private key" in low:
-        text = _without_tails(text, found)
-    if 'data\\"' in text or 'data"' in low:
-        text = _without_data(text, found)
+    lowered = text.lower()
+    if "private key" in lowered:
+        text = _mask_key_tail(text, counts)
+    if 'data\\"' in text or 'data"' in lowered:
+        text = _mask_json_data(text, counts)
     for form in FORMS:
-        text = form.sub(text, low, found)
+        text = form.sub(text, lowered, counts)
     return text
 
 
-def _without_data(text: str, found: Found) -> str:
+def _mask_json_data(text: str, counts: Found) -> str:
     """Mask ``data`` and ``stringData`` in JSON, as in a Secret; also in JSON within a string."""
     pieces = []
-    at = 0
-    while match := _DATA.search(text, at):
+    position = 0
+    while match := _DATA.search(text, position):
         start = match.end() - 1
         plain = None if match[1] else _STRINGS.match(text, start)
-        end = plain.end() if plain else _closed(text, start)
-        empty = not text[start:end].strip("{} \n\t")
-        found["Secret data"] += 0 if empty else 1
-        pieces += [text[at:start], text[start:end] if empty else f'{match[1]}"{MASK}{match[1]}"']
-        at = end
-    return "".join([*pieces, text[at:]])
+        end = plain.end() if plain else _find_closing_brace(text, start)
+        is_empty = not text[start:end].strip("{} \n\t")
+        counts["Secret data"] += 0 if is_empty else 1
+        pieces += [text[position:start], text[start:end] if is_empty else f'{match[1]}"{MASK}{match[1]}"']
+        position = end
+    return "".join([*pieces, text[position:]])
 
 
-def _closed(text: str, start: int) -> int:
+def _find_closing_brace(text: str, start: int) -> int:
     """Return the index after the brace that closes the one at ``start``; the text's length if none does."""
     depth = 0
     for match in re.compile(r"[{}]").finditer(text, start):
@@ -266,7 +266,7 @@ _END = re.compile(r"-----END [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----")
 _ENCODED = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]{16,}\s*\Z")
 
 
-def _without_tails(text: str, found: Found) -> str:
+def _mask_key_tail(text: str, counts: Found) -> str:
     """Mask the end of a private key if its beginning is cut off."""
     first = _END.search(text)
     if first is None or "-----BEGIN" in text[: first.start()]:
@@ -275,7 +275,7 @@ def _without_tails(text: str, found: Found) -> str:
     keep = len(lines) - 1
     while keep and _ENCODED.search(lines[keep - 1]):
         keep -= 1
-    found["private key"] += 1
+    counts["private key"] += 1
     return "\n".join([*lines[:keep], f"{MASK} (the end of a private key)"]) + text[first.end() :]
 
 
@@ -289,33 +289,33 @@ _HEX = re.compile(r"[0-9a-fA-F]+")
 _PUBLIC = re.compile(r"\b(?:ssh-|ecdsa-|sk-)[\w@.-]+ ")
 
 
-def without_inner_lines(text: str, found: Counter[str]) -> str:
+def without_inner_lines(text: str, counts: Counter[str]) -> str:
     """Mask two or more of these lines in a row, and the shorter line after them that may be the key's last."""
     lines = text.split("\n")
-    for begin, end in list(_groups(lines)):
-        found["private key"] += 1
-        column = _column(lines[end - 1])
-        for at in range(begin, end):
-            lines[at] = lines[at][: _column(lines[at])] + MASK
+    for begin, end in list(_find_key_line_groups(lines)):
+        counts["private key"] += 1
+        column = _base64_column(lines[end - 1])
+        for index in range(begin, end):
+            lines[index] = lines[index][: _base64_column(lines[index])] + MASK
         if end < len(lines) and _LAST_LINE.fullmatch(lines[end][column:]):
             lines[end] = lines[end][:column] + MASK
     return "\n".join(lines)
 
 
-def _groups(lines: list[str]) -> Iterator[tuple[int, int]]:
+def _find_key_line_groups(lines: list[str]) -> Iterator[tuple[int, int]]:
     """Yield the start and end index of each group of key lines, outside of certificates and other public blocks."""
     begin = 0
-    public = False
-    for at, line in enumerate([*lines, ""]):
+    is_public = False
+    for index, line in enumerate([*lines, ""]):
         if "-----" in line:
-            public = "-----BEGIN" in line and "PRIVATE" not in line and "-----END" not in line
-        if public or _column(line) < 0:
-            if at - begin > 1:
-                yield begin, at
-            begin = at + 1
+            is_public = "-----BEGIN" in line and "PRIVATE" not in line and "-----END" not in line
+        if is_public or _base64_column(line) < 0:
+            if index - begin > 1:
+                yield begin, index
+            begin = index + 1
 
 
-def _column(line: str) -> int:
+def _base64_column(line: str) -> int:
     """Return the column at which the line's trailing base64 begins; -1 for none, a hash, or an SSH public key."""
     before = max(0, len(line) - 2 * WIDEST)
     match = _INNER_LINE.fullmatch(line, before) if len(line) >= 60 else None
