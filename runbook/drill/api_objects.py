@@ -46,7 +46,8 @@ def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None
     paths = _built_in(client, set(custom)) | custom
     kinds = sorted(set(in_file) - INTERNAL)
     unread = [kind for kind in kinds if kind not in paths]
-    wrong, read = [], {}
+    wrong = []
+    read = {}
     for kind in (kind for kind in kinds if kind in paths):
         try:
             read[kind] = sum(1 for _ in _items(client, paths[kind]))
@@ -72,7 +73,8 @@ def _items(client: Client, path: str) -> Iterator[Json]:
         if status != 200:
             raise Unlisted(status, page)
         yield from page.get("items") or ()
-        if not (token := page["metadata"].get("continue", "")):
+        token = page["metadata"].get("continue", "")
+        if not token:
             return
 
 
@@ -81,8 +83,10 @@ def _custom(client: Client) -> dict[str, str]:
     paths = {}
     try:
         for definition in _items(client, DEFINITIONS):
-            name, spec = definition["metadata"]["name"], definition["spec"]
-            for version in sorted((v for v in spec["versions"] if v["served"]), key=lambda v: v["storage"]):
+            name = definition["metadata"]["name"]
+            spec = definition["spec"]
+            served = [version for version in spec["versions"] if version["served"]]
+            for version in sorted(served, key=lambda version: version["storage"]):
                 paths[name] = f"/apis/{spec['group']}/{version['name']}/{spec['names']['plural']}"
     except Unlisted:
         pass  # the definitions are a kind too, and fail there
@@ -91,11 +95,13 @@ def _custom(client: Client) -> dict[str, str]:
 
 def _built_in(client: Client, custom: set[str]) -> dict[str, str]:
     """Return the path of each kind that discovery names, by the names that it may have in etcd."""
-    groups = client.request("GET", "/apis")[1].get("groups", [])
+    _, group_list = client.request("GET", "/apis")
+    groups = group_list.get("groups", [])
     versions = [(group["name"], f"/apis/{v['groupVersion']}") for group in groups for v in group["versions"]]
     paths: dict[str, str] = {}
     for group, base in [("", "/api/v1"), *versions]:
-        for resource in client.request("GET", base)[1].get("resources", []):
+        _, resource_list = client.request("GET", base)
+        for resource in resource_list.get("resources", []):
             name = resource["name"]
             if "list" in resource["verbs"] and f"{name}.{group}" not in custom:
                 for kind in (STORED_AS.get(name, name), f"{name}.{group}"):

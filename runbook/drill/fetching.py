@@ -56,7 +56,8 @@ def fetch_etcd(host: Target, out: Path | None) -> tuple[Path, str]:
         with tempfile.TemporaryDirectory(dir=parent) as folder:
             for name in toolchain.ETCD:
                 _copy(NodeFile(link, found[name].path), Path(folder, name))
-            if not (version := programs.version_of(Path(folder, "etcd").absolute())):
+            version = programs.version_of(Path(folder, "etcd").absolute())
+            if not version:
                 raise SourceError("its etcd does not run on this machine, which must be Linux of the same architecture")
             out = out or programs.cached_etcd(programs.series_of(version))
             out.mkdir(exist_ok=True)

@@ -72,7 +72,8 @@ def start(
     (box.directory / "egress.json").write_text(json.dumps(EGRESS))
     (box.directory / "kubeconfig").write_text(json.dumps(_kubeconfig(url)))
     flags = [*FLAGS, f"--etcd-servers={etcd}", f"--etcd-prefix={prefix}", f"--secure-port={port}"]
-    flags += [f"--encryption-provider-config={config.absolute()}"] if config else []
+    if config:
+        flags.append(f"--encryption-provider-config={config.absolute()}")
     ready = "/readyz?exclude=informer-sync" if locked else "/readyz"  # its own cache of Secrets may never fill
     with contextlib.closing(Client(url, tls, 5.0)) as client:
         try:
@@ -97,11 +98,12 @@ def prove(box: Sandbox, client: Client, drill: Drill, snapshot: Opened, record: 
         elif key.split("/")[2] in locked:
             record.note(name, "warned", f"{name} was not read, because it is encrypted")
         else:
-            status = client.request("GET", _path(key))[0]
+            status, _ = client.request("GET", _path(key))
             record.judge(name, status == 200, f"reading {name} gave HTTP {status}")
     _permissions(client, record)
     for check in drill.checks:
-        _own(box, check, drill.file.absolute().parent if drill.file else Path.cwd(), record)
+        folder = drill.file.absolute().parent if drill.file else Path.cwd()
+        _own(box, check, folder, record)
 
 
 def _path(key: str) -> str:
@@ -119,7 +121,8 @@ def _permissions(client: Client, record: Record) -> None:
         status, answer = client.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
         return bool(answer["status"]["allowed"]) if status == 201 else None
 
-    scheduler, stranger = allowed("system:kube-scheduler", "pods"), allowed("runbook:stranger", "secrets")
+    scheduler = allowed("system:kube-scheduler", "pods")
+    stranger = allowed("runbook:stranger", "secrets")
     words = {True: "yes", False: "no", None: "no answer"}
     saw = f"the scheduler can list pods: {words[scheduler]}; a stranger can list Secrets: {words[stranger]}"
     record.judge("can-i", (scheduler, stranger) == (True, False), saw)

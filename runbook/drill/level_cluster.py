@@ -51,7 +51,8 @@ def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: 
     plan.write_text(json.dumps(restore_plan(lab, "drill", snapshot.path, lab.dir)))
     with record.phase("procedure"):
         _kill_and_resume(box, plan)
-    record.run = {"nodes": nodes, **_figures(next(box.directory.glob("state/runs/*/journal.jsonl")))}
+    journal_file = next(box.directory.glob("state/runs/*/journal.jsonl"))
+    record.run = {"nodes": nodes, **_figures(journal_file)}
     outage = duration(record.run["outage_seconds"])
     times = f"outage {outage}; controllers stopped {duration(record.run['controllers_stopped_seconds'])}"
     record.note("procedure", "passed", f"the restore was killed and resumed on a {nodes}-node lab; {times}")
@@ -102,7 +103,8 @@ def install(lab: Lab, host: str, path: str, text: str, mode: str = "600") -> Non
 def _kill_and_resume(box: Sandbox, plan: Path) -> None:
     """Kill `run` once the first host has the restored data in place."""
     env = {"RUNBOOK_STATE_DIR": str(box.directory / "state")}
-    swapped = {"event": Event.END, "step": procedure_for_plan(load(plan)).effects[Effect.REPLACES_DATA]}.items()
+    swap_step = procedure_for_plan(load(plan)).effects[Effect.REPLACES_DATA]
+    swapped = {"event": Event.END, "step": swap_step}.items()
     process = box.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
     limit = time.monotonic() + RESTORE
     while not any(swapped <= event.items() for event in _events(box)):
@@ -112,7 +114,8 @@ def _kill_and_resume(box: Sandbox, plan: Path) -> None:
         raise _failure(box)
     process.kill()
     process.wait()
-    if box.wait(box.start("runbook", [*RUNBOOK, "resume", "--output=json"], env), RESTORE) != 0:
+    resume = box.start("runbook", [*RUNBOOK, "resume", "--output=json"], env)
+    if box.wait(resume, RESTORE) != 0:
         raise _failure(box)
 
 
@@ -120,12 +123,14 @@ def _events(box: Sandbox) -> list[Json]:
     events = []
     for line in box.log("runbook").read_bytes().splitlines():
         with contextlib.suppress(ValueError):  # a message for people, or a line that is still being written
-            events += [json.loads(line)] if line.startswith(b"{") else []
+            if line.startswith(b"{"):
+                events.append(json.loads(line))
     return events
 
 
 def _failure(box: Sandbox) -> Refused:
-    last = (_events(box) or [{}])[-1]
+    events = _events(box)
+    last = events[-1] if events else {}
     said = last.get("error") or last.get("message") or "no output"
     return Refused(f"the restore on the lab failed: {said}", reference="drill-procedure-failed")
 
@@ -150,6 +155,5 @@ def _compare(lab: Lab, snapshot: Opened, record: Record) -> None:
     for host in lab.nodes:
         with contextlib.closing(etcd_of(lab, host)) as etcd:
             wrong = differences(snapshot.content.kinds, kinds(etcd, revision))
-        record.judge(
-            f"member/{host.name}", not wrong, wrong or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
-        )
+        saw = wrong or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
+        record.judge(f"member/{host.name}", not wrong, saw)

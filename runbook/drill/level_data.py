@@ -20,7 +20,8 @@ from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, end_of
 from runbook.lab.guest.jsonhttp import Client
 from runbook.sources.opening.opener import Opened
 
-RESTORE, REQUEST = 1800.0, 120.0
+RESTORE = 1800.0
+REQUEST = 120.0
 """Time limits in seconds."""
 QUOTA = 16 << 30
 REGISTRY = b"/registry/"
@@ -66,12 +67,13 @@ def _compare(etcd: Etcd, snapshot: Opened, record: Record) -> None:
         served = etcd.call("/v3/maintenance/hashkv", {"revision": snapshot.revision})
     except EtcdError:  # some versions refuse the revision of the compaction
         served = etcd.call("/v3/maintenance/hashkv", {})
-    own = record.snapshot["hashkv"] = hashkv(snapshot.path, int(served.get("compact_revision", 0)))
-    record.judge("hash", served.get("hash", 0) == own, f"etcd's hash is {served.get('hash', 0)}, the file's is {own}")
+    file_hash = hashkv(snapshot.path, int(served.get("compact_revision", 0)))
+    record.snapshot["hashkv"] = file_hash
+    served_hash = served.get("hash", 0)
+    record.judge("hash", served_hash == file_hash, f"etcd's hash is {served_hash}, the file's is {file_hash}")
     wrong = differences(snapshot.content.kinds, kinds(etcd, snapshot.revision, f"{snapshot.content.prefix}/".encode()))
-    record.judge(
-        "counts", not wrong, wrong or f"etcd serves all {plural(snapshot.content.keys, 'key')}, counted by kind"
-    )
+    saw = wrong or f"etcd serves all {plural(snapshot.content.keys, 'key')}, counted by kind"
+    record.judge("counts", not wrong, saw)
 
 
 def kinds(etcd: Etcd, revision: int, prefix: bytes = REGISTRY) -> dict[str, int]:
@@ -91,12 +93,15 @@ def kinds(etcd: Etcd, revision: int, prefix: bytes = REGISTRY) -> dict[str, int]
             start = end_of(prefix + place + b"/")
             found[named(plain(place))] += count(key, start)
     found["other"] += count(b"\0", b"\0") - found.total()
-    return dict(+found)
+    return {kind: number for kind, number in found.items() if number > 0}
 
 
 def differences(in_file: Mapping[str, int], served: Mapping[str, int]) -> str:
     """Describe the kinds with different counts; "" if there are none."""
-    pairs = {kind: (served.get(kind, 0), in_file.get(kind, 0)) for kind in sorted({*in_file, *served})}
-    return "; ".join(
-        f"{kind}: {one} served, {other} in the file" for kind, (one, other) in pairs.items() if one != other
-    )
+    mismatches = []
+    for kind in sorted({*in_file, *served}):
+        served_count = served.get(kind, 0)
+        file_count = in_file.get(kind, 0)
+        if served_count != file_count:
+            mismatches.append(f"{kind}: {served_count} served, {file_count} in the file")
+    return "; ".join(mismatches)

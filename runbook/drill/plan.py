@@ -32,18 +32,7 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         directory, _, choice = word.partition("?")
         word = f"{store_of(directory)}?{choice}"
     if "://" in word:
-        word = with_absolute_times(route_through_store(word, Path.cwd()), datetime.now(UTC))
-        try:
-            if (how := parse_recovery(word)) and how.from_store:
-                if parse_reference(how.base).name:
-                    raise _invalid(word, "has name= after ?latest, which a drill does not take; leave it out")
-                return Drill(StoreLocation(store_of(word.partition("?")[0])), follow=True, until=how.until)
-            reference = parse_reference(word)
-        except ValueError as error:
-            raise _invalid(word, str(error)) from error
-        if ahead := reference.warn_if_future(datetime.now(UTC)):
-            tell(f"warning: {ahead}")
-        return Drill(StoreLocation(store_of(reference.store_url)), snapshot=reference.name, at=reference.at)
+        return _drill_for_url(word, tell)
     path = Path(word)
     if path.name.endswith((".db", *PACKED_SUFFIXES, *SEALED_SUFFIXES)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
@@ -53,17 +42,32 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
             tell(str(warning))
         return drill
     path = path.resolve()
-    return (
-        Drill(StoreLocation(path.as_uri()))
-        if path.is_dir()
-        else Drill(StoreLocation(path.parent.as_uri()), snapshot=path.name)
-    )
+    if path.is_dir():
+        return Drill(StoreLocation(path.as_uri()))
+    return Drill(StoreLocation(path.parent.as_uri()), snapshot=path.name)
+
+
+def _drill_for_url(url: str, tell: Callable[[str], None]) -> Drill:
+    url = with_absolute_times(route_through_store(url, Path.cwd()), datetime.now(UTC))
+    try:
+        recovery = parse_recovery(url)
+        if recovery and recovery.from_store:
+            if parse_reference(recovery.base).name:
+                raise _invalid(url, "has name= after ?latest, which a drill does not take; leave it out")
+            return Drill(StoreLocation(store_of(url.partition("?")[0])), follow=True, until=recovery.until)
+        reference = parse_reference(url)
+    except ValueError as error:
+        raise _invalid(url, str(error)) from error
+    if warning := reference.warn_if_future(datetime.now(UTC)):
+        tell(f"warning: {warning}")
+    return Drill(StoreLocation(store_of(reference.store_url)), snapshot=reference.name, at=reference.at)
 
 
 def store_of(word: str) -> str:
     """Return the URL of a store, given as a URL or a directory. Raises UsageError."""
     url = word.rstrip("/") if "://" in word else Path(word).resolve().as_uri()
-    if fault := f"is on a node, but {NO_HOSTS}" if url.startswith("host://") else check_store_url(url):
+    fault = f"is on a node, but {NO_HOSTS}" if url.startswith("host://") else check_store_url(url)
+    if fault:
         raise _invalid(word, fault)
     return url
 
@@ -77,8 +81,10 @@ def _cluster_in(url: str) -> str:
     try:
         store = open_store(StoreLocation(url), None)
         names = {cluster_of(entry.name) for entry in store.entries()} - {""}
-        if len(names) > 1 and (own := cluster_names.of_cluster(catalogue.read(store, datetime.now(UTC)).items, "")):
-            return cluster_of(own[0].name)
+        if len(names) > 1:
+            items = catalogue.read(store, datetime.now(UTC)).items
+            if snapshots := cluster_names.of_cluster(items, ""):
+                return cluster_of(snapshots[0].name)
     except StoreTrouble:
         return ""
     return names.pop() if len(names) == 1 else ""
@@ -89,6 +95,7 @@ def written(source: str, out: Path | None, etcd: Path | None, name: str = "") ->
     url = store_of(source.partition("?")[0])
     parent, _, last = url.rpartition("/")
     one = bool(cluster_of(last)) or last.endswith((".db", *PACKED_SUFFIXES))
+    is_foreign_snapshot = one and not cluster_of(last)
     place = as_configured(StoreLocation(url))
     values = {
         "endpoint": place.endpoint or None,
@@ -96,8 +103,8 @@ def written(source: str, out: Path | None, etcd: Path | None, name: str = "") ->
         "file": out or "drill.yaml",
         "name": name or (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
         "store": parent if one else url,
-        "snapshot": last if one and not cluster_of(last) else None,
-        "choose": None if one and not cluster_of(last) else "latest-verified",
+        "snapshot": last if is_foreign_snapshot else None,
+        "choose": None if is_foreign_snapshot else "latest-verified",
         "etcd": str(etcd or ""),
     }
     head = "".join(f"# {comment}\n" for comment in editor_comments(DRILL))

@@ -27,9 +27,8 @@ class Program:
 
 def version_of(path: Path) -> str:
     """Return the version that a program prints; "" if it does not run."""
-    found = re.search(
-        r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", says([str(path), "--version"], environment()), re.MULTILINE
-    )
+    output = says([str(path), "--version"], environment())
+    found = re.search(r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", output, re.MULTILINE)
     return found[1] if found else ""
 
 
@@ -45,7 +44,8 @@ def etcd(directory: Path | None, series: str) -> Program:
     programs, which are downloaded or built once.
     """
     own = on_path("etcd")
-    places = [directory] if directory else [cached_etcd(series), *([own.parent] if own else []), IN_THE_IMAGE / series]
+    from_path = [own.parent] if own else []
+    places = [directory] if directory else [cached_etcd(series), *from_path, IN_THE_IMAGE / series]
     why = ""
     for place in places:
         if found := _of_series(place, series):
@@ -63,9 +63,11 @@ def etcd(directory: Path | None, series: str) -> Program:
 
 
 def _of_series(directory: Path, series: str) -> Program | None:
-    whole = all((directory / name).is_file() for name in toolchain.ETCD)
-    version = version_of(directory.absolute() / "etcd") if whole else ""
-    return Program(directory.absolute() / "etcd", version) if version and series_of(version) == series else None
+    if not all((directory / name).is_file() for name in toolchain.ETCD):
+        return None
+    path = directory.absolute() / "etcd"
+    version = version_of(path)
+    return Program(path, version) if version and series_of(version) == series else None
 
 
 def cached_etcd(series: str) -> Path:
@@ -80,7 +82,8 @@ def cached_apiserver() -> Path:
 
 def apiserver(given: Path | None) -> Program:
     """Return the given kube-apiserver, or else the cached one or the one on PATH. Raises Unavailable."""
-    for path in [given] if given else [cached_apiserver(), on_path(APISERVER)]:
+    candidates = [given] if given else [cached_apiserver(), on_path(APISERVER)]
+    for path in candidates:
         if path and (version := version_of(path.absolute())):
             return Program(path.absolute(), version)
     saw = f"{given} does not run as one" if given else "this machine has none"

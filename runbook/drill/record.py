@@ -73,11 +73,12 @@ class Record:
 
     def target(self, name: str, seconds: float | None, most: float) -> bool:
         """Compare a figure with its target, if there is one. Return False if the target is missed."""
-        met = not most or (seconds is not None and seconds <= most)
-        if most:
-            was = "unknown" if seconds is None else duration(seconds)
-            self.note(name, "passed" if met else "warned", f"{name.upper()} {was}, target {duration(most)}")
-        return met
+        if not most:
+            return True
+        is_met = seconds is not None and seconds <= most
+        measured = "unknown" if seconds is None else duration(seconds)
+        self.note(name, "passed" if is_met else "warned", f"{name.upper()} {measured}, target {duration(most)}")
+        return is_met
 
     def named(self, verdict: Verdict) -> list[str]:
         """Return the checks with this verdict."""

@@ -36,7 +36,8 @@ def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None])
         raise UsageError("the level cluster boots a lab, which needs root", reference="drill-needs-root")
     if drill.encryption_config:
         level_api.kms_sockets(drill.encryption_config)
-    identities, key = snapshot.identities(drill), signatures.signing_key(drill.sign, tell)
+    identities = snapshot.identities(drill)
+    key = signatures.signing_key(drill.sign, tell)
     record = Record(emit, drill.name)
     if drill.metrics:
         metrics.begin(drill.metrics, drill.name, tell)
@@ -72,7 +73,11 @@ def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable
         return error
     record.rto = round(sum(record.phases[name] for name in RECOVERY[drill.level]), 3)
     targets = (("rto", record.rto, drill.rto), ("rpo", record.rpo, drill.rpo))
-    if missed := [target[0].upper() for target in targets if not record.target(*target)]:
+    missed = []
+    for name, measured, limit in targets:
+        if not record.target(name, measured, limit):
+            missed.append(name.upper())
+    if missed:
         return Unverified(f"the drill missed its target for {' and '.join(missed)}", reference="drill-target-missed")
     return None
 

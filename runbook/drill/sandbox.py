@@ -89,7 +89,8 @@ class Sandbox:
 
     def serve(self, name: str, argv: Argv, ready: Callable[[], object]) -> None:
         """Start a server, and wait until ``ready`` returns a true value. Raises as :meth:`run`."""
-        process, limit = self.start(name, argv), time.monotonic() + START
+        process = self.start(name, argv)
+        limit = time.monotonic() + START
         while process.poll() is None and time.monotonic() < limit:
             with contextlib.suppress(OSError):
                 if ready():
@@ -160,7 +161,8 @@ def sandbox() -> Iterator[Sandbox]:
     parent = Path(scratch.place()).absolute()
     _tidy(parent)
     directory = parent / f"{PREFIX}{secrets.token_hex(6)}"
-    pipe, null = subprocess.PIPE, subprocess.DEVNULL
+    pipe = subprocess.PIPE
+    null = subprocess.DEVNULL
     # The group's leader also ends the group, in case the janitor is killed.
     with (
         contextlib.ExitStack() as held,
@@ -195,8 +197,13 @@ def _tidy(parent: Path) -> None:
     for directory in parent.glob(PREFIX + "[0-9a-f]" * 12):
         with contextlib.suppress(OSError):
             if directory.lstat().st_uid == os.geteuid() and any(directory.iterdir()):
-                with _locked(directory):
-                    if (directory / "lab").exists():
-                        with contextlib.suppress(LabError):  # the snapshot must go anyway
-                            Lab(directory.name).down()
-                    shutil.rmtree(directory)
+                _remove_unless_locked(directory)
+
+
+def _remove_unless_locked(directory: Path) -> None:
+    """Raises OSError if a drill still uses the directory."""
+    with _locked(directory):
+        if (directory / "lab").exists():
+            with contextlib.suppress(LabError):  # the snapshot must go anyway
+                Lab(directory.name).down()
+        shutil.rmtree(directory)

@@ -21,7 +21,10 @@ KEYS = Path("/etc/runbook/keys")
 
 def render(drill: Drill, kind: str, program: Path) -> str:
     """Return the text of ``kind``: cronjob, rules, kubernetes (both) or systemd. Raises UsageError with all faults."""
-    if faults := [*timing_faults(drill.schedule), *(_pod(drill) if kind in ("cronjob", "kubernetes") else ())]:
+    faults = list(timing_faults(drill.schedule))
+    if kind in ("cronjob", "kubernetes"):
+        faults += _pod(drill)
+    if faults:
         raise UsageError("\n".join(f"{drill.file}: {fault}" for fault in faults), reference="schedule-invalid")
     schedule = drill.schedule
     values: dict[str, object] = {
@@ -50,7 +53,8 @@ def render(drill: Drill, kind: str, program: Path) -> str:
 
 
 def _service(drill: Drill, program: Path) -> dict[str, object]:
-    evidence, lab = drill.evidence or drill.store.url, drill.includes_level("cluster")
+    evidence = drill.evidence or drill.store.url
+    lab = drill.includes_level("cluster")
     directory = unquote(evidence.removeprefix("file://")) if evidence.startswith("file://") else None
     return {
         "program": program,

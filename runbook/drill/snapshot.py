@@ -83,7 +83,8 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
     path = directory / "snapshot.db"
     with record.phase("fetch"):
         with _new(path, found.plain_size) as file:
-            download, wanted = Download(keys, into=HeldCopy(file, path)), tuple(drill.required_keys.values())
+            download = Download(keys, into=HeldCopy(file, path))
+            wanted = tuple(drill.required_keys.values())
             backup = backup_of(store, found)
             opened = open_snapshot(backup, Use.IDENTIFY, name=found.name, wanted=wanted, download=download)
         if opened.unpacked.packing:
@@ -93,19 +94,22 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         verified = _verified(opened, record)
     _judge_bundle(store, found.sidecar, keys, verified.path, verified.content, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
-    renewed = verified.content.renewed
     taken = found.taken if found.sidecar else verified.last_write
     if taken:
         _not_ahead(found.name, taken)
-        if renewed and (idle := taken.timestamp() - renewed) > IDLE:
-            record.note(
-                "leases",
-                "warned",
-                f"the Leases were last renewed {duration(idle)} before the snapshot: was this etcd in use?",
-            )
+        _note_idle_leases(verified.content, taken, record)
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
     return verified
+
+
+def _note_idle_leases(content: Content, taken: datetime, record: Record) -> None:
+    if not content.renewed:
+        return
+    idle = taken.timestamp() - content.renewed
+    if idle > IDLE:
+        saw = f"the Leases were last renewed {duration(idle)} before the snapshot: was this etcd in use?"
+        record.note("leases", "warned", saw)
 
 
 def _note_missing_disks(store: Store, record: Record) -> None:
@@ -154,9 +158,8 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     record.snapshot |= {"name": name, "taken": rfc3339(end), "bytes": path.stat().st_size}
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
-        verified = _verified(
-            open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.required_keys.values())), record
-        )
+        rebuilt = open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.required_keys.values()))
+        verified = _verified(rebuilt, record)
     candidates = bundles.along_log(store, base.sidecar, account.revision, log.end, drill.signed_by)
     fitting = stored.first_that_fits(store, candidates, keys, verified, drill.signed_by)
     if fitting and fitting[0].order < candidates[0].order:
@@ -180,7 +183,8 @@ def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime
             young = [name for name in young if name == found.name or names.promises_snapshot(name)]
         if not young:
             raise Refused(f"the newest snapshot, {found.name}, is older than the window", reference="drill-no-snapshot")
-        newest, found = found, _accepted(drill, store, secrets.choice(young), record)
+        newest = found
+        found = _accepted(drill, store, secrets.choice(young), record)
         record.snapshot["newest"] = newest.name
     if drill.signed_by:
         record.note("signed", "passed", "a key in signedBy has signed the metadata file")
@@ -205,26 +209,31 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
     for warning in found.chosen.warnings() if found.chosen else ():
         only_warns = drill.at or warning.id != "newer-faulty"
         record.note("newer", "warned" if only_warns else "failed", warning.saw)
-    if sidecar := found.sidecar:
-        record.cluster = drill.name or sidecar.cluster
-        record.snapshot |= {
-            "etcd": sidecar.etcd,
-            "kubernetes": sidecar.kubernetes,
-            "stored_sha256": sidecar.stored.sha256,
-        }
-        if not _is_of(record.cluster, sidecar, store, record):
-            raise Refused(
-                f"{found.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
-            )
-        _not_ahead(found.name, sidecar.taken)
-        stored = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
-        if stored < found.size:
-            raise Refused(f"{found.name} has {stored} of {found.size} bytes", reference="snapshot-truncated")
-        if sidecar.suspect:
-            record.note("suspect", "warned", f"{found.name} is a snapshot of {described(sidecar.suspect)}")
-        if sidecar.damaged:
-            raise Refused(f"{found.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
+    if found.sidecar:
+        _check_sidecar(drill, store, found, found.sidecar, record)
     return found
+
+
+def _check_sidecar(drill: Drill, store: Store, found: Found, sidecar: Sidecar, record: Record) -> None:
+    """Record what the sidecar says. Raises Refused if that rules the snapshot out."""
+    record.cluster = drill.name or sidecar.cluster
+    record.snapshot |= {
+        "etcd": sidecar.etcd,
+        "kubernetes": sidecar.kubernetes,
+        "stored_sha256": sidecar.stored.sha256,
+    }
+    if not _is_of(record.cluster, sidecar, store, record):
+        raise Refused(
+            f"{found.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
+        )
+    _not_ahead(found.name, sidecar.taken)
+    stored_size = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
+    if stored_size < found.size:
+        raise Refused(f"{found.name} has {stored_size} of {found.size} bytes", reference="snapshot-truncated")
+    if sidecar.suspect:
+        record.note("suspect", "warned", f"{found.name} is a snapshot of {described(sidecar.suspect)}")
+    if sidecar.damaged:
+        raise Refused(f"{found.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
 
 
 def _is_of(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
@@ -240,12 +249,14 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     """
     read = catalogue.read if drill.random_within else catalogue.read_newest
     listed = read(store, record.began)
-    every = [*(item.sidecar for item in listed.items if item.sidecar and not item.misdated), *listed.orphans]
+    every = [item.sidecar for item in listed.items if item.sidecar and not item.misdated]
+    every += listed.orphans
     own = [one for one in every if (one.verified or one.damaged) and not one.suspect]
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
     names = cluster_names.names_of(listed.items, drill.name or (own[0].cluster if own else ""))
     if drill.name:  # a plan's key may not open the snapshots of the cluster's other name
-        own = [one for one in own if one.cluster == drill.name] or [one for one in own if one.cluster in names]
+        with_exact_name = [one for one in own if one.cluster == drill.name]
+        own = with_exact_name or [one for one in own if one.cluster in names]
     if not own or any(one.cluster not in names for one in own):
         return []
     refuse_gap(store, listed, own[0], None)

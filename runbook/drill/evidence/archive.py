@@ -19,7 +19,8 @@ from runbook.stores.registry import open_store
 def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
     """Return the content by name. The statement comes last, so a visible statement always has its signature."""
     result = statement["predicate"]
-    name, data = result["file"], json.dumps(statement, indent=2).encode() + b"\n"
+    name = result["file"]
+    data = json.dumps(statement, indent=2).encode() + b"\n"
     stem = name.removesuffix(".json")
     return {
         f"{stem}.html": pages.html(result).encode("ascii", "xmlcharrefreplace"),
@@ -52,4 +53,5 @@ def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -
 def _write(store: Store, made: Mapping[str, bytes]) -> str:
     for name, content in made.items():
         store.write(name, [content])
-    return f"{store.url}/{[*made][-1]}"
+    *_, statement_name = made
+    return f"{store.url}/{statement_name}"

@@ -23,7 +23,8 @@ from runbook.stores.catalogue import AHEAD
 from runbook.stores.registry import open_store
 
 MAX_BYTES = 1 << 20
-TEXTS, FIGURES = ("file", "cluster", "level", "result", "finished"), ("rpo_seconds", "rto_seconds")
+TEXTS = ("file", "cluster", "level", "result", "finished")
+FIGURES = ("rpo_seconds", "rto_seconds")
 
 
 @dataclass(frozen=True)
@@ -133,7 +134,8 @@ def stored(store: Store, name: str, policy: Policy) -> Audited:
     if not name.endswith(SUFFIX):
         return Audited(name, {}, Refused(f"{name} does not end in {SUFFIX}", reference="evidence-invalid"))
     try:
-        data, signature = _read(store, name), _read(store, f"{name}.sig") if policy.allowed_signers else b""
+        data = _read(store, name)
+        signature = _read(store, f"{name}.sig") if policy.allowed_signers else b""
     except StoreTrouble as error:
         if error.reason in ("unreachable", "server-error"):
             raise
@@ -148,7 +150,8 @@ def _read(store: Store, name: str) -> bytes:
     data = b""
     try:
         for piece in store.read(name):
-            if len(data := data + piece) > MAX_BYTES:
+            data += piece
+            if len(data) > MAX_BYTES:
                 return b""
     except NotThere:
         return b""
@@ -166,8 +169,8 @@ def table(audited: Sequence[Audited]) -> str:
     rows = [["EVIDENCE", "LEVEL", "DATA AGE", "RECOVERY", "SIGNED BY", "RESULT"]]
     for one in audited:
         facts = one.facts
-        known = (
-            [facts["level"], *(seconds(facts[k]) for k in FIGURES), facts["signer"] or "NOT CHECKED"] if facts else []
-        )
-        rows.append([printable(cell) for cell in (one.name, *(known or "----"), _verdict(one))])
+        cells = ["-", "-", "-", "-"]
+        if facts:
+            cells = [facts["level"], *(seconds(facts[key]) for key in FIGURES), facts["signer"] or "NOT CHECKED"]
+        rows.append([printable(cell) for cell in (one.name, *cells, _verdict(one))])
     return "\n".join(columns(rows)) if audited else "there is no evidence of a drill"

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import re
 from importlib import resources
+from typing import NamedTuple
 
 from runbook.base.text import duration, printable
 from runbook.drill.record import PHASES, Json
 from runbook.view.report.html import environment
 
 RESULTS = {"PASSED": "passed", "WARNED": "passed with warnings", "FAILED": "failed"}
-Table = tuple[str, tuple[str, ...], list[tuple[str, ...]]]
+
+
+class Table(NamedTuple):
+    """One section of a page."""
+
+    heading: str
+    columns: tuple[str, ...]
+    rows: list[tuple[str, ...]]
 
 
 def seconds(value: float | None) -> str:
@@ -25,7 +33,9 @@ def title(result: Json) -> str:
 
 
 def _tables(result: Json) -> list[Table]:
-    snapshot, failure, run = result["snapshot"], result["failure"], result["run"] or {}
+    snapshot = result["snapshot"]
+    failure = result["failure"]
+    run = result["run"] or {}
     facts = {
         "Failure": failure and f"{failure['error']} [{failure['reference']}]",
         "Finished": result["finished"],
@@ -40,14 +50,18 @@ def _tables(result: Json) -> list[Table]:
         "Journal head": run.get("journal_head"),
         "Signed statement": f"{result['file']} (this page is not signed)",
     }
-    tables: list[Table] = [
-        ("Result", ("fact", "value"), [(name, value) for name, value in facts.items() if value]),
-        ("Checks", ("check", "verdict", "finding"), [(c["check"], c["verdict"], c["saw"]) for c in result["checks"]]),
-        ("Phases", ("phase", "time"), [(PHASES[name], duration(took)) for name, took in result["phases"].items()]),
-        ("Steps", ("step", "time"), [(name, duration(took)) for name, took in run.get("steps", {}).items()]),
-        ("Objects", ("kind", "count"), [(kind, str(count)) for kind, count in snapshot.get("kinds", {}).items()]),
+    tables = [
+        Table("Result", ("fact", "value"), [(name, value) for name, value in facts.items() if value]),
+        Table(
+            "Checks",
+            ("check", "verdict", "finding"),
+            [(check["check"], check["verdict"], check["saw"]) for check in result["checks"]],
+        ),
+        Table("Phases", ("phase", "time"), [(PHASES[name], duration(took)) for name, took in result["phases"].items()]),
+        Table("Steps", ("step", "time"), [(name, duration(took)) for name, took in run.get("steps", {}).items()]),
+        Table("Objects", ("kind", "count"), [(kind, str(count)) for kind, count in snapshot.get("kinds", {}).items()]),
     ]
-    return [table for table in tables if table[2]]
+    return [table for table in tables if table.rows]
 
 
 def markdown(result: Json) -> str:

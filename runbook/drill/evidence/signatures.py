@@ -39,9 +39,8 @@ def _own_key(tell: Callable[[str], None]) -> Path:
         private, public = new_key(NAMESPACE)
         with tempfile.TemporaryDirectory(dir=state_dir()) as folder:
             replace_file(Path(folder, "key"), private)
-            replace_file(
-                Path(folder, signers.name), f'{user_at_machine()} namespaces="{NAMESPACE}" '.encode() + public, None
-            )
+            allowed_signer = f'{user_at_machine()} namespaces="{NAMESPACE}" '.encode() + public
+            replace_file(Path(folder, signers.name), allowed_signer, None)
             with contextlib.suppress(OSError):  # another drill was faster
                 commit_file(Path(folder), signers.parent)
                 tell(f"created a signing key for this machine; an auditor needs a copy of {signers}")
@@ -67,6 +66,5 @@ def dsse(data: bytes, key: Key) -> bytes:
     """Return the envelope for in-toto's tools. The key's ID is its SSH fingerprint."""
     signature = key.sign(f"DSSEv1 {len(PAYLOAD)} {PAYLOAD} {len(data)} ".encode() + data)
     signed = [{"keyid": fingerprint(key), "sig": base64.b64encode(signature).decode()}]
-    return json.dumps(
-        {"payloadType": PAYLOAD, "payload": base64.b64encode(data).decode(), "signatures": signed}
-    ).encode()
+    envelope = {"payloadType": PAYLOAD, "payload": base64.b64encode(data).decode(), "signatures": signed}
+    return json.dumps(envelope).encode()

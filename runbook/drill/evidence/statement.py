@@ -22,13 +22,14 @@ SUFFIX = ".drill.json"
 
 def statement(drill: Drill, record: Record, error: RunbookError | None) -> Json:
     """Return the statement. It names its own file, so that old evidence cannot pass as new under another name."""
-    cluster, now = record.cluster or "unnamed", datetime.now(UTC)
+    cluster = record.cluster or "unnamed"
+    now = datetime.now(UTC)
     failure = None if isinstance(error, Unverified) else error
     warned = record.named("warned")
     operator, _, host = user_at_machine().rpartition("@")
     predicate = {
         formats.KEY: str(formats.EVIDENCE),
-        "result": "FAILED" if failure else "WARNED" if warned else "PASSED",
+        "result": _overall_result(failure, warned),
         "configuration": [_resource(drill.file.name, drill.text)] if drill.file else [],
         "passedTests": record.named("passed"),
         "warnedTests": warned,
@@ -57,6 +58,12 @@ def statement(drill: Drill, record: Record, error: RunbookError | None) -> Json:
     if sha256 := record.snapshot.get("sha256"):
         subject = {"name": record.snapshot["name"], "digest": {"sha256": sha256}}
     return {"_type": TYPE, "subject": [subject], "predicateType": PREDICATE, "predicate": predicate}
+
+
+def _overall_result(failure: RunbookError | None, warned: list[str]) -> str:
+    if failure:
+        return "FAILED"
+    return "WARNED" if warned else "PASSED"
 
 
 def _resource(name: str, content: bytes) -> Json:

@@ -28,7 +28,8 @@ class Customer:
 
     def __init__(self, lab: Lab, revision: int) -> None:
         """``revision`` is the snapshot's. Raises OSError."""
-        self.lab, self._numbers = lab, itertools.count(1)
+        self.lab = lab
+        self._numbers = itertools.count(1)
         self.written: set[bytes] = set()
         self.objects = {
             key
@@ -57,11 +58,13 @@ class Customer:
 
     def _accepts(self, host: Host, method: str, path: str) -> bool:
         with contextlib.suppress(OSError), contextlib.closing(api_client(self.lab, host, TIMEOUT)) as client:
-            return client.request(method, path, {"metadata": {}} if method == "PUT" else None)[0] in (200, 201)
+            status, _ = client.request(method, path, {"metadata": {}} if method == "PUT" else None)
+            return status in (200, 201)
         return False
 
     def _keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
-        key, page = REGISTRY, {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
+        key = REGISTRY
+        page = {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
         with contextlib.closing(etcd_of(self.lab, host, TIMEOUT)) as etcd:
             while found := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
                 for facts in found:

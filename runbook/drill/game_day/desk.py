@@ -46,7 +46,8 @@ _HOST_NAME = re.compile(rf"(?=.*[a-z])(?=.{{1,52}}$){_LABEL}(\.{_LABEL})*")
 def node_names(members: Sequence[str], count: int) -> list[str]:
     """Return the members' names. m1, m2 … stand in for those that are missing or cannot name a host."""
     own = sorted({name for name in members if _HOST_NAME.fullmatch(name)} - {DESK, OPERATOR, "localhost"})
-    return list(dict.fromkeys([*own, *(f"m{number + 1}" for number in range(count))]))[:count]
+    stand_ins = [f"m{number + 1}" for number in range(count)]
+    return list(dict.fromkeys([*own, *stand_ins]))[:count]
 
 
 def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> Lab:
@@ -116,7 +117,8 @@ def load_data(lab: Lab) -> None:
     for argv in (RUN, ("runbook", "finish", "--yes", "--output=json")):
         done = lab.exec(DESK, argv, timeout=RESTORE)
         if done.returncode:
-            said = json.loads((done.stdout.splitlines() or ["{}"])[-1]).get("error")
+            lines = done.stdout.splitlines()
+            said = json.loads(lines[-1]).get("error") if lines else None
             if not said:
                 raise LabError(f"runbook does not run in the lab: {done.stderr[-400:]}")
             raise Refused(f"the restore on the lab failed: {said}", reference="drill-procedure-failed")

@@ -73,7 +73,8 @@ def _raise_alarm(lab: Lab, nodes: Sequence[str]) -> None:
 
 
 def _kill_a_restore(lab: Lab, _: Sequence[str]) -> None:
-    swapped, null = {"event": Event.END, "step": RESTORE.effects[Effect.REPLACES_DATA]}.items(), subprocess.DEVNULL
+    swapped = {"event": Event.END, "step": RESTORE.effects[Effect.REPLACES_DATA]}.items()
+    null = subprocess.DEVNULL
     with lab.popen(DESK, RUN, stdin=null, stdout=subprocess.PIPE, stderr=null) as process:
         if not any(swapped <= json.loads(line).items() for line in process.stdout or ()):
             raise LabError("the restore ended before the swap")
@@ -105,6 +106,7 @@ FAULTS = (
 def scenario(seed: int, nodes: Sequence[str]) -> Scenario:
     """Return the same scenario for the same seed and nodes."""
     dice = random.Random(seed)  # noqa: S311 - must be repeatable
-    fault, calm = dice.choice(FAULTS), dice.uniform(*CALM)
+    fault = dice.choice(FAULTS)
+    calm = dice.uniform(*CALM)
     hit = dice.sample(nodes, len(nodes) // 2 + 1) if fault.majority else nodes
     return Scenario(seed, fault, tuple(sorted(hit)), calm)

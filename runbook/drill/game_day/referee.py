@@ -16,8 +16,10 @@ from runbook.drill.game_day.score import Entry, Timeline
 from runbook.lab import Lab
 from runbook.lab.errors import LabUsageError
 
-PROBE, LISTEN = 1.0, 0.1
-"""Seconds between two writes of the customer, and between two looks at the shells' reports."""
+PROBE = 1.0
+"""Seconds between two writes of the customer."""
+LISTEN = 0.1
+"""Seconds between two looks at the shells' reports."""
 FAILURES = 2
 """So many failed writes in a row undo a recovery. One slow answer does not."""
 
@@ -26,8 +28,11 @@ class Referee:
     """Runs one game. The clock starts when the referee is created."""
 
     def __init__(self, lab: Lab, scenario: Scenario, customer: Customer) -> None:
-        self.lab, self.scenario, self.customer = lab, scenario, customer
-        self.timeline, self._over = Timeline(), threading.Event()
+        self.lab = lab
+        self.scenario = scenario
+        self.customer = customer
+        self.timeline = Timeline()
+        self._over = threading.Event()
         desk.start_clocks(lab)
         self._began = time.monotonic()
 
@@ -89,7 +94,8 @@ class Referee:
             files = {
                 host: held.enter_context(open(f"{disk}/upper{desk.REPORTS}", "rb")) for host, disk in disks.items()
             }
-            rest, over = dict.fromkeys(files, b""), False
+            rest = dict.fromkeys(files, b"")
+            over = False
             while not over:
                 over = self._over.wait(LISTEN)
                 for host, file in files.items():
@@ -100,6 +106,7 @@ class Referee:
     def _take(self, host: str, report: str) -> None:
         kind, _, text = report.partition(" ")
         self.timeline.entries.append(Entry(self._now(), host, kind, redact(text)))
-        if action := {"boot": self.lab.boot, "plug": self.lab.plug}.get(kind):
+        actions = {"boot": self.lab.boot, "plug": self.lab.plug}
+        if action := actions.get(kind):
             with contextlib.suppress(LabUsageError):  # the host is already running
                 action(text)

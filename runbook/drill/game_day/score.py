@@ -31,16 +31,21 @@ class Timeline:
 
     def since_fault(self, at: float | None) -> float | None:
         """Return the seconds from the fault to a moment."""
-        return None if at is None or self.struck is None else round(max(0.0, at - self.struck), 1)
+        if at is None or self.struck is None:
+            return None
+        return round(max(0.0, at - self.struck), 1)
 
     def said(self, kind: str) -> list[float]:
         """Return when the player said this, once there was something to see."""
-        return [e.at for e in self.entries if e.kind == kind and self.striking is not None and e.at >= self.striking]
+        if self.striking is None:
+            return []
+        return [entry.at for entry in self.entries if entry.kind == kind and entry.at >= self.striking]
 
 
 def sheet(record: Record, scenario: Scenario, timeline: Timeline) -> Json:
     """Return the score sheet. A fault that has not happened stays untold."""
-    fault, noticed = scenario.fault, timeline.said("noticed")
+    fault = scenario.fault
+    noticed = timeline.said("noticed")
     told = {"id": fault.id, "what": fault.what, "remedy": fault.remedy, "nodes": list(scenario.nodes)}
     return {
         "cluster": record.cluster,
