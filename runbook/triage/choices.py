@@ -133,7 +133,8 @@ def _why_no_host_can_join(situation: Situation) -> str:
 
 def _make_replacement_choice(disputed: Situation, history: History, situation: Situation) -> Choice:
     cluster = situation.cluster
-    why = f"the cluster on {names(cluster.sound)} has a quorum, so this stops {names(cluster.broken)}, and copies its data there"
+    to_stop = names(cluster.broken)
+    why = f"the cluster on {names(cluster.sound)} has a quorum, so this stops {to_stop}, and copies its data there"
     loses = f"what is only in the data of {names(cluster.broken)}"
     way = replace(
         ReplaceMembers().judge(situation),

@@ -390,14 +390,12 @@ def _old_and_new_addresses(moved: Sequence[MovedHost]) -> set[str]:
 
 
 def _steps_before_move(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]:
-    yield by_hand(
-        f"make {listed(moved_host.new for moved_host in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
-    )
+    new_addresses = listed(moved_host.new for moved_host in moved)
+    yield by_hand(f"make {new_addresses} static, or reserve it in DHCP, so that it outlasts a reboot")
     for moved_host in moved:
         if moved_host.others:
-            yield by_hand(
-                f"{moved_host.name} also has {listed(moved_host.others[:4])}; if that is the right one, correct the plan"
-            )
+            others = listed(moved_host.others[:4])
+            yield by_hand(f"{moved_host.name} also has {others}; if that is the right one, correct the plan")
     members = facts.etcd.members if facts.etcd else ()
     direct = {"", *_old_and_new_addresses(moved), *(member.node.address for member in members)}
     if load_balancers := sorted(_find_api_endpoints(facts) - direct):

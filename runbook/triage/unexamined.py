@@ -89,8 +89,8 @@ def _advise_on_off_volume(member: Member, process: Process, location: Location) 
     )
     files = listed(process.place_of("data-dir").files)
     remedy = (
-        f"in {files} on {member.name}, make {flag} equal to the mountPath of its volume, and set that volume's hostPath "
-        "to the directory with the data"
+        f"in {files} on {member.name}, make {flag} equal to the mountPath of its volume, and set that volume's "
+        "hostPath to the directory with the data"
     )
     if location.has_database:
         remedy += f"; {member.node.paths.data_dir} has a database"

@@ -24,7 +24,8 @@ class RenewCertificates(WayOut):
             return self.closed("no expired certificate was found on a member that keeps its data")
         if blockers := [problem for member in hosts for problem in situation.blockers(member, self.needs)]:
             return self.closed(f"a renewal would fail: {said(blockers)}")
-        why = f"{said(problem for member in hosts for problem in situation.cured(member, self.id))}; a restore would not renew them"
+        evidence = said(problem for member in hosts for problem in situation.cured(member, self.id))
+        why = f"{evidence}; a restore would not renew them"
         outage = "none for etcd; each API server is down for about a minute, one after the other"
         if not situation.cluster.quorum:
             outage = "the cluster stays down at least until the certificates are renewed"

@@ -78,7 +78,8 @@ class Restore(WayOut):
 def ruled_out(cluster: Cluster) -> str:
     """Return why no source may be restored; "" if one may."""
     if cluster.runs_elsewhere:
-        return f"etcd runs on {listed(unnamed.host for unnamed in cluster.runs_elsewhere)}: a restore would leave two clusters"
+        hosts = listed(unnamed.host for unnamed in cluster.runs_elsewhere)
+        return f"etcd runs on {hosts}: a restore would leave two clusters"
     if unexamined := [member for member in cluster.members if member.unexamined]:
         return f"the data of {names(unexamined)} may be elsewhere than etcd looks for it"
     return ""
