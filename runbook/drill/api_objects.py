@@ -42,31 +42,31 @@ class Unlisted(Exception):
 
 def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None:
     """Record whether the API lists at least the file's objects of each kind. The API server adds its own."""
-    custom = _custom(client)
-    paths = _built_in(client, set(custom)) | custom
+    custom = _custom_kind_paths(client)
+    paths = _built_in_kind_paths(client, set(custom)) | custom
     kinds = sorted(set(in_file) - INTERNAL)
     unread = [kind for kind in kinds if kind not in paths]
-    wrong = []
-    read = {}
+    problems = []
+    listed_counts = {}
     for kind in (kind for kind in kinds if kind in paths):
         try:
-            read[kind] = sum(1 for _ in _items(client, paths[kind]))
+            listed_counts[kind] = sum(1 for _ in _list_objects(client, paths[kind]))
         except Unlisted as error:
             if error.blocked:
                 unread.append(kind)
             else:
-                wrong.append(f"{kind}: HTTP {error}")
+                problems.append(f"{kind}: HTTP {error}")
         else:
-            if read[kind] < in_file[kind] and kind not in CHANGING:
-                wrong.append(f"{kind}: {read[kind]} listed, {in_file[kind]} in the file")
-    saw = "; ".join(wrong) or f"the API lists the snapshot's objects of {plural(len(read), 'kind')}"
-    record.judge("kinds", bool(read) and not wrong, saw)
+            if listed_counts[kind] < in_file[kind] and kind not in CHANGING:
+                problems.append(f"{kind}: {listed_counts[kind]} listed, {in_file[kind]} in the file")
+    saw = "; ".join(problems) or f"the API lists the snapshot's objects of {plural(len(listed_counts), 'kind')}"
+    record.judge("kinds", bool(listed_counts) and not problems, saw)
     if unread:
         why = "this API server does not serve them, or needs a webhook for them"
         record.note("kinds-not-read", "warned", f"not read, because {why}: {', '.join(unread)}")
 
 
-def _items(client: Client, path: str) -> Iterator[Json]:
+def _list_objects(client: Client, path: str) -> Iterator[Json]:
     token = ""
     while True:
         status, page = client.request("GET", f"{path}?limit={PAGE}&continue={quote(token)}")
@@ -78,11 +78,11 @@ def _items(client: Client, path: str) -> Iterator[Json]:
             return
 
 
-def _custom(client: Client) -> dict[str, str]:
+def _custom_kind_paths(client: Client) -> dict[str, str]:
     """Return the path of each custom kind, preferably in its stored version."""
     paths = {}
     try:
-        for definition in _items(client, DEFINITIONS):
+        for definition in _list_objects(client, DEFINITIONS):
             name = definition["metadata"]["name"]
             spec = definition["spec"]
             served = [version for version in spec["versions"] if version["served"]]
@@ -93,11 +93,13 @@ def _custom(client: Client) -> dict[str, str]:
     return paths
 
 
-def _built_in(client: Client, custom: set[str]) -> dict[str, str]:
+def _built_in_kind_paths(client: Client, custom: set[str]) -> dict[str, str]:
     """Return the path of each kind that discovery names, by the names that it may have in etcd."""
     _, group_list = client.request("GET", "/apis")
     groups = group_list.get("groups", [])
-    versions = [(group["name"], f"/apis/{v['groupVersion']}") for group in groups for v in group["versions"]]
+    versions = [
+        (group["name"], f"/apis/{version['groupVersion']}") for group in groups for version in group["versions"]
+    ]
     paths: dict[str, str] = {}
     for group, base in [("", "/api/v1"), *versions]:
         _, resource_list = client.request("GET", base)

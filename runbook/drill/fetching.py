@@ -27,13 +27,13 @@ def fetch_apiserver(host: Target, out: Path) -> None:
     enter_lab(host.plan)
     link = Link(Address.from_target(host))
     try:
-        (found,) = remote_command.ask(link, [Command(("sh", "-c", PROCESS), changes=False)])
-        if not (found.ok and found.out.strip().isdecimal()):
-            raise SourceError(found.tail(1))
-        _copy(NodeFile(link, f"/proc/{found.out.strip()}/exe"), out)
+        (answer,) = remote_command.ask(link, [Command(("sh", "-c", PROCESS), changes=False)])
+        if not (answer.ok and answer.out.strip().isdecimal()):
+            raise SourceError(answer.tail(1))
+        _copy(NodeFile(link, f"/proc/{answer.out.strip()}/exe"), out)
     except (SourceError, OSError) as error:
-        said = f"cannot copy kube-apiserver from {host.name}: {error}"
-        raise Unavailable(said, reference="drill-apiserver-missing") from error
+        message = f"cannot copy kube-apiserver from {host.name}: {error}"
+        raise Unavailable(message, reference="drill-apiserver-missing") from error
     finally:
         link.drop()
 
@@ -47,15 +47,15 @@ def fetch_etcd(host: Target, out: Path | None) -> tuple[Path, str]:
     link = Link(Address.from_target(host))
     try:
         (answer,) = remote_command.ask(link, [tools.where(host, toolchain.ETCD)])
-        found = {name: it for name, it in tools.found(answer).items() if it.path}
-        if missing := [name for name in toolchain.ETCD if name not in found]:
+        host_tools = {name: tool for name, tool in tools.found(answer).items() if tool.path}
+        if missing := [name for name in toolchain.ETCD if name not in host_tools]:
             why = f"the host has no etcd container with {listed(missing)} in its image"
             raise SourceError(why if answer.ok else answer.tail(1))
         parent = out or programs.cached_etcd("")
         parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=parent) as folder:
             for name in toolchain.ETCD:
-                _copy(NodeFile(link, found[name].path), Path(folder, name))
+                _copy(NodeFile(link, host_tools[name].path), Path(folder, name))
             version = programs.version_of(Path(folder, "etcd").absolute())
             if not version:
                 raise SourceError("its etcd does not run on this machine, which must be Linux of the same architecture")

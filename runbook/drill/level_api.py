@@ -46,7 +46,11 @@ RBAC = "/apis/rbac.authorization.k8s.io/v1"
 def kms_sockets(config: Path) -> list[Path]:
     """Return the socket files of the KMS plugins in an EncryptionConfiguration. Raises UsageError for another file."""
     try:
-        paths = [str(one["kms"]["endpoint"]).removeprefix("unix://") for one in providers_in(config) if "kms" in one]
+        paths = [
+            str(provider["kms"]["endpoint"]).removeprefix("unix://")
+            for provider in providers_in(config)
+            if "kms" in provider
+        ]
     except (ValueError, KeyError, TypeError) as error:
         why = error if isinstance(error, ValueError) else "a kms provider has no endpoint"
         raise UsageError(f"cannot use {config}: {why}", reference="file-unreadable") from None
@@ -54,7 +58,7 @@ def kms_sockets(config: Path) -> list[Path]:
 
 
 def start(
-    box: Sandbox,
+    sandbox: Sandbox,
     tls: ssl.SSLContext,
     program: Path,
     etcd: str,
@@ -69,51 +73,53 @@ def start(
             raise Unavailable(f"no KMS plugin listens at {path}", reference="drill-machine-failed")
     (port,) = free_ports(1)
     url = f"https://{LOOPBACK}:{port}"
-    (box.directory / "egress.json").write_text(json.dumps(EGRESS))
-    (box.directory / "kubeconfig").write_text(json.dumps(_kubeconfig(url)))
+    (sandbox.directory / "egress.json").write_text(json.dumps(EGRESS))
+    (sandbox.directory / "kubeconfig").write_text(json.dumps(_kubeconfig(url)))
     flags = [*FLAGS, f"--etcd-servers={etcd}", f"--etcd-prefix={prefix}", f"--secure-port={port}"]
     if config:
         flags.append(f"--encryption-provider-config={config.absolute()}")
     ready = "/readyz?exclude=informer-sync" if locked else "/readyz"  # its own cache of Secrets may never fill
     with contextlib.closing(Client(url, tls, 5.0)) as client:
         try:
-            box.serve("kube-apiserver", [program, *flags], lambda: client.request("GET", ready)[0] == 200)
+            sandbox.serve("kube-apiserver", [program, *flags], lambda: client.request("GET", ready)[0] == 200)
         except ProgramFailed as error:
             raise Refused(str(error), reference="drill-apiserver-failed") from error
     return url
 
 
-def prove(box: Sandbox, client: Client, drill: Drill, snapshot: Opened, record: Record) -> None:
+def prove(sandbox: Sandbox, client: Client, drill: Drill, snapshot: Opened, record: Record) -> None:
     """Read every kind and the plan's objects, ask for permissions, and run the plan's own checks."""
-    encrypted = {found.kind for found in snapshot.content.encrypted}
+    encrypted = {entry.kind for entry in snapshot.content.encrypted}
     locked = set() if drill.encryption_config else encrypted
     record.note("readyz", "passed", "kube-apiserver is ready")
     if locked:
         kinds = ", ".join(sorted(locked))
         record.note("encrypted", "warned", f"not read, because they are encrypted: {kinds}; give --encryption-config")
-    api_objects.list_all(client, {k: n for k, n in snapshot.content.kinds.items() if k not in locked}, record)
+    api_objects.list_all(
+        client, {kind: count for kind, count in snapshot.content.kinds.items() if kind not in locked}, record
+    )
     for name, key in drill.required_keys.items():
         if key not in snapshot.content.present:  # the API server creates the default roles itself
             record.note(name, "failed", f"{name} is not in the snapshot")
         elif key.split("/")[2] in locked:
             record.note(name, "warned", f"{name} was not read, because it is encrypted")
         else:
-            status, _ = client.request("GET", _path(key))
+            status, _ = client.request("GET", _api_path(key))
             record.judge(name, status == 200, f"reading {name} gave HTTP {status}")
-    _permissions(client, record)
-    for check in drill.checks:
+    _check_permissions(client, record)
+    for own_check in drill.checks:
         folder = drill.file.absolute().parent if drill.file else Path.cwd()
-        _own(box, check, folder, record)
+        _run_own_check(sandbox, own_check, folder, record)
 
 
-def _path(key: str) -> str:
+def _api_path(key: str) -> str:
     """Return the API's path for the etcd key of a Secret or an RBAC object."""
     kind, *namespace, name = key.split("/")[2:]
     group = "/api/v1" if kind == "secrets" else RBAC
-    return "/".join([group, *(f"namespaces/{one}" for one in namespace), kind, quote(name)])
+    return "/".join([group, *(f"namespaces/{part}" for part in namespace), kind, quote(name)])
 
 
-def _permissions(client: Client, record: Record) -> None:
+def _check_permissions(client: Client, record: Record) -> None:
     """Ask what `kubectl auth can-i --as` asks: RBAC must allow one request and deny another."""
 
     def allowed(user: str, resource: str) -> bool | None:
@@ -128,11 +134,11 @@ def _permissions(client: Client, record: Record) -> None:
     record.judge("can-i", (scheduler, stranger) == (True, False), saw)
 
 
-def _own(box: Sandbox, check: OwnCheck, folder: Path, record: Record) -> None:
+def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: Record) -> None:
     """The command's output is not recorded, because it may contain Secrets."""
-    env = {"KUBECONFIG": str(box.directory / "kubeconfig")}
-    process = box.start("check", ["sh", "-c", check.run], env, folder)
-    code = box.wait(process, check.within)
+    env = {"KUBECONFIG": str(sandbox.directory / "kubeconfig")}
+    process = sandbox.start("check", ["sh", "-c", check.run], env, folder)
+    code = sandbox.wait(process, check.within)
     process.kill()
     if code in (126, 127):
         raise Unavailable(f"check {check.name}: a program is missing or cannot run", reference="drill-machine-failed")

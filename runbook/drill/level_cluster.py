@@ -38,21 +38,21 @@ LARGE = 1 << 30
 KEYS = "/etc/kubernetes/pki/encryption.yaml"
 
 
-def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> None:
+def prove(sandbox: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> None:
     """Boot a lab with the etcd in the directory ``programs``, and restore. Raises Refused and Unavailable."""
     nodes = drill.nodes or len(snapshot.content.members) or 1
     try:
         with record.phase("lab"):
-            lab = Lab.up(box.lab_name(), nodes=nodes, etcd=str(programs), disk=disk_for(snapshot), wait=180)
+            lab = Lab.up(sandbox.lab_name(), nodes=nodes, etcd=str(programs), disk=disk_for(snapshot), wait=180)
             configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
     except LabError as error:
         raise Unavailable(str(error), reference="drill-machine-failed") from error
-    plan = box.directory / "plan.yaml"
+    plan = sandbox.directory / "plan.yaml"
     plan.write_text(json.dumps(restore_plan(lab, "drill", snapshot.path, lab.dir)))
     with record.phase("procedure"):
-        _kill_and_resume(box, plan)
-    journal_file = next(box.directory.glob("state/runs/*/journal.jsonl"))
-    record.run = {"nodes": nodes, **_figures(journal_file)}
+        _kill_and_resume(sandbox, plan)
+    journal_file = next(sandbox.directory.glob("state/runs/*/journal.jsonl"))
+    record.run = {"nodes": nodes, **_measure_run(journal_file)}
     outage = duration(record.run["outage_seconds"])
     times = f"outage {outage}; controllers stopped {duration(record.run['controllers_stopped_seconds'])}"
     record.note("procedure", "passed", f"the restore was killed and resumed on a {nodes}-node lab; {times}")
@@ -68,7 +68,7 @@ def restore_plan(lab: Lab, name: str, snapshot: Path, ssh: Path) -> Json:
     """Return a plan for the lab. ``ssh`` is a directory with the lab's key and known hosts."""
     spec = {
         "snapshot": {"from": snapshot.as_uri()},
-        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [h.url(2380)]} for h in lab.nodes],
+        "nodes": [{"name": node.name, "host": node.ip, "peerURLs": [node.url(2380)]} for node in lab.nodes],
         "ssh": {"identityFile": str(ssh / lab.identity.name), "knownHostsFile": str(ssh / lab.known_hosts.name)},
         "verify": {"nodesReady": False, "pods": False},
     }
@@ -100,42 +100,42 @@ def install(lab: Lab, host: str, path: str, text: str, mode: str = "600") -> Non
     lab.exec(host, ["install", "-D", "-m", mode, "/dev/stdin", path], text, check=True)
 
 
-def _kill_and_resume(box: Sandbox, plan: Path) -> None:
+def _kill_and_resume(sandbox: Sandbox, plan: Path) -> None:
     """Kill `run` once the first host has the restored data in place."""
-    env = {"RUNBOOK_STATE_DIR": str(box.directory / "state")}
+    env = {"RUNBOOK_STATE_DIR": str(sandbox.directory / "state")}
     swap_step = procedure_for_plan(load(plan)).effects[Effect.REPLACES_DATA]
     swapped = {"event": Event.END, "step": swap_step}.items()
-    process = box.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
+    process = sandbox.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
     limit = time.monotonic() + RESTORE
-    while not any(swapped <= event.items() for event in _events(box)):
-        if box.wait(process, 0.1) is not None or time.monotonic() > limit:
-            raise _failure(box)
+    while not any(swapped <= event.items() for event in _read_events(sandbox)):
+        if sandbox.wait(process, 0.1) is not None or time.monotonic() > limit:
+            raise _failure(sandbox)
     if process.poll() is not None:
-        raise _failure(box)
+        raise _failure(sandbox)
     process.kill()
     process.wait()
-    resume = box.start("runbook", [*RUNBOOK, "resume", "--output=json"], env)
-    if box.wait(resume, RESTORE) != 0:
-        raise _failure(box)
+    resume = sandbox.start("runbook", [*RUNBOOK, "resume", "--output=json"], env)
+    if sandbox.wait(resume, RESTORE) != 0:
+        raise _failure(sandbox)
 
 
-def _events(box: Sandbox) -> list[Json]:
+def _read_events(sandbox: Sandbox) -> list[Json]:
     events = []
-    for line in box.log("runbook").read_bytes().splitlines():
+    for line in sandbox.log("runbook").read_bytes().splitlines():
         with contextlib.suppress(ValueError):  # a message for people, or a line that is still being written
             if line.startswith(b"{"):
                 events.append(json.loads(line))
     return events
 
 
-def _failure(box: Sandbox) -> Refused:
-    events = _events(box)
+def _failure(sandbox: Sandbox) -> Refused:
+    events = _read_events(sandbox)
     last = events[-1] if events else {}
-    said = last.get("error") or last.get("message") or "no output"
-    return Refused(f"the restore on the lab failed: {said}", reference="drill-procedure-failed")
+    reason = last.get("error") or last.get("message") or "no output"
+    return Refused(f"the restore on the lab failed: {reason}", reference="drill-procedure-failed")
 
 
-def _figures(file: Path) -> Json:
+def _measure_run(file: Path) -> Json:
     """Return the outage and each step in seconds, and the head of the journal's chain."""
     history = replay(journal.read(file)[0])
     changes = history.entries(StepChange)
@@ -154,6 +154,6 @@ def _compare(lab: Lab, snapshot: Opened, record: Record) -> None:
     revision = snapshot.content.revision + Cluster().bump_revision
     for host in lab.nodes:
         with contextlib.closing(etcd_of(lab, host)) as etcd:
-            wrong = differences(snapshot.content.kinds, kinds(etcd, revision))
-        saw = wrong or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
-        record.judge(f"member/{host.name}", not wrong, saw)
+            mismatch = differences(snapshot.content.kinds, kinds(etcd, revision))
+        saw = mismatch or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
+        record.judge(f"member/{host.name}", not mismatch, saw)

@@ -28,20 +28,22 @@ REGISTRY = b"/registry/"
 _TLS = ("cert-file=tls.crt", "key-file=tls.key", "trusted-ca-file=ca.crt", "client-cert-auth")
 
 
-def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, record: Record) -> str:
+def prove(sandbox: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, record: Record) -> str:
     """Restore, serve and compare. Return the URL of etcd, which keeps running. Raises Refused and Unavailable."""
     member = ["--data-dir=data", "--name=default"]
     try:
         with record.phase("restore"):
-            box.run("etcdutl", [program.with_name("etcdutl"), "snapshot", "restore", snapshot.path, *member], RESTORE)
+            sandbox.run(
+                "etcdutl", [program.with_name("etcdutl"), "snapshot", "restore", snapshot.path, *member], RESTORE
+            )
         url, peer = (f"https://{LOOPBACK}:{port}" for port in free_ports(2))
         with record.phase("etcd"), contextlib.closing(Client(url, tls, 1.0)) as client:
             flags = [f"--listen-client-urls={url}", f"--advertise-client-urls={url}", f"--listen-peer-urls={peer}"]
             flags += [f"--{side}{flag}" for side in ("", "peer-") for flag in _TLS]
             # A single member need not wait a second for its election. The quota of the real cluster is unknown.
             flags += ["--heartbeat-interval=20", "--election-timeout=100", f"--quota-backend-bytes={QUOTA}"]
-            box.serve("etcd", [program, *member, *flags], lambda: client.request("GET", "/version")[0] == 200)
-            _unblock(box, program.with_name("etcdctl"), url, snapshot, record)
+            sandbox.serve("etcd", [program, *member, *flags], lambda: client.request("GET", "/version")[0] == 200)
+            _unblock(sandbox, program.with_name("etcdctl"), url, snapshot, record)
         with record.phase("compare"), contextlib.closing(Etcd(Client(url, tls, REQUEST))) as etcd:
             _compare(etcd, snapshot, record)
     except (ProgramFailed, EtcdError) as error:
@@ -49,15 +51,15 @@ def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, re
     return url
 
 
-def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Record) -> None:
+def _unblock(sandbox: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Record) -> None:
     """Let the copy serve the drill, which is no user of etcd, and take writes."""
     access = [f"--endpoints={url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
     content = snapshot.content
-    for needed, words in ((content.asks_for_a_login, ("auth", "disable")), (content.alarms, ("alarm", "disarm"))):
+    for needed, arguments in ((content.asks_for_a_login, ("auth", "disable")), (content.alarms, ("alarm", "disarm"))):
         if not needed:
             continue
-        box.run("etcdctl", [etcdctl, *access, *words], REQUEST)
-        if b"alarm:CORRUPT" in box.log("etcdctl").read_bytes():
+        sandbox.run("etcdctl", [etcdctl, *access, *arguments], REQUEST)
+        if b"alarm:CORRUPT" in sandbox.log("etcdctl").read_bytes():
             record.note("alarm", "failed", "the cluster had a CORRUPT alarm: its members had different data")
 
 
@@ -71,29 +73,31 @@ def _compare(etcd: Etcd, snapshot: Opened, record: Record) -> None:
     record.snapshot["hashkv"] = file_hash
     served_hash = served.get("hash", 0)
     record.judge("hash", served_hash == file_hash, f"etcd's hash is {served_hash}, the file's is {file_hash}")
-    wrong = differences(snapshot.content.kinds, kinds(etcd, snapshot.revision, f"{snapshot.content.prefix}/".encode()))
-    saw = wrong or f"etcd serves all {plural(snapshot.content.keys, 'key')}, counted by kind"
-    record.judge("counts", not wrong, saw)
+    mismatch = differences(
+        snapshot.content.kinds, kinds(etcd, snapshot.revision, f"{snapshot.content.prefix}/".encode())
+    )
+    saw = mismatch or f"etcd serves all {plural(snapshot.content.keys, 'key')}, counted by kind"
+    record.judge("counts", not mismatch, saw)
 
 
 def kinds(etcd: Etcd, revision: int, prefix: bytes = REGISTRY) -> dict[str, int]:
     """Count the keys by kind, with two requests for each kind. Raises OSError."""
 
     def count(key: bytes, end: bytes) -> int:
-        asked = {"key": b64(key), "range_end": b64(end), "revision": revision, "count_only": True}
-        return int(etcd.call("/v3/kv/range", asked).get("count", 0))
+        request = {"key": b64(key), "range_end": b64(end), "revision": revision, "count_only": True}
+        return int(etcd.call("/v3/kv/range", request).get("count", 0))
 
-    found: Counter[str] = Counter()
-    first = {"range_end": b64(end_of(prefix)), "revision": revision, "limit": 1, "keys_only": True}
+    counts: Counter[str] = Counter()
+    first_key_only = {"range_end": b64(end_of(prefix)), "revision": revision, "limit": 1, "keys_only": True}
     start = prefix
-    while pairs := etcd.call("/v3/kv/range", {"key": b64(start), **first}).get("kvs"):
+    while pairs := etcd.call("/v3/kv/range", {"key": b64(start), **first_key_only}).get("kvs"):
         key = base64.b64decode(pairs[0]["key"])
         start = key + b"\0"
         if place := place_of(REGISTRY + key.removeprefix(prefix)):
             start = end_of(prefix + place + b"/")
-            found[named(plain(place))] += count(key, start)
-    found["other"] += count(b"\0", b"\0") - found.total()
-    return {kind: number for kind, number in found.items() if number > 0}
+            counts[named(plain(place))] += count(key, start)
+    counts["other"] += count(b"\0", b"\0") - counts.total()
+    return {kind: number for kind, number in counts.items() if number > 0}
 
 
 def differences(in_file: Mapping[str, int], served: Mapping[str, int]) -> str:

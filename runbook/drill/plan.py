@@ -26,14 +26,14 @@ from runbook.stores.sidecar import cluster_of
 from runbook.view.templating import fill
 
 
-def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
+def drill_of(argument: str, tell: Callable[[str], None]) -> Drill:
     """Return the drill for a plan file, a snapshot file or a URL. Raises UsageError and PlanErrors."""
-    if "?" in word and "://" not in word and not Path(word).exists():
-        directory, _, choice = word.partition("?")
-        word = f"{store_of(directory)}?{choice}"
-    if "://" in word:
-        return _drill_for_url(word, tell)
-    path = Path(word)
+    if "?" in argument and "://" not in argument and not Path(argument).exists():
+        directory, _, choice = argument.partition("?")
+        argument = f"{store_of(directory)}?{choice}"
+    if "://" in argument:
+        return _drill_for_url(argument, tell)
+    path = Path(argument)
     if path.name.endswith((".db", *PACKED_SUFFIXES, *SEALED_SUFFIXES)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
     if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
@@ -53,30 +53,30 @@ def _drill_for_url(url: str, tell: Callable[[str], None]) -> Drill:
         recovery = parse_recovery(url)
         if recovery and recovery.from_store:
             if parse_reference(recovery.base).name:
-                raise _invalid(url, "has name= after ?latest, which a drill does not take; leave it out")
+                raise _invalid_url_error(url, "has name= after ?latest, which a drill does not take; leave it out")
             return Drill(StoreLocation(store_of(url.partition("?")[0])), follow=True, until=recovery.until)
         reference = parse_reference(url)
     except ValueError as error:
-        raise _invalid(url, str(error)) from error
+        raise _invalid_url_error(url, str(error)) from error
     if warning := reference.warn_if_future(datetime.now(UTC)):
         tell(f"warning: {warning}")
     return Drill(StoreLocation(store_of(reference.store_url)), snapshot=reference.name, at=reference.at)
 
 
-def store_of(word: str) -> str:
+def store_of(argument: str) -> str:
     """Return the URL of a store, given as a URL or a directory. Raises UsageError."""
-    url = word.rstrip("/") if "://" in word else Path(word).resolve().as_uri()
+    url = argument.rstrip("/") if "://" in argument else Path(argument).resolve().as_uri()
     fault = f"is on a node, but {NO_HOSTS}" if url.startswith("host://") else check_store_url(url)
     if fault:
-        raise _invalid(word, fault)
+        raise _invalid_url_error(argument, fault)
     return url
 
 
-def _invalid(word: str, fault: str) -> UsageError:
-    return UsageError(f"{masked(word)} {masked(fault)}", reference="store-url-invalid")
+def _invalid_url_error(argument: str, fault: str) -> UsageError:
+    return UsageError(f"{masked(argument)} {masked(fault)}", reference="store-url-invalid")
 
 
-def _cluster_in(url: str) -> str:
+def _find_only_cluster(url: str) -> str:
     """Return the only cluster with snapshots in this store; "" if that is unclear."""
     try:
         store = open_store(StoreLocation(url), None)
@@ -94,15 +94,15 @@ def written(source: str, out: Path | None, etcd: Path | None, name: str = "") ->
     """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
     url = store_of(source.partition("?")[0])
     parent, _, last = url.rpartition("/")
-    one = bool(cluster_of(last)) or last.endswith((".db", *PACKED_SUFFIXES))
-    is_foreign_snapshot = one and not cluster_of(last)
-    place = as_configured(StoreLocation(url))
+    is_snapshot = bool(cluster_of(last)) or last.endswith((".db", *PACKED_SUFFIXES))
+    is_foreign_snapshot = is_snapshot and not cluster_of(last)
+    location = as_configured(StoreLocation(url))
     values = {
-        "endpoint": place.endpoint or None,
-        "region": place.region or None,
+        "endpoint": location.endpoint or None,
+        "region": location.region or None,
         "file": out or "drill.yaml",
-        "name": name or (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
-        "store": parent if one else url,
+        "name": name or (cluster_of(last) if is_snapshot else _find_only_cluster(url)) or "my-cluster",
+        "store": parent if is_snapshot else url,
         "snapshot": last if is_foreign_snapshot else None,
         "choose": None if is_foreign_snapshot else "latest-verified",
         "etcd": str(etcd or ""),

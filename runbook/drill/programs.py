@@ -28,8 +28,8 @@ class Program:
 def version_of(path: Path) -> str:
     """Return the version that a program prints; "" if it does not run."""
     output = says([str(path), "--version"], environment())
-    found = re.search(r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", output, re.MULTILINE)
-    return found[1] if found else ""
+    match = re.search(r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", output, re.MULTILINE)
+    return match[1] if match else ""
 
 
 def series_of(version: str) -> str:
@@ -43,17 +43,17 @@ def etcd(directory: Path | None, series: str) -> Program:
     Without ``directory``, the cluster's own programs come first, if they were fetched. Then PATH, then the lab's
     programs, which are downloaded or built once.
     """
-    own = on_path("etcd")
-    from_path = [own.parent] if own else []
-    places = [directory] if directory else [cached_etcd(series), *from_path, IN_THE_IMAGE / series]
+    etcd_on_path = on_path("etcd")
+    from_path = [etcd_on_path.parent] if etcd_on_path else []
+    directories = [directory] if directory else [cached_etcd(series), *from_path, IN_THE_IMAGE / series]
     why = ""
-    for place in places:
-        if found := _of_series(place, series):
-            return found
+    for candidate in directories:
+        if program := _find_in_directory(candidate, series):
+            return program
     if not directory and series in ("3.5", *etcdbuild.SERIES):
         try:
-            if found := _of_series(toolchain.cached_etcd(series), series):
-                return found
+            if program := _find_in_directory(toolchain.cached_etcd(series), series):
+                return program
         except Missing as error:
             why = f" ({error})"
     raise Unavailable(
@@ -62,7 +62,7 @@ def etcd(directory: Path | None, series: str) -> Program:
     )
 
 
-def _of_series(directory: Path, series: str) -> Program | None:
+def _find_in_directory(directory: Path, series: str) -> Program | None:
     if not all((directory / name).is_file() for name in toolchain.ETCD):
         return None
     path = directory.absolute() / "etcd"

@@ -63,23 +63,23 @@ class Record:
 
     def note(self, check: str, verdict: Verdict, saw: str) -> None:
         """Record a check's verdict. ``saw`` goes into the evidence, so it must not contain a value from the cluster."""
-        found = {"check": check, "verdict": verdict, "saw": saw}
-        self.checks.append(found)
-        self.emit({"event": "verdict", **found, "message": f"{MARKS[verdict]} {saw} [{check}]"})
+        result = {"check": check, "verdict": verdict, "saw": saw}
+        self.checks.append(result)
+        self.emit({"event": "verdict", **result, "message": f"{MARKS[verdict]} {saw} [{check}]"})
 
     def judge(self, check: str, holds: bool, saw: str) -> None:
         """Record a check that either passes or fails."""
         self.note(check, "passed" if holds else "failed", saw)
 
-    def target(self, name: str, seconds: float | None, most: float) -> bool:
+    def target(self, name: str, seconds: float | None, limit: float) -> bool:
         """Compare a figure with its target, if there is one. Return False if the target is missed."""
-        if not most:
+        if not limit:
             return True
-        is_met = seconds is not None and seconds <= most
+        is_met = seconds is not None and seconds <= limit
         measured = "unknown" if seconds is None else duration(seconds)
-        self.note(name, "passed" if is_met else "warned", f"{name.upper()} {measured}, target {duration(most)}")
+        self.note(name, "passed" if is_met else "warned", f"{name.upper()} {measured}, target {duration(limit)}")
         return is_met
 
     def named(self, verdict: Verdict) -> list[str]:
         """Return the checks with this verdict."""
-        return [found["check"] for found in self.checks if found["verdict"] == verdict]
+        return [result["check"] for result in self.checks if result["verdict"] == verdict]

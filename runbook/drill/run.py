@@ -42,15 +42,15 @@ def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None])
     if drill.metrics:
         metrics.begin(drill.metrics, drill.name, tell)
     error = _attempt(drill, identities, record, tell)
-    made = statement(drill, record, error)
-    url, trouble = archive.keep(drill, archive.files(made, key), tell)
+    evidence = statement(drill, record, error)
+    url, trouble = archive.keep(drill, archive.files(evidence, key), tell)
     if trouble and not error:
         error = Unavailable(f"the drill passed, but {trouble}", reference="evidence-not-stored")
     elif trouble:
         tell(f"warning: {trouble}")
     if drill.metrics:
-        metrics.write(drill.metrics, made["predicate"], tell, stored=not trouble)
-    return Outcome(made, url, error)
+        metrics.write(drill.metrics, evidence["predicate"], tell, stored=not trouble)
+    return Outcome(evidence, url, error)
 
 
 def failure_of(work: Callable[[], object], record: Record) -> RunbookError | None:
@@ -69,7 +69,7 @@ def failure_of(work: Callable[[], object], record: Record) -> RunbookError | Non
 
 
 def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> RunbookError | None:
-    if error := failure_of(lambda: _levels(drill, identities, record, tell), record):
+    if error := failure_of(lambda: _run_levels(drill, identities, record, tell), record):
         return error
     record.rto = round(sum(record.phases[name] for name in RECOVERY[drill.level]), 3)
     targets = (("rto", record.rto, drill.rto), ("rpo", record.rpo, drill.rpo))
@@ -82,7 +82,7 @@ def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable
     return None
 
 
-def _levels(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> None:
+def _run_levels(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> None:
     apiserver = programs.apiserver(drill.apiserver) if drill.includes_level("api") else None
     with sandbox() as box:
         verified = snapshot.obtain(drill, open_store(drill.store, None, tell), identities, box.directory, record)
@@ -93,14 +93,14 @@ def _levels(drill: Drill, identities: list[Any], record: Record, tell: Callable[
         if apiserver:
             _note_version(apiserver, record)
             with record.phase("apiserver"):
-                encrypted = bool(verified.content.encrypted)
+                is_encrypted = bool(verified.content.encrypted)
                 url = level_api.start(
                     box,
                     tls,
                     apiserver.path,
                     url,
                     drill.encryption_config,
-                    locked=encrypted,
+                    locked=is_encrypted,
                     prefix=verified.content.prefix,
                 )
             with record.phase("read"), contextlib.closing(Client(url, tls, level_data.REQUEST)) as client:
@@ -114,6 +114,8 @@ def _levels(drill: Drill, identities: list[Any], record: Record, tell: Callable[
 
 def _note_version(apiserver: programs.Program, record: Record) -> None:
     record.versions[programs.APISERVER] = apiserver.version
-    own = record.snapshot.get("kubernetes")
-    if own and programs.series_of(own) != programs.series_of(apiserver.version):
-        record.note("version", "warned", f"the cluster runs Kubernetes {own}, and this drill {apiserver.version}")
+    cluster_version = record.snapshot.get("kubernetes")
+    if cluster_version and programs.series_of(cluster_version) != programs.series_of(apiserver.version):
+        record.note(
+            "version", "warned", f"the cluster runs Kubernetes {cluster_version}, and this drill {apiserver.version}"
+        )

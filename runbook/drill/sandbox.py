@@ -59,13 +59,13 @@ class Sandbox:
         self, name: str, argv: Argv, env: Mapping[str, str] | None = None, cwd: Path | None = None
     ) -> subprocess.Popen[bytes]:
         """Start a program, by default in the directory. Its output goes to the log of that name."""
-        own = environment()
-        own |= dict.fromkeys(("HOME", "TMPDIR"), str(self.directory))
+        base_env = environment()
+        base_env |= dict.fromkeys(("HOME", "TMPDIR"), str(self.directory))
         with self.log(name).open("wb") as log:
             process = subprocess.Popen(
                 argv,
                 cwd=cwd or self.directory,
-                env={**own, **(env or {})},
+                env={**base_env, **(env or {})},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -128,14 +128,16 @@ class Sandbox:
         lines = self.log(name).read_bytes()[-20_000:].decode(errors="replace").strip().splitlines() or [""]
         last = next((line for line in lines if line.startswith(("panic:", "Error:"))), lines[-1])
         ended = "took too long" if code is None else f"exited with {code}"
-        said = f"{name} {ended}: {redact(last)[:400]}"
+        message = f"{name} {ended}: {redact(last)[:400]}"
         if shutil.disk_usage(self.directory).free < scratch.RESERVE:
-            return Unavailable(f"the disk of {self.directory.parent} is full; {said}", reference="drill-machine-failed")
+            return Unavailable(
+                f"the disk of {self.directory.parent} is full; {message}", reference="drill-machine-failed"
+            )
         if code == -signal.SIGKILL:
             return Unavailable(f"{name} was killed, perhaps for lack of memory", reference="drill-machine-failed")
         if os.strerror(errno.EADDRINUSE).lower() in last:
             return Unavailable(f"another program took a port of {name}", reference="drill-port-taken")
-        return ProgramFailed(said)
+        return ProgramFailed(message)
 
 
 def environment() -> dict[str, str]:
@@ -146,12 +148,12 @@ def environment() -> dict[str, str]:
 def free_ports(count: int) -> list[int]:
     """Return different loopback ports that are free now. Raises Unavailable if loopback does not work."""
     try:
-        with contextlib.ExitStack() as held:
-            addresses = [held.enter_context(socket.create_server((LOOPBACK, 0))).getsockname() for _ in range(count)]
+        with contextlib.ExitStack() as stack:
+            addresses = [stack.enter_context(socket.create_server((LOOPBACK, 0))).getsockname() for _ in range(count)]
             socket.create_connection(addresses[0], 30).close()  # Linux lets a server listen on a loopback that is down
     except OSError as error:
-        said = f"this machine cannot connect to itself at {LOOPBACK} ({error.strerror or error}): check its loopback"
-        raise Unavailable(f"{said} interface and its firewall", reference="drill-machine-failed") from error
+        message = f"this machine cannot connect to itself at {LOOPBACK} ({error.strerror or error}): check its loopback"
+        raise Unavailable(f"{message} interface and its firewall", reference="drill-machine-failed") from error
     return [port for _, port in addresses]
 
 
@@ -159,20 +161,20 @@ def free_ports(count: int) -> list[int]:
 def sandbox() -> Iterator[Sandbox]:
     """Yield a new sandbox, after removing those of dead drills. Raises OSError."""
     parent = Path(scratch.place()).absolute()
-    _tidy(parent)
+    _remove_abandoned(parent)
     directory = parent / f"{PREFIX}{secrets.token_hex(6)}"
     pipe = subprocess.PIPE
     null = subprocess.DEVNULL
     # The group's leader also ends the group, in case the janitor is killed.
     with (
-        contextlib.ExitStack() as held,
+        contextlib.ExitStack() as stack,
         subprocess.Popen(["sh", "-c", "cat; kill -9 0"], stdin=pipe, process_group=0) as leader,
     ):
         down = (*RUNBOOK, "lab", "--name", directory.name, "down")
         argv = ["sh", "-c", JANITOR, "janitor", str(leader.pid), str(directory), *down]
         with subprocess.Popen(argv, stdin=pipe, stdout=null, stderr=null, start_new_session=True):
             directory.mkdir(0o700)  # only now, because a signal may end the drill at any line
-            held.enter_context(_locked(directory))
+            stack.enter_context(_locked(directory))
             box = Sandbox(directory, leader.pid)
             try:
                 yield box
@@ -192,7 +194,7 @@ def _locked(directory: Path) -> Iterator[None]:
         os.close(fd)
 
 
-def _tidy(parent: Path) -> None:
+def _remove_abandoned(parent: Path) -> None:
     """An empty directory stays: its drill may be about to lock it."""
     for directory in parent.glob(PREFIX + "[0-9a-f]" * 12):
         with contextlib.suppress(OSError):

@@ -23,7 +23,7 @@ def render(drill: Drill, kind: str, program: Path) -> str:
     """Return the text of ``kind``: cronjob, rules, kubernetes (both) or systemd. Raises UsageError with all faults."""
     faults = list(timing_faults(drill.schedule))
     if kind in ("cronjob", "kubernetes"):
-        faults += _pod(drill)
+        faults += _pod_faults(drill)
     if faults:
         raise UsageError("\n".join(f"{drill.file}: {fault}" for fault in faults), reference="schedule-invalid")
     schedule = drill.schedule
@@ -34,7 +34,7 @@ def render(drill: Drill, kind: str, program: Path) -> str:
         "deadline": max(1, int(schedule.deadline)),
     }
     if kind == "systemd":
-        return fill(__package__, "units.txt", values | _service(drill, program), units.quote)
+        return fill(__package__, "units.txt", values | _service_values(drill, program), units.quote)
     values |= {
         "namespace": schedule.namespace,
         "cron": schedule.cron,
@@ -52,19 +52,19 @@ def render(drill: Drill, kind: str, program: Path) -> str:
     )
 
 
-def _service(drill: Drill, program: Path) -> dict[str, object]:
+def _service_values(drill: Drill, program: Path) -> dict[str, object]:
     evidence = drill.evidence or drill.store.url
-    lab = drill.includes_level("cluster")
+    needs_lab = drill.includes_level("cluster")
     directory = unquote(evidence.removeprefix("file://")) if evidence.startswith("file://") else None
     return {
         "program": program,
         "plan_file": drill.file and drill.file.absolute(),
         "calendar": units.calendar(parse_cron(drill.schedule.cron)),
         # A lab needs root, its own mounts, and sudo on its hosts.
-        "user": None if lab else "runbook",
-        "yes": None if lab else "yes",
-        "strict": None if lab else "strict",
-        "writable": [path for path in (directory, drill.metrics) if path and not lab],
+        "user": None if needs_lab else "runbook",
+        "yes": None if needs_lab else "yes",
+        "strict": None if needs_lab else "strict",
+        "writable": [path for path in (directory, drill.metrics) if path and not needs_lab],
     }
 
 
@@ -76,7 +76,7 @@ def timing_faults(schedule: DrillSchedule) -> Iterator[str]:
         yield "spec.schedule.overdue: the alert would fire between two good drills; set a longer time"
 
 
-def _pod(drill: Drill) -> Iterator[str]:
+def _pod_faults(drill: Drill) -> Iterator[str]:
     """Yield the settings that cannot work in a pod."""
     if not drill.schedule.image:
         yield "spec.schedule.image: a CronJob needs an image with runbook; set it, or use --systemd"

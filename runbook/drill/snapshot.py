@@ -52,7 +52,7 @@ def identities(drill: Drill) -> list[Any]:
 
 
 @contextlib.contextmanager
-def _by_kind() -> Iterator[None]:
+def _with_specific_references() -> Iterator[None]:
     """Give some flaws a reference of their own, by which monitoring tells them apart."""
     try:
         yield
@@ -66,37 +66,37 @@ def _by_kind() -> Iterator[None]:
         raise
 
 
-@_by_kind()
+@_with_specific_references()
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
     if drill.follow and (drill.until or not Shelf.of(store).is_another_tools):
         try:
-            return _followed(drill, store, keys, directory, record)
+            return _build_from_log(drill, store, keys, directory, record)
         except Refused as error:
             if drill.require_log or drill.until or error.reference != "followed-log-missing":
                 raise
             record.note("followed", "warned", error.message)
     with record.phase("select"):
-        found, newest = _chosen(drill, store, record)
-        if not found.chosen:  # the choice among other tools' backups has these warnings already
+        selected, newest = _choose(drill, store, record)
+        if not selected.chosen:  # the choice among other tools' backups has these warnings already
             _note_missing_disks(store, record)
     path = directory / "snapshot.db"
     with record.phase("fetch"):
-        with _new(path, found.plain_size) as file:
+        with _create_file(path, selected.plain_size) as file:
             download = Download(keys, into=HeldCopy(file, path))
             wanted = tuple(drill.required_keys.values())
-            backup = backup_of(store, found)
-            opened = open_snapshot(backup, Use.IDENTIFY, name=found.name, wanted=wanted, download=download)
+            backup = backup_of(store, selected)
+            opened = open_snapshot(backup, Use.IDENTIFY, name=selected.name, wanted=wanted, download=download)
         if opened.unpacked.packing:
             record.snapshot |= {"stored_sha256": opened.unpacked.sha256, "bytes": path.stat().st_size}
             scratch.require_room(str(directory.parent), path.stat().st_size + scratch.RESERVE)
     with record.phase("verify"):
-        verified = _verified(opened, record)
-    _judge_bundle(store, found.sidecar, keys, verified.path, verified.content, record)
+        verified = _verify(opened, record)
+    _judge_bundle(store, selected.sidecar, keys, verified.path, verified.content, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
-    taken = found.taken if found.sidecar else verified.last_write
+    taken = selected.taken if selected.sidecar else verified.last_write
     if taken:
-        _not_ahead(found.name, taken)
+        _require_not_in_future(selected.name, taken)
         _note_idle_leases(verified.content, taken, record)
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
@@ -117,13 +117,13 @@ def _note_missing_disks(store: Store, record: Record) -> None:
         record.note("newer", "warned", saw)
 
 
-def _new(path: Path, octets: int) -> IO[bytes]:
+def _create_file(path: Path, size_bytes: int) -> IO[bytes]:
     """Create a private file for a snapshot, if there is also room for its data directory and WAL. Raises OSError."""
-    scratch.require_room(str(path.parents[1]), 2 * octets + scratch.RESERVE)
+    scratch.require_room(str(path.parents[1]), 2 * size_bytes + scratch.RESERVE)
     return open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
-def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
+def _build_from_log(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Build the snapshot from a followed log. The end of that log decides the RPO."""
     with record.phase("select"):
         try:
@@ -136,65 +136,74 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:
-            found = _accepted(drill, store, base.sidecar.name, record)
+            selected = _find_acceptable(drill, store, base.sidecar.name, record)
             log = restoring.StoredLog(base, keys, drill.signed_by)
             try:
-                scratch.require_room(scratch.place(), 3 * found.plain_size)
-                opened = open_snapshot(backup_of(store, found), Use.IDENTIFY, name=found.name, download=Download(keys))
+                scratch.require_room(scratch.place(), 3 * selected.plain_size)
+                opened = open_snapshot(
+                    backup_of(store, selected), Use.IDENTIFY, name=selected.name, download=Download(keys)
+                )
                 with opened, opened.path.open("rb") as file:
-                    account = log.build(file, Recovery(until=drill.until), out)
+                    report = log.build(file, Recovery(until=drill.until), out)
                 break
             except Refused as error:
                 if base is bases[-1] or error.reference not in restoring.TOO_NEW:
                     raise
-    for note in account.notes:
+    for note in report.notes:
         if note["id"] in ("followed", "broken", "moment"):  # the others name objects, which evidence must not
             record.note(note["id"], "failed" if note["do"] else "passed", note["saw"])
     if drill.signed_by:
         record.note("signed", "passed", "a key in signedBy has signed the metadata file and each segment that was used")
     end = datetime.fromtimestamp(log.end, UTC)
-    _not_ahead(f"the log of {found.name}", end)
-    name = f"{found.name}?until={account.revision}"
+    _require_not_in_future(f"the log of {selected.name}", end)
+    name = f"{selected.name}?until={report.revision}"
     record.snapshot |= {"name": name, "taken": rfc3339(end), "bytes": path.stat().st_size}
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
         rebuilt = open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.required_keys.values()))
-        verified = _verified(rebuilt, record)
-    candidates = bundles.along_log(store, base.sidecar, account.revision, log.end, drill.signed_by)
+        verified = _verify(rebuilt, record)
+    candidates = bundles.along_log(store, base.sidecar, report.revision, log.end, drill.signed_by)
     fitting = stored.first_that_fits(store, candidates, keys, verified, drill.signed_by)
     if fitting and fitting[0].order < candidates[0].order:
         fitting = None  # a restore would fall back on an older bundle, but a drill must report the newest
-    judged = fitting[0] if fitting else next(iter(candidates), found.sidecar)
-    _judge_bundle(store, judged, keys, verified.path, verified.content, record)
+    bundle_owner = fitting[0] if fitting else next(iter(candidates), selected.sidecar)
+    _judge_bundle(store, bundle_owner, keys, verified.path, verified.content, record)
     return verified
 
 
-def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:
+def _choose(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:
     """Return the snapshot, and after a random choice the time of the newest snapshot."""
-    recent = [] if drill.snapshot or drill.at else _recent(drill, store, record)
+    recent = [] if drill.snapshot or drill.at else _list_recent(drill, store, record)
     # The newest snapshot decides the RPO, so it must be acceptable even if another one is restored.
-    found = _accepted(drill, store, recent[0].name if recent else drill.snapshot, record)
+    selected = _find_acceptable(drill, store, recent[0].name if recent else drill.snapshot, record)
     newest = None
     if drill.random_within and not drill.snapshot:
-        young = [one.name for one in recent if (record.began - one.taken).total_seconds() <= drill.random_within]
-        if found.chosen:
-            ages = {one.entry.name: record.began - names.taken(one.entry) for one in Shelf.of(store).near(found.name)}
-            young = [name for name, age in ages.items() if age.total_seconds() <= drill.random_within]
-            young = [name for name in young if name == found.name or names.promises_snapshot(name)]
-        if not young:
-            raise Refused(f"the newest snapshot, {found.name}, is older than the window", reference="drill-no-snapshot")
-        newest = found
-        found = _accepted(drill, store, secrets.choice(young), record)
+        in_window = [
+            sidecar.name for sidecar in recent if (record.began - sidecar.taken).total_seconds() <= drill.random_within
+        ]
+        if selected.chosen:
+            ages = {
+                backup.entry.name: record.began - names.taken(backup.entry)
+                for backup in Shelf.of(store).near(selected.name)
+            }
+            in_window = [name for name, age in ages.items() if age.total_seconds() <= drill.random_within]
+            in_window = [name for name in in_window if name == selected.name or names.promises_snapshot(name)]
+        if not in_window:
+            raise Refused(
+                f"the newest snapshot, {selected.name}, is older than the window", reference="drill-no-snapshot"
+            )
+        newest = selected
+        selected = _find_acceptable(drill, store, secrets.choice(in_window), record)
         record.snapshot["newest"] = newest.name
     if drill.signed_by:
         record.note("signed", "passed", "a key in signedBy has signed the metadata file")
-    return found, newest.taken if newest else None
+    return selected, newest.taken if newest else None
 
 
-def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
+def _find_acceptable(drill: Drill, store: Store, name: str, record: Record) -> Found:
     """Find a snapshot, and check all that its sidecar and the store's list can show."""
     try:
-        found = find(
+        selected = find(
             store,
             SnapshotReference(store.url, name, at=drill.at),
             record.began,
@@ -203,18 +212,18 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
         )
     except NoneFits as error:
         raise Refused(str(error), reference="drill-no-snapshot") from error
-    record.snapshot = {"name": found.name, "bytes": found.plain_size, "sha256": found.sha256}
-    if drill.signed_by and not is_signed(found.sidecar, drill.signed_by):
-        raise Refused(f"{found.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
-    for warning in found.chosen.warnings() if found.chosen else ():
+    record.snapshot = {"name": selected.name, "bytes": selected.plain_size, "sha256": selected.sha256}
+    if drill.signed_by and not is_signed(selected.sidecar, drill.signed_by):
+        raise Refused(f"{selected.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
+    for warning in selected.chosen.warnings() if selected.chosen else ():
         only_warns = drill.at or warning.id != "newer-faulty"
         record.note("newer", "warned" if only_warns else "failed", warning.saw)
-    if found.sidecar:
-        _check_sidecar(drill, store, found, found.sidecar, record)
-    return found
+    if selected.sidecar:
+        _check_sidecar(drill, store, selected, selected.sidecar, record)
+    return selected
 
 
-def _check_sidecar(drill: Drill, store: Store, found: Found, sidecar: Sidecar, record: Record) -> None:
+def _check_sidecar(drill: Drill, store: Store, selected: Found, sidecar: Sidecar, record: Record) -> None:
     """Record what the sidecar says. Raises Refused if that rules the snapshot out."""
     record.cluster = drill.name or sidecar.cluster
     record.snapshot |= {
@@ -222,58 +231,62 @@ def _check_sidecar(drill: Drill, store: Store, found: Found, sidecar: Sidecar, r
         "kubernetes": sidecar.kubernetes,
         "stored_sha256": sidecar.stored.sha256,
     }
-    if not _is_of(record.cluster, sidecar, store, record):
+    if not _belongs_to(record.cluster, sidecar, store, record):
         raise Refused(
-            f"{found.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
+            f"{selected.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
         )
-    _not_ahead(found.name, sidecar.taken)
-    stored_size = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
-    if stored_size < found.size:
-        raise Refused(f"{found.name} has {stored_size} of {found.size} bytes", reference="snapshot-truncated")
+    _require_not_in_future(selected.name, sidecar.taken)
+    stored_size = next((entry.size for entry in store.entries() if entry.name == selected.name), 0)
+    if stored_size < selected.size:
+        raise Refused(f"{selected.name} has {stored_size} of {selected.size} bytes", reference="snapshot-truncated")
     if sidecar.suspect:
-        record.note("suspect", "warned", f"{found.name} is a snapshot of {described(sidecar.suspect)}")
+        record.note("suspect", "warned", f"{selected.name} is a snapshot of {described(sidecar.suspect)}")
     if sidecar.damaged:
-        raise Refused(f"{found.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
+        raise Refused(f"{selected.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
 
 
-def _is_of(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
+def _belongs_to(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
     if sidecar.cluster == cluster:
         return True
     return sidecar.cluster in cluster_names.names_of(catalogue.read_newest(store, record.began).items, cluster)
 
 
-def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
+def _list_recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     """Return the cluster's completed backups, the newest first; none if the cluster is unclear.
 
     A restore skips those that are damaged, truncated or missing. A drill must report them.
     """
     read = catalogue.read if drill.random_within else catalogue.read_newest
-    listed = read(store, record.began)
-    every = [item.sidecar for item in listed.items if item.sidecar and not item.misdated]
-    every += listed.orphans
-    own = [one for one in every if (one.verified or one.damaged) and not one.suspect]
-    own.sort(key=lambda one: (one.taken, one.name), reverse=True)
-    names = cluster_names.names_of(listed.items, drill.name or (own[0].cluster if own else ""))
+    contents = read(store, record.began)
+    sidecars = [item.sidecar for item in contents.items if item.sidecar and not item.misdated]
+    sidecars += contents.orphans
+    completed = [sidecar for sidecar in sidecars if (sidecar.verified or sidecar.damaged) and not sidecar.suspect]
+    completed.sort(key=lambda sidecar: (sidecar.taken, sidecar.name), reverse=True)
+    names = cluster_names.names_of(contents.items, drill.name or (completed[0].cluster if completed else ""))
     if drill.name:  # a plan's key may not open the snapshots of the cluster's other name
-        with_exact_name = [one for one in own if one.cluster == drill.name]
-        own = with_exact_name or [one for one in own if one.cluster in names]
-    if not own or any(one.cluster not in names for one in own):
+        with_exact_name = [sidecar for sidecar in completed if sidecar.cluster == drill.name]
+        completed = with_exact_name or [sidecar for sidecar in completed if sidecar.cluster in names]
+    if not completed or any(sidecar.cluster not in names for sidecar in completed):
         return []
-    refuse_gap(store, listed, own[0], None)
-    newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
+    refuse_gap(store, contents, completed[0], None)
+    newer = [
+        item
+        for item in contents.items
+        if cluster_of(item.name) == completed[0].cluster and item.name > completed[0].name
+    ]
     if newer:
         item = max(newer, key=lambda item: item.name)
-        broken = item.why and not (item.suspect or item.misdated) and record.began - item.entry.at > UPLOAD
-        record.note("newer", "failed" if broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
-    return own
+        is_broken = item.why and not (item.suspect or item.misdated) and record.began - item.entry.at > UPLOAD
+        record.note("newer", "failed" if is_broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
+    return completed
 
 
-def _not_ahead(name: str, taken: datetime) -> None:
+def _require_not_in_future(name: str, taken: datetime) -> None:
     if taken > datetime.now(UTC) + catalogue.AHEAD:
         raise Refused(f"{name} is dated {utc(taken)}, in the future", reference="snapshot-from-future")
 
 
-def _verified(opened: Opened, record: Record) -> Opened:
+def _verify(opened: Opened, record: Record) -> Opened:
     record.snapshot["sha256"] = opened.facts.sha256
     opened.require(Use.DRILL)
     record.snapshot |= {"revision": opened.revision, "kinds": dict(opened.content.kinds)}

@@ -31,12 +31,12 @@ def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
     }
 
 
-def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
+def keep(drill: Drill, contents: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
     """Write the files to the store, or else to this machine. Return the statement's URL, and what went wrong."""
-    place = drill.evidence_store or replace(drill.store, url=drill.evidence or drill.store.url)
+    location = drill.evidence_store or replace(drill.store, url=drill.evidence or drill.store.url)
     try:
-        store = open_store(place, None, tell)
-        url = _write(store, made)
+        store = open_store(location, None, tell)
+        url = _write(store, contents)
         for warning in store.covering_disks("repeat the drill"):
             tell(f"warning: {warning}")
         return url, ""
@@ -45,13 +45,13 @@ def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -
     try:
         folder = state_dir() / "evidence"
         folder.mkdir(exist_ok=True)
-        return _write(Files(folder), made), trouble
+        return _write(Files(folder), contents), trouble
     except (StoreTrouble, OSError) as error:
         return "", f"{trouble}; and not on this machine: {error}"
 
 
-def _write(store: Store, made: Mapping[str, bytes]) -> str:
-    for name, content in made.items():
+def _write(store: Store, contents: Mapping[str, bytes]) -> str:
+    for name, content in contents.items():
         store.write(name, [content])
-    *_, statement_name = made
+    *_, statement_name = contents
     return f"{store.url}/{statement_name}"

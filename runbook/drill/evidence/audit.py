@@ -61,20 +61,20 @@ def audit(name: str, data: bytes, signature: bytes, policy: Policy) -> Audited:
         principal = None if allowed is None else signed_by(data, signature, allowed, policy.accepted)
         if principal == "":
             raise Refused(f"{name} has no valid signature by an allowed signer", reference="evidence-not-signed")
-        facts = _facts(name, data) | {"signer": principal}
-        _accept(name, facts, policy)
+        facts = _parse_facts(name, data) | {"signer": principal}
+        _require_acceptable(name, facts, policy)
     except Refused as refusal:
         return Audited(name, facts, refusal)
     return Audited(name, facts)
 
 
-def _facts(name: str, data: bytes) -> Json:
+def _parse_facts(name: str, data: bytes) -> Json:
     try:
         statement = load(data)
         facts = {key: statement["predicate"][key] for key in (*TEXTS, *FIGURES)}
         facts["missed"] = list(map(str, statement["predicate"]["missed_targets"]))
         facts["failed"] = list(map(str, statement["predicate"]["failedTests"]))
-        valid = (
+        is_valid = (
             (statement["_type"], statement["predicateType"]) == (TYPE, PREDICATE)
             and all(isinstance(facts[key], str) for key in TEXTS)
             and all(facts[key] is None or 0 <= facts[key] < 1e12 for key in FIGURES)
@@ -83,15 +83,15 @@ def _facts(name: str, data: bytes) -> Json:
             and datetime.fromisoformat(facts["finished"]).tzinfo is UTC
         )
     except (ValueError, KeyError, TypeError):
-        valid = False
-    if later := _later(data, valid=valid):
+        is_valid = False
+    if later := _describe_if_later(data, valid=is_valid):
         raise Refused(f"{name} is {later}", reference="later-release", next=(formats.UPGRADE,))
-    if not valid:
+    if not is_valid:
         raise Refused(f"{name} is not the statement of a drill", reference="evidence-invalid")
     return facts
 
 
-def _later(data: bytes, *, valid: bool) -> str:
+def _describe_if_later(data: bytes, *, valid: bool) -> str:
     """Say if the statement has a later format, or is not ``valid`` here because a later release wrote it."""
     with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError):
         predicate = load(data)["predicate"]
@@ -100,7 +100,7 @@ def _later(data: bytes, *, valid: bool) -> str:
     return ""
 
 
-def _accept(name: str, facts: Json, policy: Policy) -> None:
+def _require_acceptable(name: str, facts: Json, policy: Policy) -> None:
     age = datetime.now(UTC) - datetime.fromisoformat(facts["finished"])
     if facts["file"] != name:
         raise Refused(f"{name} is a copy of {facts['file']}", reference="evidence-replayed")
@@ -118,13 +118,13 @@ def _accept(name: str, facts: Json, policy: Policy) -> None:
         raise Refused(f"{name} is only of the level {facts['level']}", reference="evidence-level-too-low")
 
 
-def in_store(place: StoreLocation, policy: Policy, name: str = "") -> list[Audited]:
+def in_store(location: StoreLocation, policy: Policy, name: str = "") -> list[Audited]:
     """Judge the statement of this name, or all statements, by cluster and time. Raises Unavailable."""
     try:
-        store = open_store(place, None)
+        store = open_store(location, None)
         names = [name] if name else sorted(entry.name for entry in store.entries() if entry.name.endswith(SUFFIX))
         with ThreadPoolExecutor(max(2, store.at_once)) as pool:
-            return list(pool.map(lambda one: stored(store, one, policy), names))
+            return list(pool.map(lambda file_name: stored(store, file_name, policy), names))
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
 
@@ -158,19 +158,19 @@ def _read(store: Store, name: str) -> bytes:
     return data
 
 
-def _verdict(one: Audited) -> str:
-    if one.refusal:
-        return " ".join([f"NOT PROVEN [{one.refusal.reference}]", *one.facts.get("failed", ())])
-    return RESULTS[one.facts["result"]] if one.facts["signer"] else "unknown without --allowed-signers"
+def _describe_verdict(result: Audited) -> str:
+    if result.refusal:
+        return " ".join([f"NOT PROVEN [{result.refusal.reference}]", *result.facts.get("failed", ())])
+    return RESULTS[result.facts["result"]] if result.facts["signer"] else "unknown without --allowed-signers"
 
 
-def table(audited: Sequence[Audited]) -> str:
+def table(results: Sequence[Audited]) -> str:
     """Return one line for each statement."""
     rows = [["EVIDENCE", "LEVEL", "DATA AGE", "RECOVERY", "SIGNED BY", "RESULT"]]
-    for one in audited:
-        facts = one.facts
+    for result in results:
+        facts = result.facts
         cells = ["-", "-", "-", "-"]
         if facts:
             cells = [facts["level"], *(seconds(facts[key]) for key in FIGURES), facts["signer"] or "NOT CHECKED"]
-        rows.append([printable(cell) for cell in (one.name, *cells, _verdict(one))])
-    return "\n".join(columns(rows)) if audited else "there is no evidence of a drill"
+        rows.append([printable(cell) for cell in (result.name, *cells, _describe_verdict(result))])
+    return "\n".join(columns(rows)) if results else "there is no evidence of a drill"

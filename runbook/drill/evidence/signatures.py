@@ -23,7 +23,7 @@ PAYLOAD = "application/vnd.in-toto+json"
 def signing_key(file: Path | None, tell: Callable[[str], None]) -> Key:
     """Load the key in ``file``, or else this machine's key, which is created once. Raises UsageError."""
     try:
-        return load_key(file or _own_key(tell))
+        return load_key(file or _ensure_local_key(tell))
     except OSError as error:
         raise UsageError(f"cannot create a signing key: {error}", reference="signing-key-invalid") from error
 
@@ -33,7 +33,7 @@ def own_signers() -> Path:
     return state_dir() / "drill-key" / "allowed_signers"
 
 
-def _own_key(tell: Callable[[str], None]) -> Path:
+def _ensure_local_key(tell: Callable[[str], None]) -> Path:
     signers = own_signers()
     if not signers.parent.exists():
         private, public = new_key(NAMESPACE)

@@ -33,8 +33,10 @@ class Customer:
         self.written: set[bytes] = set()
         self.objects = {
             key
-            for key, facts in self._keys(lab.nodes[0])
-            if int(facts["create_revision"]) <= revision and not facts.get("lease") and not key.startswith(MIRRORS)
+            for key, key_value in self._list_keys(lab.nodes[0])
+            if int(key_value["create_revision"]) <= revision
+            and not key_value.get("lease")
+            and not key.startswith(MIRRORS)
         }
         self._accepts(lab.nodes[0], "PUT", f"/api/v1/namespaces/{NAMESPACE}")
 
@@ -52,7 +54,7 @@ class Customer:
         totals = {"objects": len(self.objects), "writes": len(self.written)}
         for host in self.lab.nodes:
             with contextlib.suppress(OSError):
-                keys = {key for key, _ in self._keys(host)}
+                keys = {key for key, _ in self._list_keys(host)}
                 return {**totals, "objects_lost": len(self.objects - keys), "writes_lost": len(self.written - keys)}
         return {**totals, "objects_lost": None, "writes_lost": None}
 
@@ -62,11 +64,11 @@ class Customer:
             return status in (200, 201)
         return False
 
-    def _keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
+    def _list_keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
         key = REGISTRY
         page = {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
         with contextlib.closing(etcd_of(self.lab, host, TIMEOUT)) as etcd:
-            while found := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
-                for facts in found:
-                    key = base64.b64decode(facts["key"])
-                    yield key, facts
+            while key_values := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
+                for key_value in key_values:
+                    key = base64.b64decode(key_value["key"])
+                    yield key, key_value

@@ -45,9 +45,9 @@ _HOST_NAME = re.compile(rf"(?=.*[a-z])(?=.{{1,52}}$){_LABEL}(\.{_LABEL})*")
 
 def node_names(members: Sequence[str], count: int) -> list[str]:
     """Return the members' names. m1, m2 … stand in for those that are missing or cannot name a host."""
-    own = sorted({name for name in members if _HOST_NAME.fullmatch(name)} - {DESK, OPERATOR, "localhost"})
+    usable = sorted({name for name in members if _HOST_NAME.fullmatch(name)} - {DESK, OPERATOR, "localhost"})
     stand_ins = [f"m{number + 1}" for number in range(count)]
-    return list(dict.fromkeys([*own, *stand_ins]))[:count]
+    return list(dict.fromkeys([*usable, *stand_ins]))[:count]
 
 
 def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> Lab:
@@ -61,7 +61,7 @@ def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Reco
         nodes=len(names),
         workers=1,
         names=[*names, DESK],
-        shared=_program(),
+        shared=_shared_directories(),
         etcd=str(programs),
         disk=disk_for(snapshot),
         wait=180,
@@ -83,7 +83,7 @@ def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Reco
     return lab
 
 
-def _program() -> dict[str, str]:
+def _shared_directories() -> dict[str, str]:
     """Return the directories that runbook needs. Their parents may hold credentials, and are not shared."""
     libraries = [path for path in sys.path if path.endswith("-packages") and os.path.isdir(path)]
     return {
@@ -115,13 +115,13 @@ def load_data(lab: Lab) -> None:
     """Restore the snapshot from the desk, which also shows that the player can. Raises Refused and LabError."""
     _write_plan(lab, Cluster().bump_revision)
     for argv in (RUN, ("runbook", "finish", "--yes", "--output=json")):
-        done = lab.exec(DESK, argv, timeout=RESTORE)
-        if done.returncode:
-            lines = done.stdout.splitlines()
-            said = json.loads(lines[-1]).get("error") if lines else None
-            if not said:
-                raise LabError(f"runbook does not run in the lab: {done.stderr[-400:]}")
-            raise Refused(f"the restore on the lab failed: {said}", reference="drill-procedure-failed")
+        result = lab.exec(DESK, argv, timeout=RESTORE)
+        if result.returncode:
+            lines = result.stdout.splitlines()
+            error = json.loads(lines[-1]).get("error") if lines else None
+            if not error:
+                raise LabError(f"runbook does not run in the lab: {result.stderr[-400:]}")
+            raise Refused(f"the restore on the lab failed: {error}", reference="drill-procedure-failed")
     lab.exec(DESK, ["rm", "-r", f"{HOME}/.local/state/runbook"], check=True)
     # The lab is now one bump ahead of the snapshot. The player's restore must get above that revision.
     _write_plan(lab, 3 * Cluster().bump_revision)
@@ -144,9 +144,9 @@ def shell(lab: Lab) -> None:
 
     Through SSH, the shell inherits no variable, agent or open file of this machine.
     """
-    terminal = os.isatty(0)
-    command = "bash -lc 'game help; exec bash -l'" if terminal else "bash -lc 'game help; _read_commands'"
-    ssh = ["ssh", "-F", str(lab.ssh_config), "-q", "-e", "none", "-t" if terminal else "-T", DESK, command]
+    has_terminal = os.isatty(0)
+    command = "bash -lc 'game help; exec bash -l'" if has_terminal else "bash -lc 'game help; _read_commands'"
+    ssh = ["ssh", "-F", str(lab.ssh_config), "-q", "-e", "none", "-t" if has_terminal else "-T", DESK, command]
     env = lab.operator_env({**environment(), "TERM": os.environ.get("TERM", "dumb")})
     # On SIGTERM, ssh resets the terminal. The kernel sends the signal if the drill is killed.
     with subprocess.Popen(lab.argv(OPERATOR, ["setpriv", "--pdeathsig=TERM", *ssh]), env=env, stdout=2) as process:

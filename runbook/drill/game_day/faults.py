@@ -81,10 +81,10 @@ def _kill_a_restore(lab: Lab, _: Sequence[str]) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
-_RESTORE = "Restore the snapshot: `runbook run plan.yaml`. The writes since the snapshot are lost."
+_RESTORE_REMEDY = "Restore the snapshot: `runbook run plan.yaml`. The writes since the snapshot are lost."
 FAULTS = (
-    Fault("data-missing", "etcd's data was deleted", _RESTORE, _damage("stop", "remove", "start")),
-    Fault("data-damaged", "etcd's files were overwritten", _RESTORE, _damage("stop", "overwrite", "start")),
+    Fault("data-missing", "etcd's data was deleted", _RESTORE_REMEDY, _damage("stop", "remove", "start")),
+    Fault("data-damaged", "etcd's files were overwritten", _RESTORE_REMEDY, _damage("stop", "overwrite", "start")),
     Fault("power-cut", "the power failed", "`game boot NODE`. No restore is needed.", _cut_power, majority=True),
     Fault("link-down", "the network link failed", "`game plug NODE`. No restore is needed.", _cut_links, majority=True),
     Fault("alarm", "etcd raised a NOSPACE alarm", "`etcdctl alarm disarm`. No restore is needed.", _raise_alarm),

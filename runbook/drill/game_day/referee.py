@@ -32,7 +32,7 @@ class Referee:
         self.scenario = scenario
         self.customer = customer
         self.timeline = Timeline()
-        self._over = threading.Event()
+        self._game_over = threading.Event()
         desk.start_clocks(lab)
         self._began = time.monotonic()
 
@@ -40,70 +40,73 @@ class Referee:
         """Return when the player has left. Raises LabError and OSError."""
 
         def warn(task: Future[None]) -> None:
-            if task.exception() and not self._over.is_set():
+            if task.exception() and not self._game_over.is_set():
                 tell("warning: the game cannot continue; type `exit` to see why")
 
         pool = ThreadPoolExecutor(3, initializer=self.lab.enter_operator)
         try:
-            tasks = [pool.submit(task) for task in (self._strike, self._watch, self._listen)]
+            tasks = [pool.submit(task) for task in (self._cause_fault, self._watch, self._listen)]
             for task in tasks:
                 task.add_done_callback(warn)
             desk.shell(self.lab)
         finally:
-            self._over.set()
+            self._game_over.set()
             pool.shutdown(wait=False)
         for task in tasks:
             task.result()
-        self.lab.in_operator(self._last_look)
+        self.lab.in_operator(self._check_at_end)
         return self.timeline
 
     def _now(self) -> float:
         return round(time.monotonic() - self._began, 1)
 
-    def _strike(self) -> None:
-        if not self._over.wait(self.scenario.calm):
+    def _cause_fault(self) -> None:
+        if not self._game_over.wait(self.scenario.calm):
             self.timeline.striking = self._now()
             self.scenario.fault.cause(self.lab, self.scenario.nodes)
             self.timeline.struck = self._now()
 
     def _watch(self) -> None:
         failures = 0
-        while not self._over.wait(PROBE):
+        while not self._game_over.wait(PROBE):
             failures = 0 if self._probe() else failures + 1
             if failures >= FAILURES:
                 self.timeline.recovered = None
 
     def _probe(self) -> bool:
-        broken = self.timeline.struck is not None and self.timeline.recovered is None
-        served = self.customer.is_served()
+        is_broken = self.timeline.struck is not None and self.timeline.recovered is None
+        is_served = self.customer.is_served()
         # An empty cluster answers too.
-        if broken and served and self.customer.losses()["objects_lost"] == 0:
+        if is_broken and is_served and self.customer.losses()["objects_lost"] == 0:
             self.timeline.recovered = self._now()
-        return served
+        return is_served
 
-    def _last_look(self) -> None:
-        served = any(self._probe() for _ in range(FAILURES))
+    def _check_at_end(self) -> None:
+        is_served = any(self._probe() for _ in range(FAILURES))
         self.timeline.losses = self.customer.losses()
-        if not served or self.timeline.losses["objects_lost"] != 0:
+        if not is_served or self.timeline.losses["objects_lost"] != 0:
             self.timeline.recovered = None
 
     def _listen(self) -> None:
         """Read from the disks, because those outlive a host's crash."""
-        with contextlib.ExitStack() as held:
-            disks = {h.name: f"/proc/{self.lab.holder()}/root{self.lab.layout.disk(h.name)}" for h in self.lab.hosts}
+        with contextlib.ExitStack() as stack:
+            disks = {
+                lab_host.name: f"/proc/{self.lab.holder()}/root{self.lab.layout.disk(lab_host.name)}"
+                for lab_host in self.lab.hosts
+            }
             files = {
-                host: held.enter_context(open(f"{disk}/upper{desk.REPORTS}", "rb")) for host, disk in disks.items()
+                host: stack.enter_context(open(f"{disk}/upper{desk.REPORTS}", "rb")) for host, disk in disks.items()
             }
             rest = dict.fromkeys(files, b"")
-            over = False
-            while not over:
-                over = self._over.wait(LISTEN)
+            is_over = False
+            while not is_over:
+                is_over = self._game_over.wait(LISTEN)
                 for host, file in files.items():
                     *reports, rest[host] = (rest[host] + file.read()).split(b"\0")
                     for report in reports:
-                        self._take(host, report.decode(errors="replace"))
+                        self._record_report(host, report.decode(errors="replace"))
 
-    def _take(self, host: str, report: str) -> None:
+    def _record_report(self, host: str, report: str) -> None:
         kind, _, text = report.partition(" ")
         self.timeline.entries.append(Entry(self._now(), host, kind, redact(text)))
         actions = {"boot": self.lab.boot, "plug": self.lab.plug}

@@ -46,20 +46,24 @@ def sheet(record: Record, scenario: Scenario, timeline: Timeline) -> Json:
     """Return the score sheet. A fault that has not happened stays untold."""
     fault = scenario.fault
     noticed = timeline.said("noticed")
-    told = {"id": fault.id, "what": fault.what, "remedy": fault.remedy, "nodes": list(scenario.nodes)}
+    revealed = {"id": fault.id, "what": fault.what, "remedy": fault.remedy, "nodes": list(scenario.nodes)}
     return {
         "cluster": record.cluster,
         "snapshot": record.snapshot["name"],
         "snapshot_taken": record.snapshot.get("taken"),
         "seed": scenario.seed,
-        "fault": None if timeline.struck is None else {**told, "at": timeline.struck},
+        "fault": None if timeline.struck is None else {**revealed, "at": timeline.struck},
         "recovered": timeline.recovered is not None,
         "notice_seconds": timeline.since_fault(min(noticed, default=None)),
         "decide_seconds": timeline.since_fault(max(timeline.said("decided"), default=None)),
         "restore_seconds": timeline.since_fault(timeline.recovered),
         "false_alarms": sum(entry.kind == "noticed" for entry in timeline.entries) - len(noticed),
         **timeline.losses,
-        "typed": [{"at": e.at, "host": e.host, "command": e.text} for e in timeline.entries if e.kind == "typed"],
+        "typed": [
+            {"at": entry.at, "host": entry.host, "command": entry.text}
+            for entry in timeline.entries
+            if entry.kind == "typed"
+        ],
     }
 
 
@@ -76,22 +80,25 @@ def text(score: Json) -> str:
     if fault := score["fault"]:
         lost = "{writes_lost} of {writes} new writes, {objects_lost} of {objects} objects from the snapshot"
         rows |= {
-            "Fault": f"at {_clock(fault['at'])}, {fault['what']} on {', '.join(fault['nodes'])} [{fault['id']}]",
+            "Fault": f"at {_format_clock(fault['at'])}, {fault['what']} on {', '.join(fault['nodes'])} [{fault['id']}]",
             "Best repair": fault["remedy"],
-            "Time to notice": _time(score["notice_seconds"], "no `game noticed` after the fault"),
-            "Time to decide": _time(score["decide_seconds"], "no `game decided` after the fault"),
-            "Time to restore": _time(score["restore_seconds"], "not restored"),
+            "Time to notice": _format_delay(score["notice_seconds"], "no `game noticed` after the fault"),
+            "Time to decide": _format_delay(score["decide_seconds"], "no `game decided` after the fault"),
+            "Time to restore": _format_delay(score["restore_seconds"], "not restored"),
             "False alarms": score["false_alarms"],
             "Data lost": "unknown: etcd does not answer" if score["writes_lost"] is None else lost.format_map(score),
         }
     lines = [f"Game day: {title(score)}", *(f"{label + ':':17}{value}" for label, value in rows.items())]
-    typed = [f"  {_clock(one['at'])} {one['host']}# {one['command']}".replace("\n", "\n\t") for one in score["typed"]]
+    typed = [
+        f"  {_format_clock(command['at'])} {command['host']}# {command['command']}".replace("\n", "\n\t")
+        for command in score["typed"]
+    ]
     return "\n".join([*lines, "Typed:", *(typed or ["  nothing"])]).expandtabs()
 
 
-def _time(seconds: float | None, otherwise: str) -> str:
+def _format_delay(seconds: float | None, otherwise: str) -> str:
     return otherwise if seconds is None else f"{duration(seconds)} after the fault"
 
 
-def _clock(seconds: float) -> str:
+def _format_clock(seconds: float) -> str:
     return f"{int(seconds) // 60:02}:{int(seconds) % 60:02}"
