@@ -33,45 +33,68 @@ class Account:
 
 def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, target: Target) -> Account:
     """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
-    left, found = {item.id: item for item in items if not item.part}, Account()
-    replaced = {item.uid for item in seen.items if item.word in seen.created}
+    unseen = {item.id: item for item in items if not item.part}
+    comparison = Account()
+    replaced_uids = {item.uid for item in seen.items if item.word in seen.created}
     owner_uids: dict[str, set[str]] = {}
-    lists: dict[tuple[str, str], set[str]] = defaultdict(set)
-    for item in (item for item in left.values() if item.id.kind in seen.served):
-        lists[item.id.kind, item.api_version].add(item.id.namespace)
-    for (kind, version), namespaces in lists.items():
-        resource = seen.served[kind]._replace(api_version=version)
-        path = resource.path(namespaces.pop() if len(namespaces) == 1 else "")
+    for resource, path in _lists_for(seen, unseen.values()):
         for body in sight.listed_whole(ask, target, path):
-            if id_of(body) not in left or body["metadata"].get("deletionTimestamp"):
+            metadata = body["metadata"]
+            if id_of(body) not in unseen or metadata.get("deletionTimestamp"):
                 continue
-            item = left.pop(id_of(body))
-            is_own = body["metadata"].get("uid", "") == seen.created.get(item.word)
-            if is_own and item.managers and managers.is_pending(body):
-                found.unmanaged.append(str(item.id))
-            owners = {(one["kind"], one["name"]) for one in body["metadata"].get("ownerReferences") or ()}
-            is_detached = not is_own and any((one["kind"], one["name"]) not in owners for one in item.owners)
-            owner_uids[str(item.id)] = {one["uid"] for one in body["metadata"].get("ownerReferences") or ()}
-            if body["metadata"].get("uid", "") != item.uid:
-                replaced.add(item.uid)
-            clean(resource.in_etcd, body)
-            if how := _difference(item, body, is_own=is_own) or ("owners" if is_detached else ""):
-                found.differing[str(item.id)] = how
-                found.own += [str(item.id)] if is_own else []
-            else:
-                found.back.append(str(item.id))
-    for name in (name for name, uids in owner_uids.items() if uids & replaced):
-        found.differing[name] = "it points to its deleted owner, so Kubernetes may still delete it"
-    found.back = [name for name in found.back if name not in found.differing]
-    found.missing = [str(one) for one in left]
-    return found
+            item = unseen.pop(id_of(body))
+            owner_uids[str(item.id)] = {owner["uid"] for owner in metadata.get("ownerReferences") or ()}
+            uid = metadata.get("uid", "")
+            if uid != item.uid:
+                replaced_uids.add(item.uid)
+            _compare_object(comparison, item, body, resource, is_own=uid == seen.created.get(item.word))
+    for name, uids in owner_uids.items():
+        if uids & replaced_uids:
+            comparison.differing[name] = "it points to its deleted owner, so Kubernetes may still delete it"
+    comparison.back = [name for name in comparison.back if name not in comparison.differing]
+    comparison.missing = [str(object_id) for object_id in unseen]
+    return comparison
+
+
+def _lists_for(seen: Sight, items: Iterable[Item]) -> list[tuple[sight.Resource, str]]:
+    """Return the resource and the path of each list that is needed to see these items."""
+    namespaces_by_kind: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for item in items:
+        if item.id.kind in seen.served:
+            namespaces_by_kind[item.id.kind, item.api_version].add(item.id.namespace)
+    lists = []
+    for (kind, version), namespaces in namespaces_by_kind.items():
+        resource = seen.served[kind]._replace(api_version=version)
+        namespace = namespaces.pop() if len(namespaces) == 1 else ""
+        lists.append((resource, resource.path(namespace)))
+    return lists
+
+
+def _compare_object(comparison: Account, item: Item, body: Json, resource: sight.Resource, *, is_own: bool) -> None:
+    """Add one object to the comparison. This strips its ``body``."""
+    name = str(item.id)
+    if is_own and item.managers and managers.is_pending(body):
+        comparison.unmanaged.append(name)
+    owners = {(owner["kind"], owner["name"]) for owner in body["metadata"].get("ownerReferences") or ()}
+    is_detached = not is_own and any((owner["kind"], owner["name"]) not in owners for owner in item.owners)
+    clean(resource.in_etcd, body)
+    difference = _difference(item, body, is_own=is_own)
+    if not difference and not is_detached:
+        comparison.back.append(name)
+        return
+    comparison.differing[name] = difference or "owners"
+    if is_own:
+        comparison.own.append(name)
 
 
 def _difference(item: Item, body: Json, *, is_own: bool) -> str:
     if item.addresses and item.addresses != addresses(body):
         return f"has {some(addresses(body))} instead of {some(item.addresses)}"
-    if item.volume and item.volume != (volume := body.get("spec", {}).get("volumeName")):
-        return f"has {f'pv/{volume}' if volume else 'no volume'} instead of pv/{item.volume}"
+    if item.volume:
+        volume = body.get("spec", {}).get("volumeName")
+        if volume != item.volume:
+            actual = f"pv/{volume}" if volume else "no volume"
+            return f"has {actual} instead of pv/{item.volume}"
     fields = sorted({name for name, _ in digests(body).items() ^ item.digests.items()})
     if not is_own and item.annotations not in ("", annotations_digest(body)):
         fields.append("annotations")
@@ -83,8 +106,11 @@ def not_made(seen: Sight) -> list[Item]:
     awaited = [*seen.expected, *(item for item in seen.items if item.part)]
     known = {item.id for item in (*awaited, *seen.items)}
     others = (one for one in seen.live.values() if one.id not in known and seen.lasting(one.id))
-    spare, missing = Counter(_slot(one.id, one.owners) for one in others), []
-    for item in (item for item in awaited if not seen.lasting(item.id)):
+    spare = Counter(_slot(one.id, one.owners) for one in others)
+    missing = []
+    for item in awaited:
+        if seen.lasting(item.id):
+            continue
         slot = _slot(item.id, item.owners)
         if spare[slot] and item.owners and (item.id.kind == POD or not item.part):
             spare[slot] -= 1

@@ -49,8 +49,9 @@ def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     lives: dict[str, Candidate] = {}
     for one in sorted(found, key=_distance):
         life = one.deletion.objects[one.keys[0]].uid or one.deletion.id
-        if not lives.setdefault(life, one).record.chosen and one.is_awaited:
-            lives[life] = replace(lives[life], record=one.record)
+        closest = lives.setdefault(life, one)
+        if not closest.record.chosen and one.is_awaited:
+            lives[life] = replace(closest, record=one.record)
     return sorted(lives.values(), key=lambda one: one.deletion.about.revision, reverse=True)
 
 
@@ -73,4 +74,6 @@ def meant(candidates: Sequence[Candidate]) -> Candidate:
     if not awaited:
         return candidates[0]
     last = max(awaited, key=lambda one: one.record.chosen)
-    return candidates[0] if 0 < last.record.undone < candidates[0].created else last
+    newest = candidates[0]
+    was_created_after_rollback = 0 < last.record.undone < newest.created
+    return newest if was_created_after_rollback else last

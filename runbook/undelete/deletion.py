@@ -111,7 +111,10 @@ class Deletion:
 
     def dumped(self) -> bytes:
         """Return the stored form."""
-        rows = [[key.decode("latin-1"), len(one.compressed), *one[1:]] for key, one in self.objects.items()]
+        rows = [
+            [key.decode("latin-1"), len(one.compressed), one.revision, one.uid, one.is_read, one.is_taken]
+            for key, one in self.objects.items()
+        ]
         head = compact({formats.KEY: str(formats.DELETION), **asdict(self.about), "objects": rows})
         return b"".join([head.encode(), b"\n", *(one.compressed for one in self.objects.values())])
 
@@ -124,17 +127,19 @@ class Deletion:
             raise Refused(f"{name} is {later}", reference="later-release")
         found = cls(About(**{one.name: head[one.name] for one in fields(About) if one.name in head}))
         for key, size, revision, uid, is_read, is_taken, *_ in head["objects"]:
-            found.objects[key.encode("latin-1")] = Saved(
-                stored[offset : offset + size], revision, uid, is_read, is_taken
-            )
+            compressed = stored[offset : offset + size]
+            found.objects[key.encode("latin-1")] = Saved(compressed, revision, uid, is_read, is_taken)
             offset += size
         return found
 
 
 class _Index(Index):
     def __init__(self, name: str, deletion: Deletion, wanted: Wanted, keys: Sequence[EncryptionKey]) -> None:
-        self.name, self.revision, self.wanted = name, deletion.about.revision, wanted
-        self._deletion, self._keys = deletion, keys
+        self.name = name
+        self.revision = deletion.about.revision
+        self.wanted = wanted
+        self._deletion = deletion
+        self._keys = keys
         self.live = KeyTable((key, 0, 0, 0) for key in deletion.objects if wanted(key))
 
     def of(self, wanted: Wanted) -> Index:
@@ -176,7 +181,10 @@ def note_subresources(deletion: Deletion, index: Index, read: selection.Read) ->
 def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
     """Save one object, and with a claim its volume."""
     deletion.objects[key], body = _saved(index, key, read)
-    if kind_of(key) != _CLAIMS or not (name := at(body, ("spec", "volumeName"))):
+    if kind_of(key) != _CLAIMS:
+        return
+    name = at(body, ("spec", "volumeName"))
+    if not name:
         return
     volume = f"/registry/persistentvolumes/{name}".encode()
     if volume in index.live or (isinstance(index, Later) and index.place(volume)):
@@ -187,7 +195,9 @@ def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> N
 
 def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: selection.Read) -> None:
     """One state of the object is to come back, and the other is set aside. One that was made anew may be empty."""
-    about, first, (last, body) = deletion.about, deletion.objects.get(key), _saved(later, key, read)
+    about = deletion.about
+    first = deletion.objects.get(key)
+    last, body = _saved(later, key, read)
     if at(body, ("metadata", "deletionTimestamp")):  # with KMS, the history does not show a mark
         return
     if first and body and _content(body) == _content(selection.readable(read, index, key)):

@@ -35,7 +35,8 @@ class _Until(Keyspace):
     """The changes up to a revision. A search for a moment needs no more, so no key is loaded."""
 
     def __init__(self, database: Database, revision: int) -> None:
-        self.database, self.revision = database, revision
+        self.database = database
+        self.revision = revision
 
     def newest_first(self) -> Iterator[Change]:
         changes = (Change(name, stored) for name, stored, _, _ in self.database.newest_first(b"key", MOST))
@@ -46,7 +47,9 @@ class History:
     """The writes of a verified database since its compaction. ``account`` gets the doubts about a moment."""
 
     def __init__(self, database: Database, keys: Sequence[EncryptionKey]) -> None:
-        self.database, self._keys, self.account = database, keys, RecoveryReport()
+        self.database = database
+        self._keys = keys
+        self.account = RecoveryReport()
 
     def before(self, name: str, last: int = 0) -> int:
         """Return the revision before an object's newest deletion up to ``last``; 0 if the database lacks that."""
@@ -58,8 +61,8 @@ class History:
 
     def earlier(self, key: bytes, last: int) -> int:
         """Like :meth:`before`, but quick for a key that was not deleted."""
-        writes = (one for one in self._writes.get(key, ()) if one.revision <= last)
-        if any(not one.place or terminating(self._value(key, one.place)) for one in writes):
+        writes = (write for write in self._writes.get(key, ()) if write.revision <= last)
+        if any(self._deletes_or_marks(key, write) for write in writes):
             return self.before(key.decode(errors="replace"), last)
         return 0
 
@@ -67,7 +70,7 @@ class History:
         """Return the revision before a key's newest deletion, or its mark; 0 for none. It reads no other key."""
         began = 0
         for write in self._writes.get(key, ()):
-            if not write.place or terminating(self._value(key, write.place)):
+            if self._deletes_or_marks(key, write):
                 began = write.revision
             elif began:
                 break
@@ -79,9 +82,12 @@ class History:
 
     def keys_of(self, reference: Json, namespace: str) -> list[bytes]:
         """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""
-        built_in, group = kinds.find_built_in(reference["kind"].lower()), reference["apiVersion"].rpartition("/")[0]
+        built_in = kinds.find_built_in(reference["kind"].lower())
+        group = reference["apiVersion"].rpartition("/")[0]
         found = []
-        for key in (key for key in self._writes if key.endswith(f"/{reference['name']}".encode())):
+        for key in self._writes:
+            if not key.endswith(f"/{reference['name']}".encode()):
+                continue
             kind, within, _ = parts_of(key)
             if within in ("", namespace) and (kind == built_in or kind.endswith(f".{group}")):
                 found.append(key)
@@ -89,14 +95,16 @@ class History:
 
     def goes_after(self, key: bytes, revision: int) -> bool:
         """Return True if a key is deleted after a revision, or marked for that."""
-        later = (one for one in self._writes.get(key, ()) if one.revision > revision)
-        return any(not one.place or terminating(self._value(key, one.place)) for one in later)
+        return any(self._deletes_or_marks(key, write) for write in self._writes_after(key, revision))
 
     def last_owners(self, key: bytes, revision: int) -> list[Json] | None:
         """Return the owners that an object had in the end; None if it has no readable change after the revision."""
         last = None
-        for write in (one for one in reversed(self._writes.get(key, [])) if one.revision > revision):
-            if not write.place or terminating(value := self._value(key, write.place)):
+        for write in reversed(list(self._writes_after(key, revision))):
+            if not write.place:
+                break
+            value = self._value(key, write.place)
+            if terminating(value):
                 break
             last = value
         with contextlib.suppress(Refused):
@@ -110,7 +118,7 @@ class History:
     def lasts(self, key: bytes, revision: int) -> Iterator[int]:
         """Yield, for each object that had this key after a revision, that of its last write without a mark."""
         is_last = True
-        for write in (one for one in self._writes.get(key, ()) if one.revision > revision):
+        for write in self._writes_after(key, revision):
             if not write.place:
                 is_last = True
             elif is_last and not terminating(self._value(key, write.place)):
@@ -125,6 +133,13 @@ class History:
         """Return where the last value is that was written up to a revision, if there is one since the compaction."""
         return next((one.place for one in self._writes.get(key, ()) if one.place and one.revision <= revision), None)
 
+    def _writes_after(self, key: bytes, revision: int) -> Iterator[_Write]:
+        """Newest first."""
+        return (write for write in self._writes.get(key, ()) if write.revision > revision)
+
+    def _deletes_or_marks(self, key: bytes, write: _Write) -> bool:
+        return not write.place or bool(terminating(self._value(key, write.place)))
+
     def _value(self, key: bytes, place: EntryLocation) -> bytes:
         value = Change(b"", self.database.read(*place)).parsed().value
         with contextlib.suppress(Refused):
@@ -134,7 +149,8 @@ class History:
     @cached_property
     def _writes(self) -> dict[bytes, list[_Write]]:
         """Newest first."""
-        found, first = defaultdict(list), self.database.compacted()
+        found = defaultdict(list)
+        first = self.database.compacted()
         for key, name, offset, size in entries(self.database):
             change = Change(name, b"")
             if change.revision <= first:

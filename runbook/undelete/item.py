@@ -12,9 +12,16 @@ from runbook.base.text import some as some_words
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED, at
 from runbook.etcd_files.objects.decoding import Json
 
-NAMESPACE, DEFINITION = "Namespace", "CustomResourceDefinition.apiextensions.k8s.io"
-VOLUME, CLAIM, SERVICE, ACCOUNT = "PersistentVolume", "PersistentVolumeClaim", "Service", "ServiceAccount"
-POD, JOB, CRON_JOB, STATEFUL_SET = "Pod", "Job.batch", "CronJob.batch", "StatefulSet.apps"
+NAMESPACE = "Namespace"
+DEFINITION = "CustomResourceDefinition.apiextensions.k8s.io"
+VOLUME = "PersistentVolume"
+CLAIM = "PersistentVolumeClaim"
+SERVICE = "Service"
+ACCOUNT = "ServiceAccount"
+POD = "Pod"
+JOB = "Job.batch"
+CRON_JOB = "CronJob.batch"
+STATEFUL_SET = "StatefulSet.apps"
 API_SERVICE = "APIService.apiregistration.k8s.io"
 AVAILABLE = {
     "Deployment.apps": "availableReplicas",
@@ -168,7 +175,8 @@ def _without_empty(value: Any) -> Any:
     if isinstance(value, list):
         return [_without_empty(one) for one in value]
     if isinstance(value, dict):
-        return {name: kept for name, one in value.items() if (kept := _without_empty(one)) not in (None, "", {}, [])}
+        stripped = {name: _without_empty(inner) for name, inner in value.items()}
+        return {name: inner for name, inner in stripped.items() if inner not in (None, "", {}, [])}
     return value
 
 

@@ -125,7 +125,8 @@ class KeptCopy:
 
     def opened(self, secret: bytes) -> Deletion | None:
         """Return the deletion, if this secret opens it. Raises Refused if a later release has written it."""
-        if not (plain := self.read(secret)):
+        plain = self.read(secret)
+        if not plain:
             return None
         if plain.startswith(b"{"):
             return Deletion.loaded(plain, str(self.path))
@@ -153,7 +154,8 @@ class KeptCopy:
     @contextlib.contextmanager
     def recording(self) -> Iterator[Record]:
         """Yield the record, and store it afterwards. If that fails, the copy only stays longer."""
-        yield (record := self.record())
+        record = self.record()
+        yield record
         stored = {formats.KEY: str(formats.DELETION), **self._stored(), **asdict(record)}
         with contextlib.suppress(OSError):
             if self.path.exists():
@@ -187,7 +189,8 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
     """Put back what the parcel has taken out of the objects. It does not say with which of them the deletion began."""
     items = {item.word: item for item in parcel.items(packed)}
     plurals = {item.defines: item.id.name for item in items.values() if item.defines}
-    applied, with_status = dict(parcel.requests(packed, "applied")), dict(parcel.requests(packed, "status"))
+    applied = dict(parcel.requests(packed, "applied"))
+    with_status = dict(parcel.requests(packed, "status"))
     found = Deletion(About([], notes=[vars(note) for note in parcel.notes(packed) if note.do]), parcel=packed)
     for word, body in parcel.bodies(packed):
         item = items[word]

@@ -28,7 +28,8 @@ class Later(Index):
 
     def __init__(self, index: Index, history: History, revision: int) -> None:
         vars(self).update(vars(index))
-        self.revision, self._history = revision, history
+        self.revision = revision
+        self._history = history
 
     def place(self, key: bytes) -> EntryLocation | None:
         """Return where the newest value of a key is."""
@@ -42,8 +43,10 @@ class Later(Index):
 def of(chosen: selection.Selection, index: Index, read: selection.Read, history: History) -> list[LateWrite]:
     """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
     keys = (key for key in history.written() if kind_of(key) not in (*COME_AND_GO, "other"))
-    left = {LateWrite(at, key) for key in keys if key not in chosen.spared for at in history.lasts(key, index.revision)}
-    since, uids = dict.fromkeys(chosen.keys, index.revision), set(chosen.uids)
+    unspared = (key for key in keys if key not in chosen.spared)
+    left = {LateWrite(revision, key) for key in unspared for revision in history.lasts(key, index.revision)}
+    since = dict.fromkeys(chosen.keys, index.revision)
+    uids = set(chosen.uids)
 
     def is_within(write: LateWrite) -> bool:
         """A namespace of the same name may have been made anew since."""

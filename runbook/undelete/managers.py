@@ -18,8 +18,10 @@ from runbook.undelete.sight import Live, Sight
 OWN = "runbook"
 _OF_THE_RUN = ((OWN, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
-_FEW, _TOGETHER = 10, 200
-"""Below so many objects of one shape, the start of kubectl costs more than reading them. So many then share one."""
+_FEW = 10
+"""Below so many objects of one shape, the start of kubectl costs more than reading them."""
+_TOGETHER = 200
+"""So many of those objects then share one call."""
 
 
 def of(body: Json) -> list[Json]:
@@ -47,9 +49,8 @@ def restoring(seen: Sight) -> Iterator[work.Change]:
     for start in range(0, len(rare) - 1, _TOGETHER):  # kubectl prints no list for a single object
         batch = rare[start : start + _TOGETHER]
         done |= {live.id for live, _ in batch}
-        yield work.change(
-            "manage", "\x1f".join(f"{live.uid}\x1f{entries}" for live, entries in batch), [live for live, _ in batch]
-        )
+        argument = "\x1f".join(f"{live.uid}\x1f{entries}" for live, entries in batch)
+        yield work.change("manage", argument, [live for live, _ in batch])
     for entries, objects in alike.items():
         rest = [live for live in objects if live.id not in done]
         yield from work.patches(rest, {"metadata": {"managedFields": json.loads(entries)}}, "insist")
@@ -59,7 +60,9 @@ def _merged(item: Item, old: str, live: Live) -> list[Json]:
     """What others have written since the creation stays theirs. A reference to an owner is managed by its UID."""
     uids = {(one["kind"], one["name"]): one["uid"] for one in live.owners}
     for owner in item.owners:
-        old = old.replace(f'\\"{owner["uid"]}\\"', f'\\"{uids.get((owner["kind"], owner["name"]), owner["uid"])}\\"')
+        old_uid = owner["uid"]
+        new_uid = uids.get((owner["kind"], owner["name"]), old_uid)
+        old = old.replace(f'\\"{old_uid}\\"', f'\\"{new_uid}\\"')
     entries = {_identity(one): one for one in json.loads(old)}
     for one in of(live.body):
         if one.get("operation") == "Apply":

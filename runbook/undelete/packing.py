@@ -73,7 +73,10 @@ class Packing:
     """Collects the objects of all entries. ``partial``: one that cannot be read is left out, and not refused."""
 
     def __init__(self, read: selection.Read, keys: Sequence[EncryptionKey] = (), *, partial: bool) -> None:
-        self.packer, self._read, self._encryption_keys, self._partial = Packer(), read, keys, partial
+        self.packer = Packer()
+        self._read = read
+        self._encryption_keys = keys
+        self._partial = partial
         self._packed: dict[bytes, Item] = {}
         self._noted: dict[str, set[str]] = defaultdict(set)
         self._limited: dict[bytes, Index] = {}
@@ -99,23 +102,22 @@ class Packing:
         bodies = ((key, selection.readable(self._read, index, key)) for key in roots if named)
         half_gone = {label(key) for key, body in bodies if body["metadata"].get("deletionTimestamp")}
         self._noted["half-gone"] |= half_gone
-        wanted = (roles.CREATED, roles.PART, *([controlled.DYING] if half_gone else []))
+        wanted = [roles.CREATED, roles.PART]
+        if half_gone:
+            wanted.append(controlled.DYING)
         items = []
         for key in chosen:
             asked = named and key in roots
-            if (earlier := self._packed.get(key)) and not (asked and earlier.left_out):
-                earlier.part &= not asked
-                items += [earlier] if earlier.uid == deletion.objects[key].uid else []
+            earlier = self._packed.get(key)
+            if earlier and not (asked and earlier.left_out):
+                if asked:
+                    earlier.part = False
+                if earlier.uid == deletion.objects[key].uid:
+                    items.append(earlier)
             elif key.startswith(RESTLESS) and not asked:
                 self._noted[controlled.TRANSIENT].add(label(key))
-            elif not (body := self._body(index, key)):
-                items.append(self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE))
-            elif (role := self._role(index, key, body, pods, asked=asked)) in wanted:
-                items.append(self._pack(deletion.about, key, body, pods, part=role == roles.PART))
-            else:
-                self._noted[role].add(label(key))
-                if role in _MADE_ANEW and not body["metadata"].get("deletionTimestamp"):
-                    items.append(self._expect(key, _item(key, body), role))
+            elif item := self._add_object(deletion.about, index, key, pods, wanted, asked=asked):
+                items.append(item)
         for key in sorted(pods.built.keys() - self._packed.keys()):
             self._pack(deletion.about, key, pods.built[key], pods, part=True)
         return items
@@ -125,8 +127,10 @@ class Packing:
         created = {label(key) for key, item in self._packed.items() if not item.left_out}
         for reason, (saw, do) in _NOTES.items():
             is_of_created = reason in ("unknown-fields", "half-gone", "spared", "copied-annotation")
-            if names := controlled.rare_first(self._noted[reason] if is_of_created else self._noted[reason] - created):
-                self.packer.note(Note(reason, f"{saw}: {some(names, 2 if reason in _BRIEF else 20)}", do, names))
+            noted = self._noted[reason] if is_of_created else self._noted[reason] - created
+            if names := controlled.rare_first(noted):
+                limit = 2 if reason in _BRIEF else 20
+                self.packer.note(Note(reason, f"{saw}: {some(names, limit)}", do, names))
         return self.packer.packed()
 
     def _chosen(self, deletion: Deletion, index: Index, roots: Collection[bytes]) -> list[bytes]:
@@ -139,6 +143,21 @@ class Packing:
             keys = found.keys
             self._noted["unsearched"].update(map(label, found.unsearched))
         return sorted(keys, key=lambda key: (wave_of(kind_of(key)).place, key))
+
+    def _add_object(
+        self, about: About, index: Index, key: bytes, pods: rollouts.Rollouts, wanted: Collection[str], *, asked: bool
+    ) -> Item | None:
+        """Pack an object that has a ``wanted`` role. Return None if it is not even expected to exist in the end."""
+        body = self._body(index, key)
+        if not body:
+            return self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE)
+        role = self._role(index, key, body, pods, asked=asked)
+        if role in wanted:
+            return self._pack(about, key, body, pods, part=role == roles.PART)
+        self._noted[role].add(label(key))
+        if role in _MADE_ANEW and not body["metadata"].get("deletionTimestamp"):
+            return self._expect(key, _item(key, body), role)
+        return None
 
     def _role(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, asked: bool) -> str:
         if not asked:
@@ -168,7 +187,8 @@ class Packing:
         return found.body
 
     def _pack(self, about: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
-        item, kind = _item(key, body), kind_of(key)
+        item = _item(key, body)
+        kind = kind_of(key)
         item.part = part
         if note := helm.rollback_note(body):
             self.packer.note(note)
@@ -181,17 +201,10 @@ class Packing:
             item.managers = self.packer.managers(entries)
         inherits = kind == "jobs" and at(body, _LABELS) == at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
-        item.digests, item.annotations, applied = digests(body), annotations_digest(body), last_applied(body)
-        if item.id.kind == CLAIM and (volume := at(body, ("spec", "volumeName"))):
-            item.volume, item.reclaim_policy = volume, about.policies.get(volume, "")
-        elif item.id.kind == VOLUME:
-            item.reclaim_policy = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
-        elif item.id.kind == SERVICE:
-            item.addresses, item.balanced = addresses(body), at(body, ("spec", "type")) == "LoadBalancer"
-        elif item.id.kind == DEFINITION:
-            item.defines = f"{body['spec']['names']['kind']}.{body['spec']['group']}"
-        elif (item.id.kind, item.id.name) == (ACCOUNT, "default"):
-            item.additions = copy.deepcopy(body)
+        item.digests = digests(body)
+        item.annotations = annotations_digest(body)
+        applied = last_applied(body)
+        _note_fields_of_kind(item, body, about)
         if cleaning.strip(body, [cleaning.LAST_APPLIED]) and not applied:  # kubectl can only set an object's own
             self._noted["copied-annotation"].add(label(key))
         if inherits:  # only a Job without labels gets those of its pods, with its new UID
@@ -207,8 +220,25 @@ def _item(key: bytes, body: Json) -> Item:
     meta = body["metadata"]
     if namespace := namespace_of(key):  # kubectl would choose `default` for an object that names none
         meta["namespace"] = namespace.decode()
-    owners, created = meta.get("ownerReferences") or [], meta.get("creationTimestamp") or ""
+    owners = meta.get("ownerReferences") or []
+    created = meta.get("creationTimestamp") or ""
     return Item(id_of(body), body["apiVersion"], wave_of(kind_of(key)), meta.get("uid", ""), owners, created=created)
+
+
+def _note_fields_of_kind(item: Item, body: Json, about: About) -> None:
+    """Set the fields of an item that only one kind has."""
+    if item.id.kind == CLAIM and (volume := at(body, ("spec", "volumeName"))):
+        item.volume = volume
+        item.reclaim_policy = about.policies.get(volume, "")
+    elif item.id.kind == VOLUME:
+        item.reclaim_policy = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+    elif item.id.kind == SERVICE:
+        item.addresses = addresses(body)
+        item.balanced = at(body, ("spec", "type")) == "LoadBalancer"
+    elif item.id.kind == DEFINITION:
+        item.defines = f"{body['spec']['names']['kind']}.{body['spec']['group']}"
+    elif (item.id.kind, item.id.name) == (ACCOUNT, "default"):
+        item.additions = copy.deepcopy(body)
 
 
 def _mind_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
@@ -219,7 +249,8 @@ def _mind_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
         if available(POD, body) and (owner := controller_of(item.owners)["uid"]) in pods.min_ready:
             item.ready_for = pods.min_ready[owner] + 1
         return
-    item.available, item.outdated = available(kind, body), outdated(kind, body)
+    item.available = available(kind, body)
+    item.outdated = outdated(kind, body)
     if kind == STATEFUL_SET:
         item.current_revision = rollouts.held_revision(body)
     elif item.uid in pods.min_ready:
@@ -239,15 +270,14 @@ def clean(kind: str, body: Json) -> None:
 def _forms(item: Item, body: Json) -> Iterator[tuple[Form, Json]]:
     yield Form.EXACT, body
     if item.volume:
-        yield (
-            Form.NEW_VOLUME,
-            _without(body, ("spec", "volumeName"), (*cleaning.ANNOTATIONS, "volume.kubernetes.io/selected-node")),
-        )
+        selected_node = (*cleaning.ANNOTATIONS, "volume.kubernetes.io/selected-node")
+        yield Form.NEW_VOLUME, _without(body, ("spec", "volumeName"), selected_node)
     if item.addresses:
         any_ports = _without(body, ("spec", "healthCheckNodePort"))
         for port in any_ports["spec"].get("ports", ()):
             port.pop("nodePort", None)
-        yield from ((Form.NEW_IP, _without(body, *_IPS)), (Form.NEW_PORTS, any_ports))
+        yield Form.NEW_IP, _without(body, *_IPS)
+        yield Form.NEW_PORTS, any_ports
         yield Form.NEW_BOTH, _without(any_ports, *_IPS)
 
 

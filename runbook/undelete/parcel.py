@@ -70,7 +70,8 @@ class Packer:
 
     def managers(self, entries: list[Json]) -> str:
         """Add field managers, and return their name."""
-        self._managers[name := digest(entries)] = compact(entries)
+        name = digest(entries)
+        self._managers[name] = compact(entries)
         return name
 
     def add(self, item: Item, forms: dict[Form, Json], status: object, applied: Json) -> None:
@@ -106,7 +107,8 @@ class Packer:
         yield f"format\t{formats.DELETED_OBJECTS}"
         for item in self.items.values():
             purposes = ",".join(purpose for purpose in scopes.Purpose if scopes.of_item(purpose, item))
-            yield f"item\t{purposes}\t{compact({name: value for name, value in vars(item).items() if value})}"
+            set_fields = {name: value for name, value in vars(item).items() if value}
+            yield f"item\t{purposes}\t{compact(set_fields)}"
         for purpose in scopes.Purpose:
             yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.lines(purpose, self.items.values()))
         purposes = f"{scopes.Purpose.MANAGERS},{scopes.Purpose.LIMITS}"
@@ -141,9 +143,10 @@ def items(packed: bytes) -> list[Item]:
 def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
     """Yield the word and the rest of each line with this tag."""
     with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
-        for line in (line for line in file if line.startswith(f"{tag}\t")):
-            _, word, rest = line.rstrip("\n").split("\t", 2)
-            yield word, rest
+        for line in file:
+            if line.startswith(f"{tag}\t"):
+                _, word, rest = line.rstrip("\n").split("\t", 2)
+                yield word, rest
 
 
 def bodies(packed: bytes) -> Iterator[tuple[str, Json]]:

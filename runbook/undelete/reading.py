@@ -27,7 +27,8 @@ class Reader:
     """Only the API server can ask a KMS plugin. It lists an old revision until etcd compacts that."""
 
     def __init__(self, ask: sight.Ask, target: Target) -> None:
-        self._ask, self._n = ask, target
+        self._ask = ask
+        self._n = target
         self._lists: dict[tuple[str, str, int], dict[str, str]] = {}
         self._definitions: dict[str, Json] = {}
 
@@ -54,13 +55,16 @@ class Reader:
 
     def _as_served(self, index: Index, key: bytes, found: Decoded) -> Decoded:
         """An object stays in the version of its last write, which the API server may only read by now."""
-        kind, stored = kind_of(key), found.body.get("apiVersion")
+        kind = kind_of(key)
+        stored = found.body.get("apiVersion")
         if not (isinstance(stored, str) and isinstance(found.body.get("kind"), str)):
             return found
         group, _, version = stored.rpartition("/")
         if wave_of(kind) is not Wave.CUSTOM:
             is_stable = "alpha" not in version and "beta" not in version
-            return found if is_stable else self._through_api(index, key) or found
+            if is_stable:
+                return found
+            return self._through_api(index, key) or found
         resource = self._served.get(kind_with_group(found.body))
         if resource and resource.api_version == stored:
             return found

@@ -8,7 +8,10 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index
 from runbook.undelete.item import JOB, POD, STATEFUL_SET, controller_of, kind_with_group
 
-CREATED, PART, OPERATED, EPHEMERAL = "", "part", "operated", "ephemeral"
+CREATED = ""
+PART = "part"
+OPERATED = "operated"
+EPHEMERAL = "ephemeral"
 """Beside these, a role is a reason of ``controlled``. A part is created only together with its controller."""
 _HISTORY = {"replicasets": ("Deployment.apps",), "controllerrevisions": (STATEFUL_SET, "DaemonSet.apps")}
 """The former templates of a workload, which its controller cannot know."""
@@ -21,11 +24,15 @@ _MADE_BY = {
 
 def role(key: bytes, body: Json, index: Index) -> str:
     """Return the role of an object that nobody has named."""
-    kind, meta = kind_of(key), body["metadata"]
+    kind = kind_of(key)
+    meta = body["metadata"]
     if controlled.is_finished(key, body):
         return controlled.FINISHED
     reason = controlled.why_left_out(key, body, index)
-    if reason != controlled.CONTROLLED or not (reference := controller_of(meta.get("ownerReferences"))):
+    if reason != controlled.CONTROLLED:
+        return reason
+    reference = controller_of(meta.get("ownerReferences"))
+    if not reference:
         return reason
     controller = kind_with_group(reference)
     if controller in _MADE_BY.get(kind, ()) or (controller == POD and "." in kind):

@@ -51,13 +51,17 @@ class Rollouts:
         self._revisions: dict[str, list[Json]] = defaultdict(list)
         self._limited: dict[str, str] = defaultdict(str)
         self._oldest: dict[str, str] = {}
-        workloads, limit_ranges = [], []
+        workloads = []
+        limit_ranges = []
         sizes: dict[str, dict[bytes, float]] = defaultdict(dict)
         for key, body in objects:
-            meta, kind = body["metadata"], kind_of(key)
-            owner, namespace = controller_of(meta.get("ownerReferences")).get("uid", ""), meta.get("namespace", "")
+            meta = body["metadata"]
+            kind = kind_of(key)
+            owner = controller_of(meta.get("ownerReferences")).get("uid", "")
+            namespace = meta.get("namespace", "")
             if kind == "pods" and not controlled.is_finished(key, body):
-                self._pods[owner].append(pod := _pod(key, body))
+                pod = _pod(key, body)
+                self._pods[owner].append(pod)
                 self._oldest[namespace] = min(pod.created, self._oldest.get(namespace, pod.created))
             elif kind == "controllerrevisions":
                 self._revisions[owner].append(body)
@@ -70,12 +74,15 @@ class Rollouts:
                 meta.pop("managedFields", None)
                 workloads.append((kind, body))
         for key, namespace, body in limit_ranges:
-            if refused := {claim for claim, size in sizes[namespace].items() if _refuses(body, size)}:
-                self.at_odds |= {key, *refused}
-                if _limits_since(body):  # it comes too late to give new pods their defaults
-                    self._limited[namespace] = _AFTER_ALL
+            self._note_refused_claims(key, namespace, body, sizes[namespace])
         for kind, body in workloads:
             self._judge(kind, body)
+
+    def _note_refused_claims(self, key: bytes, namespace: str, limit_range: Json, sizes: dict[bytes, float]) -> None:
+        if refused := {claim for claim, size in sizes.items() if _refuses(limit_range, size)}:
+            self.at_odds |= {key, *refused}
+            if _limits_since(limit_range):  # it comes too late to give new pods their defaults
+                self._limited[namespace] = _AFTER_ALL
 
     def is_later_than_a_pod(self, limit_range: Json) -> bool:
         """Return True for a LimitRange that a pod did not have to pass."""
@@ -97,7 +104,8 @@ class Rollouts:
             revision = max(self._revisions[meta["uid"]], key=lambda one: one.get("revision", 0), default={})
             newest = at(revision, ("metadata", "labels", _HASH))
             if newest and any(pod.version != newest for pod in pods):
-                differs, self.min_ready[meta["uid"]] = True, at(body, ("spec", "minReadySeconds")) or 0
+                differs = True
+                self.min_ready[meta["uid"]] = at(body, ("spec", "minReadySeconds")) or 0
                 # Its status counts only a node's oldest pod, by whole seconds. So it makes those of a surge itself.
                 behind = {pod.node for pod in pods if pod.node and pod.version != newest}
                 pods = [pod for pod in pods if pod.version != newest or pod.node not in behind]
@@ -109,16 +117,20 @@ class Rollouts:
 
     def _below_partition(self, body: Json) -> Iterator[tuple[bytes, Json]]:
         """Yield the held-back pods of a StatefulSet, as ``newVersionedStatefulSetPod`` builds them."""
-        meta, spec, current = body["metadata"], body.get("spec", {}), held_revision(body)
+        meta = body["metadata"]
+        spec = body.get("spec", {})
+        current = held_revision(body)
         revision = next((one for one in self._revisions[meta["uid"]] if one["metadata"]["name"] == current), None)
-        if not (template := at(revision, ("data", "spec", "template"))):
+        template = at(revision, ("data", "spec", "template"))
+        if not template:
             return
         start = at(spec, ("ordinals", "start")) or 0
         count = min(spec.get("replicas", 1), at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
         owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": meta["name"], "uid": meta["uid"]}
         claims = [one["metadata"]["name"] for one in spec.get("volumeClaimTemplates") or ()]
         for ordinal in range(start, start + count):
-            name, own, pod = f"{meta['name']}-{ordinal}", *copy.deepcopy((template["metadata"], template["spec"]))
+            name = f"{meta['name']}-{ordinal}"
+            own, pod = copy.deepcopy((template["metadata"], template["spec"]))
             own |= {"name": name, "namespace": meta["namespace"], "ownerReferences": [{**owner, "controller": True}]}
             identity = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
             own["labels"] |= {_HASH: current, **identity}
@@ -137,7 +149,8 @@ def held_revision(stateful_set: Json) -> str:
 
 def _is_replaced(kind: str, workload: Json, pod: _Pod) -> bool:
     """Return True if a terminating pod would have come again under its name, and was not scaled away."""
-    spec, ordinal = workload.get("spec", {}), pod.key.rpartition(b"-")[2]
+    spec = workload.get("spec", {})
+    ordinal = pod.key.rpartition(b"-")[2]
     start = at(spec, ("ordinals", "start")) or 0
     return kind == "statefulsets" and ordinal.isdigit() and start <= int(ordinal) < start + spec.get("replicas", 1)
 
@@ -182,7 +195,8 @@ def _refuses(limit_range: Json, size: float) -> bool:
 
 def _bytes(quantity: object) -> float:
     """Return the value of one of Kubernetes' quantities; 0 if it is none."""
-    if not (found := re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))):
+    found = re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))
+    if not found:
         return 0
     number, prefix, binary = found.groups()
     power = -1 if prefix == "m" else ["", *"KMGTPE"].index(prefix.upper())

@@ -79,7 +79,9 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
     is_base = Wave(item.wave).place < Wave.CUSTOM.place
     match purpose:
         case Purpose.CHECK:
-            shared = [NAMESPACE, *WEBHOOKS, *([SERVICE] if item.addresses else [])]
+            shared = [NAMESPACE, *WEBHOOKS]
+            if item.addresses:
+                shared.append(SERVICE)
             return [own, *volumes, *owners, *aggregated, *(Scope(one, whole=True) for one in shared)]
         case Purpose.VOLUMES:
             return [own, *volumes, Scope(NAMESPACE, whole=True)] if volumes else []

@@ -67,7 +67,9 @@ class Selection:
     """
 
     def __init__(self, index: Index, roots: Collection[bytes], read: Read, history: History | None = None) -> None:
-        self._index, self._read, self._history = index, read, history
+        self._index = index
+        self._read = read
+        self._history = history
         self.keys: set[bytes] = set()
         self.unsearched: set[bytes] = set()
         self.spared: set[bytes] = set()
@@ -127,8 +129,11 @@ class Selection:
             return True
         namespace = parts_of(key)[1]
         others = (self._history.keys_of(one, namespace) for one in references if one["uid"] not in self.uids)
-        stays = any(not any(self._goes(one) or one not in self._index.live for one in keys) for keys in others)
-        return stays and not self._goes(key)
+        has_staying_owner = any(all(map(self._stays, owner_keys)) for owner_keys in others)
+        return has_staying_owner and not self._goes(key)
+
+    def _stays(self, key: bytes) -> bool:
+        return not self._goes(key) and key in self._index.live
 
 
 def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Index, bytes]:
@@ -144,6 +149,7 @@ def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Inde
             before = index.at(revision)
             own, owner = (readable(read, before, one)["metadata"] for one in (key, cause))
             is_owned = not uid or any(one["uid"] == owner.get("uid") for one in own.get("ownerReferences") or ())
-            if key in before.live and own.get("uid") == meta.get("uid") and is_owned and uid in ("", owner.get("uid")):
+            is_same_object = key in before.live and own.get("uid") == meta.get("uid")
+            if is_same_object and is_owned and uid in ("", owner.get("uid")):
                 return origin(before, cause, read, history)
     return index, key

@@ -25,7 +25,8 @@ from runbook.undelete.item import NAMESPACE, Id, Item, id_of
 LOOK, CREATE, CHANGE = (load(__file__, name, f"undelete.{name}") for name in ("LOOK", "CREATE", "CHANGE"))
 Ask = Callable[[Command], Result]
 _WITH_GROUP = ("apiextensions.k8s.io", "apiregistration.k8s.io")
-_PAGE_BYTES, _FIRST_PAGE = 4 << 20, 25
+_PAGE_BYTES = 4 << 20
+_FIRST_PAGE = 25
 
 
 class Resource(NamedTuple):
@@ -91,8 +92,10 @@ class Sight:
 
     def lasting(self, which: Id) -> Live | None:
         """Return an object, unless it or its namespace is being deleted."""
-        both = (self.live.get(which), self.live.get(Id(NAMESPACE, "", which.namespace)))
-        return None if any(one and one.get("metadata.deletionTimestamp") for one in both) else both[0]
+        live = self.live.get(which)
+        namespace = self.live.get(Id(NAMESPACE, "", which.namespace))
+        is_dying = any(candidate and candidate.get("metadata.deletionTimestamp") for candidate in (live, namespace))
+        return None if is_dying else live
 
     def own(self, item: Item) -> Live | None:
         """Return an item's object, if this run has created it."""
@@ -173,7 +176,10 @@ def _take(seen: Sight, fields: list[str]) -> None:
     match fields:
         case ["item", text]:
             item = parcel.item_of(text)
-            (seen.expected if item.left_out else seen.items).append(item)
+            if item.left_out:
+                seen.expected.append(item)
+            else:
+                seen.items.append(item)
         case ["fields", name, text]:
             seen.managers[name] = text
         case ["created", word, *uid]:  # a crash of the host may have torn the line
@@ -220,4 +226,5 @@ def listed_whole(ask: Ask, target: Target, path: str, revision: int = 0) -> Iter
             yield {"apiVersion": page["apiVersion"], "kind": page["kind"].removesuffix("List"), **one}
         if not page["metadata"].get("continue"):
             return
-        start, limit = {"continue": page["metadata"]["continue"]}, min(2000, 1 + limit * _PAGE_BYTES // len(text))
+        start = {"continue": page["metadata"]["continue"]}
+        limit = min(2000, 1 + limit * _PAGE_BYTES // len(text))

@@ -32,7 +32,8 @@ def remaining(seen: Sight) -> list[Live]:
 
 def objection(seen: Sight) -> str:
     """Return why this run's objects must not be deleted; "" if they may."""
-    own, doomed = {one.uid for one in remaining(seen)}, _doomed(seen)
+    own = {one.uid for one in remaining(seen)}
+    doomed = _doomed(seen)
     said = []
     if lost := [volume.id for volume in seen.of_kind(VOLUME) if _is_lost(volume, doomed)]:
         said.append(f"delete {some(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
@@ -48,8 +49,10 @@ def objection(seen: Sight) -> str:
 
 def _unrecorded(seen: Sight) -> Iterator[Live]:
     """Yield the new objects whose record is missing or torn. Only a recorded UID proves that one is this run's."""
-    for item in (item for item in seen.items if item.word in seen.unsure):
-        one = None if (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE else seen.lasting(item.id)
+    for item in seen.items:
+        if item.word not in seen.unsure or (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE:
+            continue
+        one = seen.lasting(item.id)
         if one and one.uid != item.uid and len(seen.created.get(item.word, "")) != len(one.uid):
             yield one
 
@@ -58,14 +61,18 @@ def deleting(seen: Sight) -> Iterator[Change]:
     """Yield the deletions, each only for its UID. Raises ParseError if there is an objection."""
     if why := objection(seen):
         raise ParseError(why)
-    below, parts = _below(seen), {item.id for item in seen.items if item.part}
-    going = {
-        one.uid
-        for own in remaining(seen)
-        for one in below[own.uid]
-        if one.id.namespace == own.id.name and own.id.kind == NAMESPACE
+    below = _below(seen)
+    parts = {item.id for item in seen.items if item.part}
+    namespaces = [live for live in remaining(seen) if live.id.kind == NAMESPACE]
+    going_with_namespace = {
+        content.uid
+        for namespace in namespaces
+        for content in below[namespace.uid]
+        if content.id.namespace == namespace.id.name
     }
-    for one in (one for one in remaining(seen) if one.uid not in going and seen.lasting(one.id)):
+    for one in remaining(seen):
+        if one.uid in going_with_namespace or not seen.lasting(one.id):
+            continue
         options = {
             "apiVersion": "v1",
             "kind": "DeleteOptions",
@@ -73,9 +80,8 @@ def deleting(seen: Sight) -> Iterator[Change]:
             "preconditions": {"uid": one.uid},
         }
         verb = "sweep" if one.id in parts else "delete"  # a controller would replace a part with the newest version
-        yield Change(
-            one.id, f"{verb}\t{seen.served[one.id.kind].path(one.id.namespace, one.id.name)}\t{compact(options)}\n"
-        )
+        path = seen.served[one.id.kind].path(one.id.namespace, one.id.name)
+        yield Change(one.id, f"{verb}\t{path}\t{compact(options)}\n")
 
 
 def _below(seen: Sight) -> dict[str, list[Live]]:
@@ -90,10 +96,13 @@ def _below(seen: Sight) -> dict[str, list[Live]]:
 
 
 def _doomed(seen: Sight) -> dict[str, Live]:
-    below, waiting, doomed = _below(seen), remaining(seen), {}
+    below = _below(seen)
+    waiting = remaining(seen)
+    doomed = {}
     while waiting:
         one = waiting.pop()
-        if (key := one.uid or str(one.id)) not in doomed:
+        key = one.uid or str(one.id)
+        if key not in doomed:
             doomed[key] = one
             waiting += below[key]
     return doomed

@@ -8,7 +8,8 @@ from enum import Enum, auto
 from runbook.undelete.item import VOLUME, Id, Item
 from runbook.undelete.sight import Live, Sight
 
-POLICY, RETAIN = "spec.persistentVolumeReclaimPolicy", "Retain"
+POLICY = "spec.persistentVolumeReclaimPolicy"
+RETAIN = "Retain"
 
 
 class Fate(Enum):
@@ -36,7 +37,9 @@ def volume_of(item: Item) -> Id:
 def fates(seen: Sight) -> Iterator[tuple[Item, Fate]]:
     """Yield each claim that had a volume."""
     coming = {item.id for item in seen.items}
-    for item in (item for item in seen.items if item.volume):
+    for item in seen.items:
+        if not item.volume:
+            continue
         if volume := seen.lasting(volume_of(item)):
             yield item, _of_existing(item, volume, seen.lasting(item.id))
         elif volume_of(item) in coming:
@@ -53,7 +56,8 @@ def _of_existing(item: Item, volume: Live, claim: Live | None) -> Fate:
         return Fate.TAKEN
     if claim and claim.get("spec.volumeName") not in (None, item.volume):
         return Fate.PASSED_OVER
-    return Fate.WAITS if reserved.get("uid") not in (None, claim and claim.uid) else Fate.FINE
+    claim_uid = claim.uid if claim else None
+    return Fate.FINE if reserved.get("uid") in (None, claim_uid) else Fate.WAITS
 
 
 def endangered(seen: Sight) -> list[Live]:

@@ -89,7 +89,8 @@ def still_deleting(seen: Sight) -> str:
 def silent_apis(seen: Sight) -> list[Live]:
     """Return the aggregated APIs that hold the deletion of a namespace: Kubernetes cannot list their objects in it."""
     spaces = (item.id for item in seen.items if item.id.kind == NAMESPACE and item.id in seen.live)
-    dying, found = {one.name for one in spaces if not seen.lasting(one)}, []
+    dying = {one.name for one in spaces if not seen.lasting(one)}
+    found = []
     for api in seen.of_kind(API_SERVICE) if dying else ():
         is_down = any(one.get("status") == "False" for one in api.get("status.conditions") or ())
         if is_down or api.get("spec.service.namespace") in dying:
@@ -99,9 +100,11 @@ def silent_apis(seen: Sight) -> list[Live]:
 
 def setting_aside(seen: Sight, kubeconfig: str) -> str:
     """Return how to let the deletion end without those APIs; "" if there are none."""
-    if not (names := shlex.join(map(_typed, silent_apis(seen)))):
+    names = shlex.join(map(_typed, silent_apis(seen)))
+    if not names:
         return ""
-    kubectl, file = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}")), "apiservices.yaml"
+    kubectl = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}"))
+    file = "apiservices.yaml"
     aside = f"{kubectl} get {names} -o yaml > {file} && {kubectl} delete -f {file}"
     return f"set the APIService aside: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
@@ -131,22 +134,27 @@ def creating(seen: Sight, *, partial: bool) -> str:
     a rollout needs its parts, or it would start the newest version on the data of a former one.
     """
     empty = {item.id for item, fate in volumes.fates(seen) if fate is Fate.DELETED}
-    lines, items = [], to_create(seen)
+    lines = []
+    items = to_create(seen)
     parts: dict[str, list[str]] = defaultdict(list)
-    for item in (item for item in items if item.part and partial):
-        parts[controller_of(item.owners)["uid"]].append(item.word)
-    turns = [*Wave]
-    turns[Wave.DAEMONS.place : Wave.DAEMONS.place] = Wave.CUSTOM, Wave.PODS
+    for item in items:
+        if item.part and partial:
+            parts[controller_of(item.owners)["uid"]].append(item.word)
+    waves = list(Wave)
+    turns = [*waves[: Wave.DAEMONS.place], Wave.CUSTOM, Wave.PODS, *waves[Wave.DAEMONS.place :]]
     for turn, wave in enumerate(turns):
         may_fail = partial or wave in turns[turn + 1 :]
         if wave is Wave.DAEMONS:
             lines += [f"ready\t{item.word}\t{item.ready_for}\n" for item in items if item.ready_for]
         if wave is Wave.CLAIM_LIMITS and any(item.wave == wave for item in items):
             lines += [f"bound\t{item.word}\t0\n" for item in items if item.over_limit and item.volume]
-        for item in (item for item in items if item.wave == wave):
+        tag = f"wave{turn}?" if may_fail else f"wave{turn}"
+        for item in items:
+            if item.wave != wave:
+                continue
             form = Form.NEW_VOLUME if item.id in empty else Form.EXACT
             needs = parts[item.uid] if item.outdated or item.current_revision else []
-            lines.append("\t".join((f"wave{turn}{'?' if may_fail else ''}", item.word, form, *needs)) + "\n")
+            lines.append("\t".join((tag, item.word, form, *needs)) + "\n")
     return "".join(lines)
 
 
@@ -179,7 +187,9 @@ def owner_ids(item: Item, reference: Json) -> list[Id]:
 def linking(seen: Sight) -> Iterator[Change]:
     """Yield the changes that point the objects to their owners. An old UID would get them deleted."""
     alike: dict[str, list[Live]] = defaultdict(list)
-    for item in (item for item in seen.items if not (item.part and item.id.kind == POD)):  # it may go at any time
+    for item in seen.items:
+        if item.part and item.id.kind == POD:  # it may go at any time
+            continue
         if (own := seen.own(item)) and (more := list(_unlinked(seen, item, own))):
             alike[compact([*own.owners, *more])].append(own)
         elif (survivor := seen.lasting(item.id)) and survivor.uid == item.uid:
@@ -204,16 +214,16 @@ def reminding(seen: Sight) -> Iterator[Change]:
     """Yield what controllers know only from their own status: a held-back revision, and a CronJob's running Jobs."""
     running: dict[Id, list[Json]] = defaultdict(list)
     for item in seen.items:
-        if not (own := seen.own(item)):
+        own = seen.own(item)
+        if not own:
             continue
         if item.current_revision not in ("", own.get("status.currentRevision")):
             if (own.get("status.updatedReplicas") or 0) < (own.get("spec.replicas") or 0):
                 yield _patch([own], {"status": {"currentRevision": item.current_revision}}, "status")
         elif item.id.kind == JOB and not has_ended("jobs", own.body):
             job = {"apiVersion": item.api_version, "kind": "Job", "namespace": item.id.namespace, "name": item.id.name}
-            running[Id(CRON_JOB, item.id.namespace, controller_of(own.owners).get("name", ""))].append(
-                job | {"uid": own.uid}
-            )
+            cron_job = Id(CRON_JOB, item.id.namespace, controller_of(own.owners).get("name", ""))
+            running[cron_job].append(job | {"uid": own.uid})
     for schedule in filter(None, map(seen.lasting, running)):
         active = schedule.get("status.active") or []
         if more := [job for job in running[schedule.id] if all(job["uid"] != one.get("uid") for one in active)]:
@@ -222,7 +232,9 @@ def reminding(seen: Sight) -> Iterator[Change]:
 
 def _unlinked(seen: Sight, item: Item, own: Live) -> Iterator[Json]:
     adopted = any(one.get("controller") for one in own.owners)
-    for reference in (one for one in item.owners if not (adopted and one.get("controller"))):
+    for reference in item.owners:
+        if adopted and reference.get("controller"):
+            continue
         for owner in filter(None, map(seen.lasting, dict.fromkeys(owner_ids(item, reference)))):
             if all(one["uid"] != owner.uid for one in own.owners):
                 yield {**reference, "uid": owner.uid}
