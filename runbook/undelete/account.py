@@ -31,13 +31,13 @@ class Account:
         return some(f"{name} ({how})" for name, how in self.differing.items())
 
 
-def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, target: Target) -> Account:
+def compared(view: Sight, items: Iterable[Item], ask: sight.Ask, target: Target) -> Account:
     """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
     unseen = {item.id: item for item in items if not item.part}
     comparison = Account()
-    replaced_uids = {item.uid for item in seen.items if item.word in seen.created}
+    replaced_uids = {item.uid for item in view.items if item.word in view.created}
     owner_uids: dict[str, set[str]] = {}
-    for resource, path in _lists_for(seen, unseen.values()):
+    for resource, path in _lists_for(view, unseen.values()):
         for body in sight.listed_whole(ask, target, path):
             metadata = body["metadata"]
             if id_of(body) not in unseen or metadata.get("deletionTimestamp"):
@@ -47,7 +47,7 @@ def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, target: Target)
             uid = metadata.get("uid", "")
             if uid != item.uid:
                 replaced_uids.add(item.uid)
-            _compare_object(comparison, item, body, resource, is_own=uid == seen.created.get(item.word))
+            _compare_object(comparison, item, body, resource, is_created=uid == view.created.get(item.word))
     for name, uids in owner_uids.items():
         if uids & replaced_uids:
             comparison.differing[name] = "it points to its deleted owner, so Kubernetes may still delete it"
@@ -56,38 +56,38 @@ def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, target: Target)
     return comparison
 
 
-def _lists_for(seen: Sight, items: Iterable[Item]) -> list[tuple[sight.Resource, str]]:
+def _lists_for(view: Sight, items: Iterable[Item]) -> list[tuple[sight.Resource, str]]:
     """Return the resource and the path of each list that is needed to see these items."""
     namespaces_by_kind: dict[tuple[str, str], set[str]] = defaultdict(set)
     for item in items:
-        if item.id.kind in seen.served:
+        if item.id.kind in view.served:
             namespaces_by_kind[item.id.kind, item.api_version].add(item.id.namespace)
     lists = []
     for (kind, version), namespaces in namespaces_by_kind.items():
-        resource = seen.served[kind]._replace(api_version=version)
+        resource = view.served[kind]._replace(api_version=version)
         namespace = namespaces.pop() if len(namespaces) == 1 else ""
         lists.append((resource, resource.path(namespace)))
     return lists
 
 
-def _compare_object(comparison: Account, item: Item, body: Json, resource: sight.Resource, *, is_own: bool) -> None:
+def _compare_object(comparison: Account, item: Item, body: Json, resource: sight.Resource, *, is_created: bool) -> None:
     """Add one object to the comparison. This strips its ``body``."""
     name = str(item.id)
-    if is_own and item.managers and managers.is_pending(body):
+    if is_created and item.managers and managers.is_pending(body):
         comparison.unmanaged.append(name)
     owners = {(owner["kind"], owner["name"]) for owner in body["metadata"].get("ownerReferences") or ()}
-    is_detached = not is_own and any((owner["kind"], owner["name"]) not in owners for owner in item.owners)
+    is_detached = not is_created and any((owner["kind"], owner["name"]) not in owners for owner in item.owners)
     clean(resource.in_etcd, body)
-    difference = _difference(item, body, is_own=is_own)
+    difference = _describe_difference(item, body, is_created=is_created)
     if not difference and not is_detached:
         comparison.back.append(name)
         return
     comparison.differing[name] = difference or "owners"
-    if is_own:
+    if is_created:
         comparison.own.append(name)
 
 
-def _difference(item: Item, body: Json, *, is_own: bool) -> str:
+def _describe_difference(item: Item, body: Json, *, is_created: bool) -> str:
     if item.addresses and item.addresses != addresses(body):
         return f"has {some(addresses(body))} instead of {some(item.addresses)}"
     if item.volume:
@@ -96,20 +96,20 @@ def _difference(item: Item, body: Json, *, is_own: bool) -> str:
             actual = f"pv/{volume}" if volume else "no volume"
             return f"has {actual} instead of pv/{item.volume}"
     fields = sorted({name for name, _ in digests(body).items() ^ item.digests.items()})
-    if not is_own and item.annotations not in ("", annotations_digest(body)):
+    if not is_created and item.annotations not in ("", annotations_digest(body)):
         fields.append("annotations")
     return some(fields)
 
 
-def not_made(seen: Sight) -> list[Item]:
+def not_made(view: Sight) -> list[Item]:
     """Return what a controller should have by now, and has not. A new name may stand in for an old one."""
-    awaited = [*seen.expected, *(item for item in seen.items if item.part)]
-    known = {item.id for item in (*awaited, *seen.items)}
-    others = (one for one in seen.live.values() if one.id not in known and seen.lasting(one.id))
-    spare = Counter(_slot(one.id, one.owners) for one in others)
+    awaited = [*view.expected, *(item for item in view.items if item.part)]
+    known = {item.id for item in (*awaited, *view.items)}
+    others = (live for live in view.live.values() if live.id not in known and view.lasting(live.id))
+    spare = Counter(_slot(live.id, live.owners) for live in others)
     missing = []
     for item in awaited:
-        if seen.lasting(item.id):
+        if view.lasting(item.id):
             continue
         slot = _slot(item.id, item.owners)
         if spare[slot] and item.owners and (item.id.kind == POD or not item.part):
@@ -119,7 +119,7 @@ def not_made(seen: Sight) -> list[Item]:
     return missing
 
 
-def _slot(which: Id, owners: list[Json]) -> tuple[object, ...]:
+def _slot(object_id: Id, owners: list[Json]) -> tuple[object, ...]:
     controller = controller_of(owners)
     name = "" if controller.get("kind") == POD else controller.get("name")  # the pod may have a new name itself
-    return which.kind, which.namespace, controller.get("kind"), name
+    return object_id.kind, object_id.namespace, controller.get("kind"), name

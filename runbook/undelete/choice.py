@@ -37,22 +37,22 @@ class Candidate:
 
 def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     """Return one for each life of the object, the newest first. Of two with one UID, the earlier has lost less."""
-    found = sorted(candidates, key=lambda one: one.deletion.about.revision)
-    if own := [one for one in found if not one.deletion.about.source]:
-        found = [one for one in found if one in own or one.is_awaited]
+    ordered = sorted(candidates, key=lambda candidate: candidate.deletion.about.revision)
+    if from_history := [candidate for candidate in ordered if not candidate.deletion.about.source]:
+        ordered = [candidate for candidate in ordered if candidate in from_history or candidate.is_awaited]
     else:
-        found = found[-1:]
-    found = [one for one in found if one.is_taken] or found[-1:]
+        ordered = ordered[-1:]
+    ordered = [candidate for candidate in ordered if candidate.is_taken] or ordered[-1:]
     # An object that has outlived one deletion has the same UID in the next.
-    over = [one for one in found if one.name in one.record.settled]
-    found = [*(one for one in found if one not in over), *reversed(over)]
+    settled = [candidate for candidate in ordered if candidate.name in candidate.record.settled]
+    ordered = [*(candidate for candidate in ordered if candidate not in settled), *reversed(settled)]
     lives: dict[str, Candidate] = {}
-    for one in sorted(found, key=_distance):
-        life = one.deletion.objects[one.keys[0]].uid or one.deletion.id
-        closest = lives.setdefault(life, one)
-        if not closest.record.chosen and one.is_awaited:
-            lives[life] = replace(closest, record=one.record)
-    return sorted(lives.values(), key=lambda one: one.deletion.about.revision, reverse=True)
+    for candidate in sorted(ordered, key=_distance):
+        life = candidate.deletion.objects[candidate.keys[0]].uid or candidate.deletion.id
+        closest = lives.setdefault(life, candidate)
+        if not closest.record.chosen and candidate.is_awaited:
+            lives[life] = replace(closest, record=candidate.record)
+    return sorted(lives.values(), key=lambda candidate: candidate.deletion.about.revision, reverse=True)
 
 
 def _distance(candidate: Candidate) -> tuple[bool, bool]:
@@ -70,10 +70,10 @@ def meant(candidates: Sequence[Candidate]) -> Candidate:
     Whoever saves an object, finds a new one in its place and deletes that, wants the first. A rollback is a deletion
     too, and never the one that is meant. But what was created after a rollback has had an accident of its own.
     """
-    awaited = [one for one in candidates if one.is_awaited]
+    awaited = [candidate for candidate in candidates if candidate.is_awaited]
     if not awaited:
         return candidates[0]
-    last = max(awaited, key=lambda one: one.record.chosen)
+    last = max(awaited, key=lambda candidate: candidate.record.chosen)
     newest = candidates[0]
     was_created_after_rollback = 0 < last.record.undone < newest.created
     return newest if was_created_after_rollback else last

@@ -30,7 +30,7 @@ from runbook.undelete.late_writes import COME_AND_GO, Later
 from runbook.undelete.parcel import compact
 
 _CLAIMS = "persistentvolumeclaims"
-_LAST_COUNTS = ("secrets", "configmaps", _CLAIMS, "namespaces")
+_LAST_WRITE_WINS = ("secrets", "configmaps", _CLAIMS, "namespaces")
 """A late write to any other kind may be an operator's teardown, such as a StatefulSet without replicas."""
 
 
@@ -95,7 +95,7 @@ class Deletion:
     @property
     def read_count(self) -> int:
         """How many of its objects could be read."""
-        return sum(one.is_read for one in self.objects.values())
+        return sum(saved.is_read for saved in self.objects.values())
 
     def has_more_than(self, other: Deletion) -> bool:
         """Return True if more could be read than for another copy of this deletion, or more was written since."""
@@ -112,11 +112,11 @@ class Deletion:
     def dumped(self) -> bytes:
         """Return the stored form."""
         rows = [
-            [key.decode("latin-1"), len(one.compressed), one.revision, one.uid, one.is_read, one.is_taken]
-            for key, one in self.objects.items()
+            [key.decode("latin-1"), len(saved.compressed), saved.revision, saved.uid, saved.is_read, saved.is_taken]
+            for key, saved in self.objects.items()
         ]
         head = compact({formats.KEY: str(formats.DELETION), **asdict(self.about), "objects": rows})
-        return b"".join([head.encode(), b"\n", *(one.compressed for one in self.objects.values())])
+        return b"".join([head.encode(), b"\n", *(saved.compressed for saved in self.objects.values())])
 
     @classmethod
     def loaded(cls, stored: bytes, name: str) -> Deletion:
@@ -125,12 +125,20 @@ class Deletion:
         head = json.loads(stored[:offset])
         if later := formats.DELETION.later(head[formats.KEY]):
             raise Refused(f"{name} is {later}", reference="later-release")
-        found = cls(About(**{one.name: head[one.name] for one in fields(About) if one.name in head}))
+        deletion = cls(
+            About(
+                **{
+                    stored_field.name: head[stored_field.name]
+                    for stored_field in fields(About)
+                    if stored_field.name in head
+                }
+            )
+        )
         for key, size, revision, uid, is_read, is_taken, *_ in head["objects"]:
             compressed = stored[offset : offset + size]
-            found.objects[key.encode("latin-1")] = Saved(compressed, revision, uid, is_read, is_taken)
+            deletion.objects[key.encode("latin-1")] = Saved(compressed, revision, uid, is_read, is_taken)
             offset += size
-        return found
+        return deletion
 
 
 class _Index(Index):
@@ -153,34 +161,36 @@ class _Index(Index):
 def captured(index: Index, roots: Collection[bytes], read: selection.Read, history: History | None = None) -> Deletion:
     """Return the deletion of these keys. ``index`` has all keys as they were before it. Raises Refused."""
     chosen = selection.Selection(index, roots, read, history)
-    about = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_written(index))
-    found = Deletion(about)
+    metadata = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_lease_renewal(index))
+    deletion = Deletion(metadata)
     for key in sorted(chosen.keys):
-        add(found, index, key, read)
+        add(deletion, index, key, read)
     if history:
         for revision, key in late_writes.of(chosen, index, read, history):
-            _add_late(found, index, Later(index, history, revision), key, read)
-    note_subresources(found, index, read)
-    within = selection.content(chosen.keys)
-    gone = (key for key, _ in index.live.deletions() if within(key) and not key.startswith(RESTLESS))
+            _add_late(deletion, index, Later(index, history, revision), key, read)
+    note_subresources(deletion, index, read)
+    is_content = selection.content(chosen.keys)
+    gone = (key for key, _ in index.live.deletions() if is_content(key) and not key.startswith(RESTLESS))
     earlier = {key for key in gone if kind_of(key) not in COME_AND_GO}
     for reason, keys in (("earlier", earlier), ("unsearched", chosen.unsearched), ("spared", chosen.spared)):
-        about.beside[reason] = sorted(map(label, keys))
-    return found
+        metadata.beside[reason] = sorted(map(label, keys))
+    return deletion
 
 
 def note_subresources(deletion: Deletion, index: Index, read: selection.Read) -> None:
     """Record which of its custom kinds have their status as a subresource."""
-    about = deletion.about
-    every = [*deletion.objects, *(deletion.aside.objects if deletion.aside else ())]
-    for kind in {kind for kind in map(kind_of, every) if "." in kind}:
+    metadata = deletion.about
+    all_keys = [*deletion.objects, *(deletion.aside.objects if deletion.aside else ())]
+    for kind in {kind for kind in map(kind_of, all_keys) if "." in kind}:
         versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
-        about.status_apart[kind] = {one["name"]: at(one, ("subresources", "status")) is not None for one in versions}
+        metadata.status_apart[kind] = {
+            version["name"]: at(version, ("subresources", "status")) is not None for version in versions
+        }
 
 
 def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
     """Save one object, and with a claim its volume."""
-    deletion.objects[key], body = _saved(index, key, read)
+    deletion.objects[key], body = _save_object(index, key, read)
     if kind_of(key) != _CLAIMS:
         return
     name = at(body, ("spec", "volumeName"))
@@ -188,49 +198,51 @@ def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> N
         return
     volume = f"/registry/persistentvolumes/{name}".encode()
     if volume in index.live or (isinstance(index, Later) and index.place(volume)):
-        saved, body = _saved(index, volume, read)
+        saved, body = _save_object(index, volume, read)
         deletion.objects.setdefault(volume, saved._replace(is_taken=False))
         deletion.about.policies[name] = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
 
 
 def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: selection.Read) -> None:
     """One state of the object is to come back, and the other is set aside. One that was made anew may be empty."""
-    about = deletion.about
+    metadata = deletion.about
     first = deletion.objects.get(key)
-    last, body = _saved(later, key, read)
+    last, body = _save_object(later, key, read)
     if at(body, ("metadata", "deletionTimestamp")):  # with KMS, the history does not show a mark
         return
-    if first and body and _content(body) == _content(selection.readable(read, index, key)):
+    if first and body and _content_digests(body) == _content_digests(selection.readable(read, index, key)):
         return
-    about.late.append(label(key))
-    about.last_write = later.revision
-    counts = kind_of(key) in _LAST_COUNTS and last.is_read and (not first or first.uid == last.uid)
-    if counts:
+    metadata.late.append(label(key))
+    metadata.last_write = later.revision
+    last_wins = kind_of(key) in _LAST_WRITE_WINS and last.is_read and (not first or first.uid == last.uid)
+    if last_wins:
         add(deletion, later, key, read)
-    if counts and (not first or key not in index.live):
+    if last_wins and (not first or key not in index.live):
         return
     if not deletion.aside:
-        deletion.aside = Deletion(About([], about.revision, status_apart=about.status_apart, is_aside=True))
+        deletion.aside = Deletion(About([], metadata.revision, status_apart=metadata.status_apart, is_aside=True))
     if key not in deletion.aside.objects:
         deletion.aside.about.roots.append(key.decode("latin-1"))
-    add(deletion.aside, index if counts else later, key, read)
+    add(deletion.aside, index if last_wins else later, key, read)
 
 
-def _content(body: Json) -> tuple[dict[str, str], str]:
+def _content_digests(body: Json) -> tuple[dict[str, str], str]:
     return digests({**body, "status": None}), annotations_digest(body)
 
 
-def _saved(index: Index, key: bytes, read: selection.Read) -> tuple[Saved, Json]:
+def _save_object(index: Index, key: bytes, read: selection.Read) -> tuple[Saved, Json]:
     revision, stored = index.stored(key)
     try:
-        found = read(index, key)
+        decoded = read(index, key)
     except Refused:
         return Saved(zlib.compress(stored, 1), revision, is_read=False), {}
-    value = index.plain(key) if found.unknown else compact(found.body).encode()  # a later release may know the fields
-    return Saved(zlib.compress(value, 1), revision, str(found.body["metadata"].get("uid", ""))), found.body
+    value = (
+        index.plain(key) if decoded.unknown else compact(decoded.body).encode()
+    )  # a later release may know the fields
+    return Saved(zlib.compress(value, 1), revision, str(decoded.body["metadata"].get("uid", ""))), decoded.body
 
 
-def _last_written(index: Index) -> int:
+def _last_lease_renewal(index: Index) -> int:
     newest = 0
     for key, place in index.live.items():
         if key.startswith(LEASES):

@@ -31,7 +31,7 @@ class _Write(NamedTuple):
     """None for a deletion."""
 
 
-class _Until(Keyspace):
+class _KeyspaceUntil(Keyspace):
     """The changes up to a revision. A search for a moment needs no more, so no key is loaded."""
 
     def __init__(self, database: Database, revision: int) -> None:
@@ -54,9 +54,9 @@ class History:
     def before(self, name: str, last: int = 0) -> int:
         """Return the revision before an object's newest deletion up to ``last``; 0 if the database lacks that."""
         window = moment.Window(max(1, self.database.compacted()), last or self.database.revision(), ())
-        how = Recovery(until=f"{BEFORE_DELETE}{name}", decrypt=partial(decrypt, keys=self._keys))
+        recovery = Recovery(until=f"{BEFORE_DELETE}{name}", decrypt=partial(decrypt, keys=self._keys))
         with contextlib.suppress(Refused):
-            return moment.find(_Until(self.database, window.last), window, how, self.account)[0]
+            return moment.find(_KeyspaceUntil(self.database, window.last), window, recovery, self.account)[0]
         return 0
 
     def earlier(self, key: bytes, last: int) -> int:
@@ -84,14 +84,14 @@ class History:
         """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""
         built_in = kinds.find_built_in(reference["kind"].lower())
         group = reference["apiVersion"].rpartition("/")[0]
-        found = []
+        keys = []
         for key in self._writes:
             if not key.endswith(f"/{reference['name']}".encode()):
                 continue
-            kind, within, _ = parts_of(key)
-            if within in ("", namespace) and (kind == built_in or kind.endswith(f".{group}")):
-                found.append(key)
-        return found
+            kind, key_namespace, _ = parts_of(key)
+            if key_namespace in ("", namespace) and (kind == built_in or kind.endswith(f".{group}")):
+                keys.append(key)
+        return keys
 
     def goes_after(self, key: bytes, revision: int) -> bool:
         """Return True if a key is deleted after a revision, or marked for that."""
@@ -127,11 +127,13 @@ class History:
 
     def is_removed(self, key: bytes, after: int, before: int) -> bool:
         """Return True if a key is removed between two revisions."""
-        return any(not one.place and after < one.revision < before for one in self._writes.get(key, ()))
+        return any(not write.place and after < write.revision < before for write in self._writes.get(key, ()))
 
     def place(self, key: bytes, revision: int) -> EntryLocation | None:
         """Return where the last value is that was written up to a revision, if there is one since the compaction."""
-        return next((one.place for one in self._writes.get(key, ()) if one.place and one.revision <= revision), None)
+        return next(
+            (write.place for write in self._writes.get(key, ()) if write.place and write.revision <= revision), None
+        )
 
     def _writes_after(self, key: bytes, revision: int) -> Iterator[_Write]:
         """Newest first."""
@@ -149,12 +151,12 @@ class History:
     @cached_property
     def _writes(self) -> dict[bytes, list[_Write]]:
         """Newest first."""
-        found = defaultdict(list)
-        first = self.database.compacted()
+        writes = defaultdict(list)
+        compacted = self.database.compacted()
         for key, name, offset, size in entries(self.database):
             change = Change(name, b"")
-            if change.revision <= first:
+            if change.revision <= compacted:
                 break
             if not key.startswith(RESTLESS):
-                found[key].append(_Write(change.revision, None if change.deletes else EntryLocation(offset, size)))
-        return found
+                writes[key].append(_Write(change.revision, None if change.deletes else EntryLocation(offset, size)))
+        return writes

@@ -38,7 +38,7 @@ _ALL_AND_UPDATED = {
     STATEFUL_SET: ("replicas", "updatedReplicas"),
     "DaemonSet.apps": ("currentNumberScheduled", "updatedNumberScheduled"),
 }
-_OF_CONTROLLERS = (
+_CONTROLLER_ANNOTATIONS = (
     *(f"{name}.kubernetes.io/" for name in ("deployment", "pv", "volume", "volume.beta", "endpoints", "batch")),
     *("deprecated.daemonset.", LAST_APPLIED[-1]),
 )
@@ -115,14 +115,20 @@ class Item:
 
 def controller_of(owners: Iterable[Json] | None) -> Json:
     """Return the reference to the controller among an object's owners; {} if it has none."""
-    return next((one for one in owners or () if one.get("controller")), {})
+    return next((owner for owner in owners or () if owner.get("controller")), {})
 
 
 def available(kind: str, body: Json) -> int:
     """Return how many pods of a workload work. A Pod counts itself."""
     if kind == POD:
         conditions = at(body, ("status", "conditions")) or ()
-        return len([one for one in conditions if (one.get("type"), one.get("status")) == ("Ready", "True")])
+        return len(
+            [
+                condition
+                for condition in conditions
+                if (condition.get("type"), condition.get("status")) == ("Ready", "True")
+            ]
+        )
     return int(at(body, ("status", AVAILABLE[kind])) or 0) if kind in AVAILABLE else 0
 
 
@@ -130,8 +136,8 @@ def outdated(kind: str, body: Json) -> int:
     """Return how many pods of a workload have a former template."""
     if kind not in _ALL_AND_UPDATED:
         return 0
-    every, updated = (int(at(body, ("status", name)) or 0) for name in _ALL_AND_UPDATED[kind])
-    return max(0, every - updated)
+    total, updated = (int(at(body, ("status", name)) or 0) for name in _ALL_AND_UPDATED[kind])
+    return max(0, total - updated)
 
 
 def addresses(service: Json) -> list[str]:
@@ -160,9 +166,9 @@ def digests(body: Json) -> dict[str, str]:
 
 def annotations_digest(body: Json) -> str:
     """Return a digest of the annotations that Kubernetes does not write; "" if there are none."""
-    every = body["metadata"].get("annotations") or {}
-    own = {name: value for name, value in every.items() if not name.startswith(_OF_CONTROLLERS)}
-    return digest(own) if own else ""
+    annotations = body["metadata"].get("annotations") or {}
+    from_users = {name: value for name, value in annotations.items() if not name.startswith(_CONTROLLER_ANNOTATIONS)}
+    return digest(from_users) if from_users else ""
 
 
 def digest(value: object) -> str:
@@ -173,13 +179,13 @@ def digest(value: object) -> str:
 def _without_empty(value: Any) -> Any:
     """Protobuf and JSON differ in which empty fields they have."""
     if isinstance(value, list):
-        return [_without_empty(one) for one in value]
+        return [_without_empty(element) for element in value]
     if isinstance(value, dict):
         stripped = {name: _without_empty(inner) for name, inner in value.items()}
         return {name: inner for name, inner in stripped.items() if inner not in (None, "", {}, [])}
     return value
 
 
-def some(things: Iterable[object], most: int = 12) -> str:
+def some(things: Iterable[object], limit: int = 12) -> str:
     """Return the first of these for a message, and count the others."""
-    return some_words(list(dict.fromkeys(map(str, things))), most)
+    return some_words(list(dict.fromkeys(map(str, things))), limit)

@@ -62,8 +62,8 @@ class Record:
     def owe(self, names: Iterable[str]) -> None:
         """Note that these are not back, as far as this copy has them. A run may have several copies."""
         if self.owed is not None:
-            own = set(names) if self.holds is None else set(names).intersection(self.holds)
-            self.owed = sorted(own.union(self.owed))
+            held = set(names) if self.holds is None else set(names).intersection(self.holds)
+            self.owed = sorted(held.union(self.owed))
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class KeptCopy:
     def of(cls, plan: Plan) -> KeptCopy:
         """Return where 0.4.0 has kept the objects of this plan."""
         node = plan.node(entries(plan)[0].via)
-        what = repr((node.name, node.peer_urls, sorted((one.target, one.source) for one in entries(plan))))
+        what = repr((node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in entries(plan))))
         return cls.called(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
 
     @property
@@ -136,15 +136,21 @@ class KeptCopy:
 
     def required(self, secret: bytes) -> Deletion:
         """Return the deletion in a copy that somebody has named. Raises Refused."""
-        if found := self.opened(secret):
-            return found
+        if deletion := self.opened(secret):
+            return deletion
         why = "the host's key does not open it" if self.path.is_file() else "there is no such file"
         raise Refused(f"{self.path}: {why}", reference="undelete-copy")
 
     def record(self) -> Record:
         """Return its record. 0.4.0 wrote none, kept only what was chosen, and marked a rollback with a file."""
-        if stored := self._stored():
-            return Record(**{one.name: stored[one.name] for one in fields(Record) if one.name in stored})
+        if stored := self._read_stored_record():
+            return Record(
+                **{
+                    stored_field.name: stored[stored_field.name]
+                    for stored_field in fields(Record)
+                    if stored_field.name in stored
+                }
+            )
         record = Record()
         with contextlib.suppress(OSError):
             record.chosen = self.saved.timestamp()
@@ -156,7 +162,7 @@ class KeptCopy:
         """Yield the record, and store it afterwards. If that fails, the copy only stays longer."""
         record = self.record()
         yield record
-        stored = {formats.KEY: str(formats.DELETION), **self._stored(), **asdict(record)}
+        stored = {formats.KEY: str(formats.DELETION), **self._read_stored_record(), **asdict(record)}
         with contextlib.suppress(OSError):
             if self.path.exists():
                 self._record_path.parent.mkdir(mode=0o700, exist_ok=True)
@@ -171,7 +177,7 @@ class KeptCopy:
     def _record_path(self) -> Path:
         return state_path() / RECORDS_OF_DELETIONS / f"{self.path.stem}.json"
 
-    def _stored(self) -> Json:
+    def _read_stored_record(self) -> Json:
         with contextlib.suppress(OSError, ValueError, TypeError):
             return dict(json.loads(self._record_path.read_bytes())) if self.path.exists() else {}
         return {}
@@ -182,7 +188,7 @@ def _box(secret: bytes) -> SecretBox:
 
 
 # Read a kept copy of 0.4.0, which is a parcel, as a deletion.
-_PLACES = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions"}
+_KEY_PATHS = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions"}
 
 
 def parcel_as_deletion(packed: bytes) -> Deletion:
@@ -191,31 +197,31 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
     plurals = {item.defines: item.id.name for item in items.values() if item.defines}
     applied = dict(parcel.requests(packed, "applied"))
     with_status = dict(parcel.requests(packed, "status"))
-    found = Deletion(About([], notes=[vars(note) for note in parcel.notes(packed) if note.do]), parcel=packed)
-    for word, body in parcel.bodies(packed):
-        item = items[word]
+    deletion = Deletion(About([], notes=[vars(note) for note in parcel.notes(packed) if note.do]), parcel=packed)
+    for script_name, body in parcel.bodies(packed):
+        item = items[script_name]
         kind = plurals.get(item.id.kind) or _kind_in_etcd(item)
         body["metadata"] |= {"uid": item.uid, "ownerReferences": item.owners, "creationTimestamp": item.created}
-        if word in applied:
-            body["metadata"].setdefault("annotations", {})[LAST_APPLIED[-1]] = applied[word]
-        if word in with_status:
-            found.about.status_apart.setdefault(kind, {})[item.api_version.rpartition("/")[2]] = True
+        if script_name in applied:
+            body["metadata"].setdefault("annotations", {})[LAST_APPLIED[-1]] = applied[script_name]
+        if script_name in with_status:
+            deletion.about.status_apart.setdefault(kind, {})[item.api_version.rpartition("/")[2]] = True
         if item.available:
             body["status"] = {AVAILABLE[item.id.kind]: item.available}
         if item.volume:
-            found.about.policies[item.volume] = item.reclaim_policy
+            deletion.about.policies[item.volume] = item.reclaim_policy
         plural, _, group = kind.partition(".")
-        parts = ("/registry", group, _PLACES.get(kind, plural), item.id.namespace, item.id.name)
+        parts = ("/registry", group, _KEY_PATHS.get(kind, plural), item.id.namespace, item.id.name)
         key = "/".join(filter(None, parts)).encode()
-        found.objects[key] = Saved(zlib.compress(parcel.compact(body).encode(), 1), uid=item.uid)
-        found.about.roots.append(key.decode("latin-1"))
-    return found
+        deletion.objects[key] = Saved(zlib.compress(parcel.compact(body).encode(), 1), uid=item.uid)
+        deletion.about.roots.append(key.decode("latin-1"))
+    return deletion
 
 
 def _kind_in_etcd(item: Item) -> str:
     """A parcel lacks the plural of a custom kind. It only serves to find an object by its name."""
-    word, dot, group = item.id.kind.lower().partition(".")
-    plural = f"{word}es" if word.endswith(("s", "x", "ch", "sh")) else f"{word}s"
-    if word.endswith("y") and not word.endswith(("ay", "ey", "oy")):
-        plural = f"{word[:-1]}ies"
-    return Resource(f"{kinds.find_built_in(word) or plural}{dot}{group}", item.api_version, True).in_etcd
+    singular, dot, group = item.id.kind.lower().partition(".")
+    plural = f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"
+    if singular.endswith("y") and not singular.endswith(("ay", "ey", "oy")):
+        plural = f"{singular[:-1]}ies"
+    return Resource(f"{kinds.find_built_in(singular) or plural}{dot}{group}", item.api_version, True).in_etcd

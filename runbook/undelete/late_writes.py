@@ -44,14 +44,14 @@ def of(chosen: selection.Selection, index: Index, read: selection.Read, history:
     """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
     keys = (key for key in history.written() if kind_of(key) not in (*COME_AND_GO, "other"))
     unspared = (key for key in keys if key not in chosen.spared)
-    left = {LateWrite(revision, key) for key in unspared for revision in history.lasts(key, index.revision)}
+    remaining = {LateWrite(revision, key) for key in unspared for revision in history.lasts(key, index.revision)}
     since = dict.fromkeys(chosen.keys, index.revision)
     uids = set(chosen.uids)
 
     def is_within(write: LateWrite) -> bool:
         """A namespace of the same name may have been made anew since."""
-        above = (key for key in (write.key, *selection.containers(write.key)) if key in since)
-        return any(not history.is_removed(key, since[key], write.revision) for key in above)
+        enclosing = (key for key in (write.key, *selection.containers(write.key)) if key in since)
+        return any(not history.is_removed(key, since[key], write.revision) for key in enclosing)
 
     def metadata(write: LateWrite) -> Json:
         try:
@@ -61,19 +61,19 @@ def of(chosen: selection.Selection, index: Index, read: selection.Read, history:
 
     def owned() -> Iterator[LateWrite]:
         ends = selection.uid_ends(uids)
-        for write in left:
+        for write in remaining:
             try:
                 is_suspect = selection.mentions(Later(index, history, write.revision).plain(write.key), ends)
             except Refused:
                 is_suspect = history.goes_after(write.key, write.revision)
-            if is_suspect and any(one["uid"] in uids for one in metadata(write).get("ownerReferences") or ()):
+            if is_suspect and any(owner["uid"] in uids for owner in metadata(write).get("ownerReferences") or ()):
                 yield write
 
-    found: list[LateWrite] = []
-    while new := {*filter(is_within, left), *owned()}:
-        left -= new
-        found += new
+    writes: list[LateWrite] = []
+    while new := {*filter(is_within, remaining), *owned()}:
+        remaining -= new
+        writes += new
         for write in sorted(new):
             since.setdefault(write.key, write.revision)
             uids.add(str(metadata(write).get("uid")))
-    return sorted(found)
+    return sorted(writes)

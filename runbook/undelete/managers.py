@@ -16,38 +16,38 @@ from runbook.undelete.parcel import compact
 from runbook.undelete.sight import Live, Sight
 
 OWN = "runbook"
-_OF_THE_RUN = ((OWN, "Update"), ("kubectl", "Update"))
+_RUN_MANAGERS = ((OWN, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
-_FEW = 10
+_RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
-_TOGETHER = 200
+_BATCH_SIZE = 200
 """So many of those objects then share one call."""
 
 
 def of(body: Json) -> list[Json]:
     """Return an object's managers. Without their times, objects of one shape share one call of kubectl."""
     entries = body["metadata"].get("managedFields") or ()
-    return [{name: value for name, value in one.items() if name != "time"} for one in entries]
+    return [{name: value for name, value in entry.items() if name != "time"} for entry in entries]
 
 
 def is_pending(body: Json) -> bool:
     """Return True if runbook manages fields of an object."""
-    return any(one.get("manager") == OWN for one in of(body))
+    return any(entry.get("manager") == OWN for entry in of(body))
 
 
-def restoring(seen: Sight) -> Iterator[work.Change]:
+def restoring(view: Sight) -> Iterator[work.Change]:
     """Yield the changes for this run's objects, and for the default ServiceAccounts that it has completed."""
     alike: dict[str, list[Live]] = defaultdict(list)
-    quiet = {item.id for item in seen.items if not item.available and "last-applied" not in item.digests}
-    for item in seen.items:
-        live = seen.lasting(item.id) if item.additions else seen.own(item)
+    quiet = {item.id for item in view.items if not item.available and "last-applied" not in item.digests}
+    for item in view.items:
+        live = view.lasting(item.id) if item.additions else view.own(item)
         if live and item.managers and is_pending(live.body):
-            alike[compact(_merged(item, seen.managers[item.managers], live))].append(live)
-    rare = [(live, entries) for entries, objects in alike.items() if len(objects) < _FEW for live in objects]
+            alike[compact(_merge(item, view.managers[item.managers], live))].append(live)
+    rare = [(live, entries) for entries, objects in alike.items() if len(objects) < _RARE_BELOW for live in objects]
     rare = [(live, entries) for live, entries in rare if live.id in quiet]
     done = set()
-    for start in range(0, len(rare) - 1, _TOGETHER):  # kubectl prints no list for a single object
-        batch = rare[start : start + _TOGETHER]
+    for start in range(0, len(rare) - 1, _BATCH_SIZE):  # kubectl prints no list for a single object
+        batch = rare[start : start + _BATCH_SIZE]
         done |= {live.id for live, _ in batch}
         argument = "\x1f".join(f"{live.uid}\x1f{entries}" for live, entries in batch)
         yield work.change("manage", argument, [live for live, _ in batch])
@@ -56,19 +56,19 @@ def restoring(seen: Sight) -> Iterator[work.Change]:
         yield from work.patches(rest, {"metadata": {"managedFields": json.loads(entries)}}, "insist")
 
 
-def _merged(item: Item, old: str, live: Live) -> list[Json]:
+def _merge(item: Item, old: str, live: Live) -> list[Json]:
     """What others have written since the creation stays theirs. A reference to an owner is managed by its UID."""
-    uids = {(one["kind"], one["name"]): one["uid"] for one in live.owners}
+    uids = {(live_owner["kind"], live_owner["name"]): live_owner["uid"] for live_owner in live.owners}
     for owner in item.owners:
         old_uid = owner["uid"]
         new_uid = uids.get((owner["kind"], owner["name"]), old_uid)
         old = old.replace(f'\\"{old_uid}\\"', f'\\"{new_uid}\\"')
-    entries = {_identity(one): one for one in json.loads(old)}
-    for one in of(live.body):
-        if one.get("operation") == "Apply":
-            entries[_identity(one)] = one
-        elif _identity(one)[:2] not in _OF_THE_RUN:
-            entries.setdefault(_identity(one), one)
+    entries = {_identity(entry): entry for entry in json.loads(old)}
+    for entry in of(live.body):
+        if entry.get("operation") == "Apply":
+            entries[_identity(entry)] = entry
+        elif _identity(entry)[:2] not in _RUN_MANAGERS:
+            entries.setdefault(_identity(entry), entry)
     return list(entries.values())
 
 

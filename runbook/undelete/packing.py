@@ -83,11 +83,13 @@ class Packing:
 
     def foresee(self, entries: Iterable[tuple[Deletion, Collection[bytes]]]) -> None:
         """Take note of all that will be added: one entry's LimitRange may refuse the claims and pods of another."""
-        every = list(entries)
-        if len(every) > 1 and any(kind_of(key) == "limitranges" for one, _ in every for key in one.objects):
-            for deletion, roots in every:
+        all_entries = list(entries)
+        if len(all_entries) > 1 and any(
+            kind_of(key) == "limitranges" for candidate, _ in all_entries for key in candidate.objects
+        ):
+            for deletion, roots in all_entries:
                 index = deletion.index(self._encryption_keys)
-                keys = (key for key in self._chosen(deletion, index, roots) if kind_of(key) in rollouts.LIMITED)
+                keys = (key for key in self._choose_keys(deletion, index, roots) if kind_of(key) in rollouts.LIMITED)
                 self._limited |= dict.fromkeys(keys, index)
 
     def add(self, deletion: Deletion, roots: Collection[bytes], *, named: bool) -> list[Item]:
@@ -96,9 +98,11 @@ class Packing:
         ``named``: each was asked for by its name.
         """
         index = deletion.index(self._encryption_keys)
-        chosen = self._chosen(deletion, index, roots)
-        of_pods = self._limited | {key: index for key in chosen if kind_of(key) in rollouts.KINDS}
-        pods = rollouts.Rollouts((key, selection.readable(self._read, source, key)) for key, source in of_pods.items())
+        chosen = self._choose_keys(deletion, index, roots)
+        rollout_sources = self._limited | {key: index for key in chosen if kind_of(key) in rollouts.KINDS}
+        pods = rollouts.Rollouts(
+            (key, selection.readable(self._read, source, key)) for key, source in rollout_sources.items()
+        )
         bodies = ((key, selection.readable(self._read, index, key)) for key in roots if named)
         half_gone = {label(key) for key, body in bodies if body["metadata"].get("deletionTimestamp")}
         self._noted["half-gone"] |= half_gone
@@ -107,16 +111,16 @@ class Packing:
             wanted.append(controlled.DYING)
         items = []
         for key in chosen:
-            asked = named and key in roots
+            is_named = named and key in roots
             earlier = self._packed.get(key)
-            if earlier and not (asked and earlier.left_out):
-                if asked:
+            if earlier and not (is_named and earlier.left_out):
+                if is_named:
                     earlier.part = False
                 if earlier.uid == deletion.objects[key].uid:
                     items.append(earlier)
-            elif key.startswith(RESTLESS) and not asked:
+            elif key.startswith(RESTLESS) and not is_named:
                 self._noted[controlled.TRANSIENT].add(label(key))
-            elif item := self._add_object(deletion.about, index, key, pods, wanted, asked=asked):
+            elif item := self._add_object(deletion.about, index, key, pods, wanted, is_named=is_named):
                 items.append(item)
         for key in sorted(pods.built.keys() - self._packed.keys()):
             self._pack(deletion.about, key, pods.built[key], pods, part=True)
@@ -133,34 +137,41 @@ class Packing:
                 self.packer.note(Note(reason, f"{saw}: {some(names, limit)}", do, names))
         return self.packer.packed()
 
-    def _chosen(self, deletion: Deletion, index: Index, roots: Collection[bytes]) -> list[bytes]:
+    def _choose_keys(self, deletion: Deletion, index: Index, roots: Collection[bytes]) -> list[bytes]:
         if set(deletion.roots) <= set(roots):
             keys = {*roots, *(key for key, saved in deletion.objects.items() if saved.is_taken)}
             for reason, names in deletion.about.beside.items():
                 self._noted[reason].update(names)
         else:
-            found = selection.Selection(index, roots, self._read)
-            keys = found.keys
-            self._noted["unsearched"].update(map(label, found.unsearched))
+            selected = selection.Selection(index, roots, self._read)
+            keys = selected.keys
+            self._noted["unsearched"].update(map(label, selected.unsearched))
         return sorted(keys, key=lambda key: (wave_of(kind_of(key)).place, key))
 
     def _add_object(
-        self, about: About, index: Index, key: bytes, pods: rollouts.Rollouts, wanted: Collection[str], *, asked: bool
+        self,
+        metadata: About,
+        index: Index,
+        key: bytes,
+        pods: rollouts.Rollouts,
+        wanted: Collection[str],
+        *,
+        is_named: bool,
     ) -> Item | None:
         """Pack an object that has a ``wanted`` role. Return None if it is not even expected to exist in the end."""
-        body = self._body(index, key)
+        body = self._read_body(index, key)
         if not body:
             return self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE)
-        role = self._role(index, key, body, pods, asked=asked)
+        role = self._role_of(index, key, body, pods, is_named=is_named)
         if role in wanted:
-            return self._pack(about, key, body, pods, part=role == roles.PART)
+            return self._pack(metadata, key, body, pods, part=role == roles.PART)
         self._noted[role].add(label(key))
         if role in _MADE_ANEW and not body["metadata"].get("deletionTimestamp"):
-            return self._expect(key, _item(key, body), role)
+            return self._expect(key, _new_item(key, body), role)
         return None
 
-    def _role(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, asked: bool) -> str:
-        if not asked:
+    def _role_of(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, is_named: bool) -> str:
+        if not is_named:
             return roles.PART if key in pods.held else roles.role(key, body, index)
         return controlled.FINISHED if controlled.is_finished(key, body) else roles.CREATED
 
@@ -170,53 +181,53 @@ class Packing:
         self._packed[key] = item
         return item
 
-    def _body(self, index: Index, key: bytes) -> Json | None:
+    def _read_body(self, index: Index, key: bytes) -> Json | None:
         try:
-            found = self._read(index, key)
-            names = (found.body.get("apiVersion"), found.body.get("kind"), found.body["metadata"].get("name"))
+            decoded = self._read(index, key)
+            names = (decoded.body.get("apiVersion"), decoded.body.get("kind"), decoded.body["metadata"].get("name"))
             if not all(name and isinstance(name, str) and name.isprintable() for name in names):
                 raise Refused("the value has no valid apiVersion, kind and name", reference="object-undecodable")
         except Refused as error:
             if not self._partial:
-                said = f"{label(key)}: {error.message}; the API server cannot show revision {index.revision} of it"
-                raise Refused(said, reference="undelete-unreadable") from None
+                message = f"{label(key)}: {error.message}; the API server cannot show revision {index.revision} of it"
+                raise Refused(message, reference="undelete-unreadable") from None
             self._noted[UNREADABLE].add(label(key))
             return None
-        if found.unknown:
+        if decoded.unknown:
             self._noted["unknown-fields"].add(label(key))
-        return found.body
+        return decoded.body
 
-    def _pack(self, about: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
-        item = _item(key, body)
+    def _pack(self, metadata: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
+        item = _new_item(key, body)
         kind = kind_of(key)
         item.part = part
         if note := helm.rollback_note(body):
             self.packer.note(note)
-        _mind_rollout(item, body, pods)
+        _note_rollout(item, body, pods)
         if key in pods.at_odds and item.id.kind == CLAIM:
             item.over_limit = True
         elif key in pods.at_odds:
             item.wave = Wave.CLAIM_LIMITS
         if (entries := managers.of(body)) and not part:
             item.managers = self.packer.managers(entries)
-        inherits = kind == "jobs" and at(body, _LABELS) == at(body, ("spec", "template", *_LABELS))
+        inherits_labels = kind == "jobs" and at(body, _LABELS) == at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
         item.digests = digests(body)
         item.annotations = annotations_digest(body)
         applied = last_applied(body)
-        _note_fields_of_kind(item, body, about)
+        _note_fields_of_kind(item, body, metadata)
         if cleaning.strip(body, [cleaning.LAST_APPLIED]) and not applied:  # kubectl can only set an object's own
             self._noted["copied-annotation"].add(label(key))
-        if inherits:  # only a Job without labels gets those of its pods, with its new UID
+        if inherits_labels:  # only a Job without labels gets those of its pods, with its new UID
             cleaning.strip(body, [_LABELS])
-        versions = about.status_apart.get(kind, {})
-        apart = versions.get(item.api_version.rpartition("/")[2], any(versions.values()))
-        self.packer.add(item, dict(_forms(item, body)), body.get("status") if apart else None, applied)
+        versions = metadata.status_apart.get(kind, {})
+        has_status_subresource = versions.get(item.api_version.rpartition("/")[2], any(versions.values()))
+        self.packer.add(item, dict(_forms(item, body)), body.get("status") if has_status_subresource else None, applied)
         self._packed[key] = item
         return item
 
 
-def _item(key: bytes, body: Json) -> Item:
+def _new_item(key: bytes, body: Json) -> Item:
     meta = body["metadata"]
     if namespace := namespace_of(key):  # kubectl would choose `default` for an object that names none
         meta["namespace"] = namespace.decode()
@@ -225,11 +236,11 @@ def _item(key: bytes, body: Json) -> Item:
     return Item(id_of(body), body["apiVersion"], wave_of(kind_of(key)), meta.get("uid", ""), owners, created=created)
 
 
-def _note_fields_of_kind(item: Item, body: Json, about: About) -> None:
+def _note_fields_of_kind(item: Item, body: Json, metadata: About) -> None:
     """Set the fields of an item that only one kind has."""
     if item.id.kind == CLAIM and (volume := at(body, ("spec", "volumeName"))):
         item.volume = volume
-        item.reclaim_policy = about.policies.get(volume, "")
+        item.reclaim_policy = metadata.policies.get(volume, "")
     elif item.id.kind == VOLUME:
         item.reclaim_policy = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
     elif item.id.kind == SERVICE:
@@ -241,7 +252,7 @@ def _note_fields_of_kind(item: Item, body: Json, about: About) -> None:
         item.additions = copy.deepcopy(body)
 
 
-def _mind_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
+def _note_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
     """Note what has served, and give the item the wave in which it serves again."""
     kind = item.id.kind
     if kind == POD and item.part:

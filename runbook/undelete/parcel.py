@@ -78,9 +78,9 @@ class Packer:
         """Add an object. ``status`` is set if that needs a request of its own."""
         self.items[item.id] = item
         for form, body in forms.items():
-            self._line("body", item.word, form, compact(body))
+            self._write_line("body", item.word, form, compact(body))
         if applied:
-            self._line("applied", item.word, compact(applied))
+            self._write_line("applied", item.word, compact(applied))
             self._needs.append(f"needs\tapplied\t{item.word}")
         if status:
             meta = {"uid": "", "namespace": item.id.namespace, "name": item.id.name}
@@ -90,12 +90,12 @@ class Packer:
                 "kind": forms[Form.EXACT]["kind"],
                 "status": status,
             }
-            self._line("status", item.word, compact(request).removeprefix('{"metadata":{"uid":"'))
+            self._write_line("status", item.word, compact(request).removeprefix('{"metadata":{"uid":"'))
             self._needs.append(f"needs\tstatus\t{item.word}")
 
     def note(self, note: Note) -> None:
         """Add a note."""
-        self._line("note", compact(vars(note)))
+        self._write_line("note", compact(vars(note)))
 
     def packed(self) -> bytes:
         """Return the file. Nothing can be added afterwards."""
@@ -115,7 +115,7 @@ class Packer:
         yield from (f"fields\t{purposes}\t{name}\t{text}" for name, text in self._managers.items())
         yield from (*self._needs, "end")
 
-    def _line(self, *fields: str) -> None:
+    def _write_line(self, *fields: str) -> None:
         self._packed.write(self._compressor.compress("\t".join(fields).encode() + b"\n"))
 
 
@@ -124,9 +124,9 @@ def compact(value: object) -> str:
     return json.dumps(value, separators=(",", ":"))
 
 
-def with_notes(packed: bytes, more: Iterable[Note]) -> bytes:
+def with_notes(packed: bytes, extra_notes: Iterable[Note]) -> bytes:
     """Return the file with further notes."""
-    return packed + gzip.compress("".join(f"note\t{compact(vars(note))}\n" for note in more).encode(), mtime=0)
+    return packed + gzip.compress("".join(f"note\t{compact(vars(note))}\n" for note in extra_notes).encode(), mtime=0)
 
 
 def item_of(text: str) -> Item:
@@ -137,7 +137,7 @@ def item_of(text: str) -> Item:
 
 def items(packed: bytes) -> list[Item]:
     """Return the items of a file that a run creates."""
-    return [item for item in map(item_of, _tagged(packed, b"item\t", b"end\n")) if not item.left_out]
+    return [item for item in map(item_of, _read_tagged(packed, b"item\t", b"end\n")) if not item.left_out]
 
 
 def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
@@ -145,29 +145,29 @@ def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
     with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
         for line in file:
             if line.startswith(f"{tag}\t"):
-                _, word, rest = line.rstrip("\n").split("\t", 2)
-                yield word, rest
+                _, script_name, rest = line.rstrip("\n").split("\t", 2)
+                yield script_name, rest
 
 
 def bodies(packed: bytes) -> Iterator[tuple[str, Json]]:
     """Yield the word and the exact form of each object."""
-    for word, rest in requests(packed, "body"):
+    for script_name, rest in requests(packed, "body"):
         form, _, text = rest.partition("\t")
         if form == Form.EXACT:
-            yield word, json.loads(text)
+            yield script_name, json.loads(text)
 
 
 def notes(packed: bytes) -> list[Note]:
     """Return the notes of a file."""
-    return [Note(**json.loads(text)) for text in _tagged(packed, b"note\t")]
+    return [Note(**json.loads(text)) for text in _read_tagged(packed, b"note\t")]
 
 
 def version(packed: bytes) -> str:
     """Return the name of a file's format."""
-    return next(_tagged(packed, b"format\t")).strip()
+    return next(_read_tagged(packed, b"format\t")).strip()
 
 
-def _tagged(packed: bytes, tag: bytes, until: bytes = b"") -> Iterator[str]:
+def _read_tagged(packed: bytes, tag: bytes, until: bytes = b"") -> Iterator[str]:
     with gzip.open(io.BytesIO(packed)) as file:
         lines = takewhile(lambda line: line != until, file)
         yield from (line.rpartition(b"\t")[2].decode() for line in lines if line.startswith(tag))

@@ -28,56 +28,56 @@ class Reader:
 
     def __init__(self, ask: sight.Ask, target: Target) -> None:
         self._ask = ask
-        self._n = target
+        self._target = target
         self._lists: dict[tuple[str, str, int], dict[str, str]] = {}
         self._definitions: dict[str, Json] = {}
 
     def object(self, index: Index, key: bytes) -> Decoded:
         """Return a live key's object. Raises Refused."""
         try:
-            found = index.object(key)
+            decoded = index.object(key)
         except Refused:
-            if through_api := self._through_api(index, key):
+            if through_api := self._read_through_api(index, key):
                 return through_api
             raise
-        self._complete(key, found)
-        if found.unknown:
-            return self._through_api(index, key) or found
-        return self._as_served(index, key, found)
+        self._complete(key, decoded)
+        if decoded.unknown:
+            return self._read_through_api(index, key) or decoded
+        return self._as_served(index, key, decoded)
 
     def current(self, path: str) -> Json:
         """Return an object that the cluster has now; {} if it does not show one."""
-        words = (*sight.kubectl(self._n), "get", "--raw", path)
+        arguments = (*sight.kubectl(self._target), "get", "--raw", path)
         with contextlib.suppress(ParseError, ValueError, TypeError):
-            result = self._ask(Command(words, self._n.plan.timeouts.command, changes=False, large_output=True))
+            result = self._ask(Command(arguments, self._target.plan.timeouts.command, changes=False, large_output=True))
             return dict(json.loads(sight.answer(result)))
         return {}
 
-    def _as_served(self, index: Index, key: bytes, found: Decoded) -> Decoded:
+    def _as_served(self, index: Index, key: bytes, decoded: Decoded) -> Decoded:
         """An object stays in the version of its last write, which the API server may only read by now."""
         kind = kind_of(key)
-        stored = found.body.get("apiVersion")
-        if not (isinstance(stored, str) and isinstance(found.body.get("kind"), str)):
-            return found
+        stored = decoded.body.get("apiVersion")
+        if not (isinstance(stored, str) and isinstance(decoded.body.get("kind"), str)):
+            return decoded
         group, _, version = stored.rpartition("/")
         if wave_of(kind) is not Wave.CUSTOM:
             is_stable = "alpha" not in version and "beta" not in version
             if is_stable:
-                return found
-            return self._through_api(index, key) or found
-        resource = self._served.get(kind_with_group(found.body))
+                return decoded
+            return self._read_through_api(index, key) or decoded
+        resource = self._served.get(kind_with_group(decoded.body))
         if resource and resource.api_version == stored:
-            return found
+            return decoded
         spec = self._definition(index, kind).get("spec") or {}
-        served = [one for one in spec.get("versions") or () if one.get("served")]
-        if not served or any(one["name"] == version for one in served):
-            return found
-        if converted := self._through_api(index, key):
+        served = [candidate for candidate in spec.get("versions") or () if candidate.get("served")]
+        if not served or any(candidate["name"] == version for candidate in served):
+            return decoded
+        if converted := self._read_through_api(index, key):
             return converted
         if at(spec, ("conversion", "strategy")) != "Webhook":  # the API server would change nothing else either
-            best = next((one for one in served if one.get("storage")), served[0])
-            found.body["apiVersion"] = f"{group}/{best['name']}"
-        return found
+            best = next((candidate for candidate in served if candidate.get("storage")), served[0])
+            decoded.body["apiVersion"] = f"{group}/{best['name']}"
+        return decoded
 
     def _definition(self, index: Index, kind: str) -> Json:
         if kind not in self._definitions:
@@ -86,30 +86,30 @@ class Reader:
             self._definitions[kind] = readable(self.object, index, definition_key(kind))
         return self._definitions[kind]
 
-    def _complete(self, key: bytes, found: Decoded) -> None:
+    def _complete(self, key: bytes, decoded: Decoded) -> None:
         """An API server takes the kind from the key, if somebody has put JSON without one into etcd."""
-        if "kind" not in found.body or "apiVersion" not in found.body:
+        if "kind" not in decoded.body or "apiVersion" not in decoded.body:
             for kind, resource in self._served.items():
                 if resource.in_etcd == kind_of(key):
-                    found.body = {"apiVersion": resource.api_version, "kind": kind.partition(".")[0], **found.body}
+                    decoded.body = {"apiVersion": resource.api_version, "kind": kind.partition(".")[0], **decoded.body}
 
-    def _through_api(self, index: Index, key: bytes) -> Decoded | None:
+    def _read_through_api(self, index: Index, key: bytes) -> Decoded | None:
         kind, namespace, name = parts_of(key)
-        which = (kind, namespace, index.revision)
-        if which not in self._lists:
-            self._lists[which] = dict(self._listed(*which))
-        body = json.loads(self._lists[which].get(name, "null"))
+        list_key = (kind, namespace, index.revision)
+        if list_key not in self._lists:
+            self._lists[list_key] = dict(self._list_at_revision(*list_key))
+        body = json.loads(self._lists[list_key].get(name, "null"))
         changed, _ = index.stored(key)  # a snapshot's revision may mean something else to this cluster
         return Decoded(body) if body and body["metadata"].get("resourceVersion") == str(changed) else None
 
-    def _listed(self, kind: str, namespace: str, revision: int) -> Iterator[tuple[str, str]]:
+    def _list_at_revision(self, kind: str, namespace: str, revision: int) -> Iterator[tuple[str, str]]:
         with contextlib.suppress(ParseError):
-            for resource in (one for one in self._served.values() if one.in_etcd == kind):
-                for body in sight.listed_whole(self._ask, self._n, resource.path(namespace), revision):
+            for resource in (served for served in self._served.values() if served.in_etcd == kind):
+                for body in sight.listed_whole(self._ask, self._target, resource.path(namespace), revision):
                     yield body["metadata"]["name"], compact(body)
 
     @cached_property
     def _served(self) -> dict[str, sight.Resource]:
         with contextlib.suppress(ParseError):
-            return sight.parsed(sight.answer(self._ask(sight.look_first(self._n, ())))).served
+            return sight.parsed(sight.answer(self._ask(sight.look_first(self._target, ())))).served
         return {}

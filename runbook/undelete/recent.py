@@ -52,9 +52,9 @@ def captured(namespace: str, chosen: Sequence[Deletion], history: History, read:
         before = Later(index, history, moments[key])
         if not before.place(key):
             continue
-        body = _body(before, key, read)
+        body = _read_body(before, key, read)
         if not _went_with_another(key, body, recent, uids):
-            if _is_routine(key, body, index) or _is_back(key, body, before, history, read):
+            if _is_routine(key, body, index) or _exists_again(key, body, before, history, read):
                 continue
             recent.about.roots.append(key.decode("latin-1"))
         deletion.add(recent, before, key, read)
@@ -69,7 +69,7 @@ def captured(namespace: str, chosen: Sequence[Deletion], history: History, read:
     return recent
 
 
-def _body(index: Index, key: bytes, read: selection.Read) -> Json:
+def _read_body(index: Index, key: bytes, read: selection.Read) -> Json:
     with contextlib.suppress(Refused):
         return read(index, key).body
     return {"metadata": {}}
@@ -87,11 +87,11 @@ def _is_routine(key: bytes, body: Json, index: Index) -> bool:
     return controlled.why_left_out(key, body, index) in (controlled.CONTROLLED, controlled.FINISHED)
 
 
-def _is_back(key: bytes, body: Json, before: Later, history: History, read: selection.Read) -> bool:
+def _exists_again(key: bytes, body: Json, before: Later, history: History, read: selection.Read) -> bool:
     revision = next(history.lasts(key, before.revision), 0)
     if not (revision and body["metadata"]):
         return False
-    present = _body(Later(before, history, revision), key, read)
+    present = _read_body(Later(before, history, revision), key, read)
     return digests({**present, "status": None}) == digests({**body, "status": None})
 
 

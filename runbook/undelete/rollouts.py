@@ -21,7 +21,7 @@ WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")
 LIMITED = ("limitranges", "pods", "persistentvolumeclaims")
 KINDS = (*WORKLOADS, *LIMITED, "controllerrevisions")
 _AFTER_ALL = "9999"
-_HASH = "controller-revision-hash"
+_HASH_LABEL = "controller-revision-hash"
 
 
 class _Pod(NamedTuple):
@@ -60,7 +60,7 @@ class Rollouts:
             owner = controller_of(meta.get("ownerReferences")).get("uid", "")
             namespace = meta.get("namespace", "")
             if kind == "pods" and not controlled.is_finished(key, body):
-                pod = _pod(key, body)
+                pod = _parse_pod(key, body)
                 self._pods[owner].append(pod)
                 self._oldest[namespace] = min(pod.created, self._oldest.get(namespace, pod.created))
             elif kind == "controllerrevisions":
@@ -69,14 +69,14 @@ class Rollouts:
                 self._limited[namespace] = max(self._limited[namespace], _limits_since(body))
                 limit_ranges.append((key, namespace, body))
             elif kind == "persistentvolumeclaims":
-                sizes[namespace][key] = _bytes(at(body, ("spec", "resources", "requests", "storage")))
+                sizes[namespace][key] = _parse_quantity(at(body, ("spec", "resources", "requests", "storage")))
             elif kind in WORKLOADS and meta.get("uid") and at(body, ("spec", "replicas")) != 0:
                 meta.pop("managedFields", None)
                 workloads.append((kind, body))
         for key, namespace, body in limit_ranges:
             self._note_refused_claims(key, namespace, body, sizes[namespace])
         for kind, body in workloads:
-            self._judge(kind, body)
+            self._hold_differing_pods(kind, body)
 
     def _note_refused_claims(self, key: bytes, namespace: str, limit_range: Json, sizes: dict[bytes, float]) -> None:
         if refused := {claim for claim, size in sizes.items() if _refuses(limit_range, size)}:
@@ -89,7 +89,7 @@ class Rollouts:
         oldest = self._oldest.get(limit_range["metadata"].get("namespace", ""))
         return bool(oldest and oldest < _limits_since(limit_range))
 
-    def _judge(self, kind: str, body: Json) -> None:
+    def _hold_differing_pods(self, kind: str, body: Json) -> None:
         meta = body["metadata"]
         pods = [pod for pod in self._pods[meta["uid"]] if not pod.is_dying or _is_replaced(kind, body, pod)]
         differs = any(pod.created < self._limited[meta.get("namespace", "")] for pod in pods)
@@ -98,11 +98,11 @@ class Rollouts:
             differs |= bool(newest) and any(pod.version != newest for pod in pods)
             # It creates no pod before the earlier ones are ready.
             differs |= len({pod.is_ready for pod in pods if not pod.is_dying}) > 1
-            had = {pod.key for pod in pods}
-            self.built |= {key: pod for key, pod in self._below_partition(body) if key not in had}
+            existing = {pod.key for pod in pods}
+            self.built |= {key: pod for key, pod in self._below_partition(body) if key not in existing}
         elif kind == "daemonsets":
-            revision = max(self._revisions[meta["uid"]], key=lambda one: one.get("revision", 0), default={})
-            newest = at(revision, ("metadata", "labels", _HASH))
+            revision = max(self._revisions[meta["uid"]], key=lambda candidate: candidate.get("revision", 0), default={})
+            newest = at(revision, ("metadata", "labels", _HASH_LABEL))
             if newest and any(pod.version != newest for pod in pods):
                 differs = True
                 self.min_ready[meta["uid"]] = at(body, ("spec", "minReadySeconds")) or 0
@@ -120,25 +120,31 @@ class Rollouts:
         meta = body["metadata"]
         spec = body.get("spec", {})
         current = held_revision(body)
-        revision = next((one for one in self._revisions[meta["uid"]] if one["metadata"]["name"] == current), None)
+        revision = next(
+            (candidate for candidate in self._revisions[meta["uid"]] if candidate["metadata"]["name"] == current), None
+        )
         template = at(revision, ("data", "spec", "template"))
         if not template:
             return
         start = at(spec, ("ordinals", "start")) or 0
         count = min(spec.get("replicas", 1), at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
         owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": meta["name"], "uid": meta["uid"]}
-        claims = [one["metadata"]["name"] for one in spec.get("volumeClaimTemplates") or ()]
+        claims = [claim_template["metadata"]["name"] for claim_template in spec.get("volumeClaimTemplates") or ()]
         for ordinal in range(start, start + count):
             name = f"{meta['name']}-{ordinal}"
-            own, pod = copy.deepcopy((template["metadata"], template["spec"]))
-            own |= {"name": name, "namespace": meta["namespace"], "ownerReferences": [{**owner, "controller": True}]}
+            pod_metadata, pod_spec = copy.deepcopy((template["metadata"], template["spec"]))
+            pod_metadata |= {
+                "name": name,
+                "namespace": meta["namespace"],
+                "ownerReferences": [{**owner, "controller": True}],
+            }
             identity = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
-            own["labels"] |= {_HASH: current, **identity}
-            volumes = [{"name": one, "persistentVolumeClaim": {"claimName": f"{one}-{name}"}} for one in claims]
-            volumes += [one for one in pod.get("volumes") or () if one["name"] not in claims]
-            pod |= {"hostname": name, "subdomain": spec.get("serviceName", ""), "volumes": volumes}
+            pod_metadata["labels"] |= {_HASH_LABEL: current, **identity}
+            volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}} for claim in claims]
+            volumes += [volume for volume in pod_spec.get("volumes") or () if volume["name"] not in claims]
+            pod_spec |= {"hostname": name, "subdomain": spec.get("serviceName", ""), "volumes": volumes}
             key = f"/registry/pods/{meta['namespace']}/{name}".encode()
-            yield key, {"apiVersion": "v1", "kind": "Pod", "metadata": own, "spec": pod}
+            yield key, {"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": pod_spec}
 
 
 def held_revision(stateful_set: Json) -> str:
@@ -155,11 +161,11 @@ def _is_replaced(kind: str, workload: Json, pod: _Pod) -> bool:
     return kind == "statefulsets" and ordinal.isdigit() and start <= int(ordinal) < start + spec.get("replicas", 1)
 
 
-def _pod(key: bytes, body: Json) -> _Pod:
+def _parse_pod(key: bytes, body: Json) -> _Pod:
     meta = body["metadata"]
     return _Pod(
         key,
-        version=at(meta, ("labels", _HASH)) or "",
+        version=at(meta, ("labels", _HASH_LABEL)) or "",
         node=at(body, ("spec", "nodeName")) or "",
         is_ready=bool(available("Pod", body)),
         is_dying=bool(meta.get("deletionTimestamp")),
@@ -170,34 +176,37 @@ def _pod(key: bytes, body: Json) -> _Pod:
 
 def _settings(spec: Json | None) -> frozenset[int]:
     """Return a hash of each thing that a pod runs with. Admission may add to those of its template."""
-    found = list(at(spec, ("volumes",)) or ())
-    for one in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
-        found += [[one.get(name) for name in ("name", "image", "command", "args")], *(one.get("env") or ())]
-    return frozenset(hash(repr(one)) for one in found)
+    settings = list(at(spec, ("volumes",)) or ())
+    for container in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
+        settings += [
+            [container.get(name) for name in ("name", "image", "command", "args")],
+            *(container.get("env") or ()),
+        ]
+    return frozenset(hash(repr(setting)) for setting in settings)
 
 
 def _limits_since(limit_range: Json) -> str:
     """Return the time of its last change; "" if it does not concern pods."""
-    if all(one.get("type") == "PersistentVolumeClaim" for one in at(limit_range, ("spec", "limits")) or ()):
+    if all(limit.get("type") == "PersistentVolumeClaim" for limit in at(limit_range, ("spec", "limits")) or ()):
         return ""
     meta = limit_range["metadata"]
-    times = [meta.get("creationTimestamp"), *(one.get("time") for one in meta.get("managedFields") or ())]
-    return max(str(one or "") for one in times)
+    times = [meta.get("creationTimestamp"), *(entry.get("time") for entry in meta.get("managedFields") or ())]
+    return max(str(time or "") for time in times)
 
 
 def _refuses(limit_range: Json, size: float) -> bool:
-    for one in at(limit_range, ("spec", "limits")) or ():
-        least, most = (_bytes(at(one, (bound, "storage"))) for bound in ("min", "max"))
-        if one.get("type") == "PersistentVolumeClaim" and (size < least or 0 < most < size):
+    for limit in at(limit_range, ("spec", "limits")) or ():
+        minimum, maximum = (_parse_quantity(at(limit, (side, "storage"))) for side in ("min", "max"))
+        if limit.get("type") == "PersistentVolumeClaim" and (size < minimum or 0 < maximum < size):
             return True
     return False
 
 
-def _bytes(quantity: object) -> float:
+def _parse_quantity(quantity: object) -> float:
     """Return the value of one of Kubernetes' quantities; 0 if it is none."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))
-    if not found:
+    match = re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))
+    if not match:
         return 0
-    number, prefix, binary = found.groups()
+    number, prefix, binary = match.groups()
     power = -1 if prefix == "m" else ["", *"KMGTPE"].index(prefix.upper())
     return float(number) * (1024.0 if binary else 1000.0) ** power

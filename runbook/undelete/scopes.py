@@ -24,7 +24,7 @@ from runbook.undelete.item import (
 
 ALL = "*"
 WEBHOOKS = tuple(f"{kind}WebhookConfiguration.admissionregistration.k8s.io" for kind in ("Validating", "Mutating"))
-_FEW = 3
+_MAX_SINGLE_NAMESPACES = 3
 """Up to so many namespaces are listed one by one."""
 
 
@@ -71,8 +71,8 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
     kind, namespace, _ = item.id
     if item.left_out:
         return [Scope(kind, namespace)] if purpose is Purpose.WORK else []
-    own = Scope(kind, namespace, whole=kind in (NAMESPACE, CLAIM, VOLUME))
-    in_full = own._replace(whole=True)
+    object_scope = Scope(kind, namespace, whole=kind in (NAMESPACE, CLAIM, VOLUME))
+    in_full = object_scope._replace(whole=True)
     volumes = [Scope(VOLUME, whole=True)] if item.volume else []
     owners = [Scope(kind_with_group(owner), namespace) for owner in item.owners]
     aggregated = [Scope(API_SERVICE, whole=True)] if kind == NAMESPACE else []
@@ -82,37 +82,47 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
             shared = [NAMESPACE, *WEBHOOKS]
             if item.addresses:
                 shared.append(SERVICE)
-            return [own, *volumes, *owners, *aggregated, *(Scope(one, whole=True) for one in shared)]
+            return [
+                object_scope,
+                *volumes,
+                *owners,
+                *aggregated,
+                *(Scope(shared_kind, whole=True) for shared_kind in shared),
+            ]
         case Purpose.VOLUMES:
-            return [own, *volumes, Scope(NAMESPACE, whole=True)] if volumes else []
+            return [object_scope, *volumes, Scope(NAMESPACE, whole=True)] if volumes else []
         case Purpose.DELETION:
-            return [own, *aggregated]
+            return [object_scope, *aggregated]
         case Purpose.BASE:
-            return [own, *volumes] if is_base else []
+            return [object_scope, *volumes] if is_base else []
         case Purpose.ACCOUNTS:
             return [Scope(ACCOUNT, namespace, whole=True)] if item.additions else []
         case Purpose.REST:
-            return [] if is_base or item.wave == Wave.CLAIM_LIMITS else [own]
+            return [] if is_base or item.wave == Wave.CLAIM_LIMITS else [object_scope]
         case Purpose.OWNERS:
-            return [own, *owners] if owners else []
+            return [object_scope, *owners] if owners else []
         case Purpose.STATUS:
-            schedules = [one._replace(whole=True) for one in owners if (kind, one.kind) == (JOB, CRON_JOB)]
+            schedules = [
+                owner_scope._replace(whole=True)
+                for owner_scope in owners
+                if (kind, owner_scope.kind) == (JOB, CRON_JOB)
+            ]
             return [in_full, *schedules] if schedules or item.current_revision else []
         case Purpose.MANAGERS:
             return [Scope(kind, namespace, managers=True)] if item.managers else []
         case Purpose.LIMITS:
             if item.wave == Wave.CLAIM_LIMITS:
                 return [Scope(kind, namespace, managers=True), *owners]
-            return [own, *volumes] if item.over_limit else []
+            return [object_scope, *volumes] if item.over_limit else []
         case Purpose.WORK:
             if volumes or item.available or item.outdated:
                 return [in_full, *volumes]
-            return [own] if item.part else []
+            return [object_scope] if item.part else []
         case Purpose.UNDO:  # an object without a namespace may have dependents in any
             below = [Scope(ALL, namespace)]
             if kind == NAMESPACE:
                 below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, whole=True), Scope(ALL, optional=True)]
-            return [own, *below, Scope(VOLUME, whole=True)]
+            return [object_scope, *below, Scope(VOLUME, whole=True)]
         case _:
             assert_never(purpose)
 
@@ -120,7 +130,7 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
 def lines(purpose: Purpose, items: Iterable[Item]) -> Iterator[str]:
     """Yield one line for each call of kubectl: the depth, the kinds, and the namespace."""
     wanted = {scope for item in items for scope in of_item(purpose, item)}
-    if len({scope.namespace for scope in wanted} - {""}) > _FEW:
+    if len({scope.namespace for scope in wanted} - {""}) > _MAX_SINGLE_NAMESPACES:
         wanted = {scope._replace(namespace="") for scope in wanted}
     calls = defaultdict(list)
     for scope in sorted(wanted):

@@ -89,22 +89,22 @@ class Selection:
     def _dependents(self, owners: Collection[bytes]) -> Iterator[bytes]:
         uids = {str(readable(self._read, self._index, key)["metadata"].get("uid")) for key in owners}
         self.uids |= uids
-        for key in self._suspects(owners, uid_ends(uids)):
+        for key in self._find_possible_dependents(owners, uid_ends(uids)):
             try:
                 references = self._read(self._index, key).body["metadata"].get("ownerReferences") or []
             except Refused:
                 self.unsearched.add(key)
                 continue
-            if any(one["uid"] in uids for one in references):
+            if any(reference["uid"] in uids for reference in references):
                 if self._is_spared(key, references):
                     self.spared.add(key)
                 else:
                     yield key
 
-    def _suspects(self, owners: Collection[bytes], ends: set[bytes]) -> Iterator[bytes]:
+    def _find_possible_dependents(self, owners: Collection[bytes], ends: set[bytes]) -> Iterator[bytes]:
         """Yield the keys that may name one of the owners. A search is much faster than decoding."""
         namespaces = {namespace_of(key) for key in owners}
-        seldom_own = all(kind_of(key) in _CONTAINERS for key in owners)
+        rarely_own_objects = all(kind_of(key) in _CONTAINERS for key in owners)
         for key, place in self._index.live.items():
             if key in self.keys or key.startswith(RESTLESS):
                 continue
@@ -113,11 +113,11 @@ class Selection:
             try:
                 is_suspect = mentions(self._index.plain(key, place), ends)
             except Refused:  # with KMS, the API server would have to list every Secret for each deleted namespace
-                is_suspect = not seldom_own or self._goes(key)
+                is_suspect = not rarely_own_objects or self._is_deleted_later(key)
             if is_suspect and kind_of(key) != "other":
                 yield key
 
-    def _goes(self, key: bytes) -> bool:
+    def _is_deleted_later(self, key: bytes) -> bool:
         return bool(self._history and self._history.goes_after(key, self._index.revision))
 
     def _is_spared(self, key: bytes, references: list[Json]) -> bool:
@@ -125,31 +125,40 @@ class Selection:
         if not self._history:
             return False
         last = self._history.last_owners(key, self._index.revision)
-        if last is not None and self.uids.isdisjoint(one["uid"] for one in last):
+        if last is not None and self.uids.isdisjoint(reference["uid"] for reference in last):
             return True
         namespace = parts_of(key)[1]
-        others = (self._history.keys_of(one, namespace) for one in references if one["uid"] not in self.uids)
+        others = (
+            self._history.keys_of(reference, namespace) for reference in references if reference["uid"] not in self.uids
+        )
         has_staying_owner = any(all(map(self._stays, owner_keys)) for owner_keys in others)
-        return has_staying_owner and not self._goes(key)
+        return has_staying_owner and not self._is_deleted_later(key)
 
     def _stays(self, key: bytes) -> bool:
-        return not self._goes(key) and key in self._index.live
+        return not self._is_deleted_later(key) and key in self._index.live
 
 
 def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Index, bytes]:
     """Return the object whose deletion has led to that of a key, and the index from before. It may be the key."""
     _, namespace, _ = parts_of(key)
     meta = readable(read, index, key)["metadata"]
-    dying = [one for one in containers(key) if readable(read, index, one)["metadata"].get("deletionTimestamp")]
+    dying = [
+        container
+        for container in containers(key)
+        if readable(read, index, container)["metadata"].get("deletionTimestamp")
+    ]
     causes = dict.fromkeys(dying, "")
     for reference in meta.get("ownerReferences") or ():
         causes |= dict.fromkeys(history.keys_of(reference, namespace), reference["uid"])
     for cause, uid in causes.items():
         if revision := history.earlier(cause, index.revision):
             before = index.at(revision)
-            own, owner = (readable(read, before, one)["metadata"] for one in (key, cause))
-            is_owned = not uid or any(one["uid"] == owner.get("uid") for one in own.get("ownerReferences") or ())
-            is_same_object = key in before.live and own.get("uid") == meta.get("uid")
+            earlier_meta, owner = (readable(read, before, object_key)["metadata"] for object_key in (key, cause))
+            is_owned = not uid or any(
+                owner_reference["uid"] == owner.get("uid")
+                for owner_reference in earlier_meta.get("ownerReferences") or ()
+            )
+            is_same_object = key in before.live and earlier_meta.get("uid") == meta.get("uid")
             if is_same_object and is_owned and uid in ("", owner.get("uid")):
                 return origin(before, cause, read, history)
     return index, key

@@ -90,31 +90,31 @@ class Sight:
     unsure: set[str] = field(default_factory=set)
     """The words of the items whose line in ``created`` may be lost."""
 
-    def lasting(self, which: Id) -> Live | None:
+    def lasting(self, object_id: Id) -> Live | None:
         """Return an object, unless it or its namespace is being deleted."""
-        live = self.live.get(which)
-        namespace = self.live.get(Id(NAMESPACE, "", which.namespace))
+        live = self.live.get(object_id)
+        namespace = self.live.get(Id(NAMESPACE, "", object_id.namespace))
         is_dying = any(candidate and candidate.get("metadata.deletionTimestamp") for candidate in (live, namespace))
         return None if is_dying else live
 
     def own(self, item: Item) -> Live | None:
         """Return an item's object, if this run has created it."""
-        found = self.live.get(item.id)
-        return found if found and found.uid == self.created.get(item.word) else None
+        live = self.live.get(item.id)
+        return live if live and live.uid == self.created.get(item.word) else None
 
     def of_kind(self, *kinds: str) -> list[Live]:
         """Return the objects of these kinds."""
-        return [one for one in self.live.values() if one.id.kind in kinds]
+        return [live for live in self.live.values() if live.id.kind in kinds]
 
 
 def entries(plan: Plan) -> list[Undelete]:
     """Return the plan's entries that undelete."""
-    return [one for one in plan.repair if isinstance(one, Undelete)]
+    return [entry for entry in plan.repair if isinstance(entry, Undelete)]
 
 
 def is_partial(plan: Plan) -> bool:
     """Return True if the plan goes on without objects that cannot be read or created."""
-    return any(one.partial for one in entries(plan))
+    return any(entry.partial for entry in entries(plan))
 
 
 def host_of(plan: Plan, inputs: RunInputs) -> Target:
@@ -147,9 +147,9 @@ def look_at_run(target: Target) -> Command:
     return _look(target, target.run_dir, scopes.Purpose.DELETION, "none")
 
 
-def _look(target: Target, *words: str) -> Command:
+def _look(target: Target, *arguments: str) -> Command:
     return replace(
-        script(LOOK, *words, *kubectl(target), timeout=3 * target.plan.timeouts.command, changes=False),
+        script(LOOK, *arguments, *kubectl(target), timeout=3 * target.plan.timeouts.command, changes=False),
         large_output=True,
     )
 
@@ -163,31 +163,31 @@ def answer(result: Result) -> str:
 
 def parsed(text: str) -> Sight:
     """Parse the output of a look. Raises ParseError."""
-    seen = Sight()
+    view = Sight()
     try:
         for line in filter(None, text.split("\n")):
-            _take(seen, line.split("\t"))
+            _parse_line(view, line.split("\t"))
     except (ValueError, LookupError, TypeError, AttributeError):
         raise ParseError("the list of objects is cut off, or not what kubectl prints") from None
-    return seen
+    return view
 
 
-def _take(seen: Sight, fields: list[str]) -> None:
+def _parse_line(view: Sight, fields: list[str]) -> None:
     match fields:
         case ["item", text]:
             item = parcel.item_of(text)
             if item.left_out:
-                seen.expected.append(item)
+                view.expected.append(item)
             else:
-                seen.items.append(item)
+                view.items.append(item)
         case ["fields", name, text]:
-            seen.managers[name] = text
-        case ["created", word, *uid]:  # a crash of the host may have torn the line
-            seen.created[word] = "".join(uid)
-        case ["unsure", word]:
-            seen.unsure.add(word)
+            view.managers[name] = text
+        case ["created", script_name, *uid]:  # a crash of the host may have torn the line
+            view.created[script_name] = "".join(uid)
+        case ["unsure", script_name]:
+            view.unsure.add(script_name)
         case ["served", kind, name, version, namespaced]:
-            seen.served[kind] = Resource(name, version, namespaced == "true")
+            view.served[kind] = Resource(name, version, namespaced == "true")
         case ["meta" | "managers", version, kind, namespace, name, uid, created, deleted, finalizers, owners, *more]:
             meta = {"namespace": namespace, "name": name, "uid": uid}
             meta |= {"creationTimestamp": created, "deletionTimestamp": deleted}
@@ -195,12 +195,12 @@ def _take(seen: Sight, fields: list[str]) -> None:
             if any(more):
                 meta["managedFields"] = json.loads(more[0])
             body = {"apiVersion": version, "kind": kind, "metadata": meta}
-            seen.live.setdefault(id_of(body), Live(id_of(body), body))
+            view.live.setdefault(id_of(body), Live(id_of(body), body))
         case ["whole", text]:
-            whole = json.loads(text)
-            whole["metadata"].pop("managedFields", None)
-            whole.get("spec", {}).pop("template", None)  # with the line above, most of the memory
-            seen.live[id_of(whole)] = Live(id_of(whole), whole)
+            full_body = json.loads(text)
+            full_body["metadata"].pop("managedFields", None)
+            full_body.get("spec", {}).pop("template", None)  # with the line above, most of the memory
+            view.live[id_of(full_body)] = Live(id_of(full_body), full_body)
         case _:
             raise ValueError
 
@@ -210,8 +210,8 @@ def listed_whole(ask: Ask, target: Target, path: str, revision: int = 0) -> Iter
     start: Json = {"resourceVersion": revision, "resourceVersionMatch": "Exact"} if revision else {}
     limit = _FIRST_PAGE
     while True:
-        words = (*kubectl(target), "get", "--raw", f"{path}?{urlencode({'limit': limit, **start})}")
-        result = ask(Command(words, target.plan.timeouts.command, changes=False, large_output=True))
+        arguments = (*kubectl(target), "get", "--raw", f"{path}?{urlencode({'limit': limit, **start})}")
+        result = ask(Command(arguments, target.plan.timeouts.command, changes=False, large_output=True))
         if not revision and result.code == 1 and "(NotFound)" in result.err:  # that version is not served
             return
         text = answer(result)
@@ -222,8 +222,8 @@ def listed_whole(ask: Ask, target: Target, path: str, revision: int = 0) -> Iter
                 raise ParseError(f"the API server's answer to {path} is not JSON") from None
             limit = _FIRST_PAGE  # these objects are so much larger than the earlier ones that the answer was cut
             continue
-        for one in page["items"] or ():
-            yield {"apiVersion": page["apiVersion"], "kind": page["kind"].removesuffix("List"), **one}
+        for body in page["items"] or ():
+            yield {"apiVersion": page["apiVersion"], "kind": page["kind"].removesuffix("List"), **body}
         if not page["metadata"].get("continue"):
             return
         start = {"continue": page["metadata"]["continue"]}

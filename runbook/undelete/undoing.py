@@ -14,7 +14,7 @@ from runbook.undelete.sight import Live, Sight
 from runbook.undelete.volumes import POLICY, RETAIN
 from runbook.undelete.work import Change
 
-_HARMLESS = (
+_HARMLESS_FINALIZERS = (
     *("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "batch.kubernetes.io/job-tracking"),
     *("service.kubernetes.io/load-balancer-cleanup", "customresourcecleanup.apiextensions.k8s.io"),
     *("foregroundDeletion", "orphan"),
@@ -25,86 +25,95 @@ _SKEW = timedelta(seconds=2)
 """Between the clocks of two API servers."""
 
 
-def remaining(seen: Sight) -> list[Live]:
+def remaining(view: Sight) -> list[Live]:
     """Return the objects of this run that exist."""
-    return [own for item in seen.items if (own := seen.own(item))]
+    return [live for item in view.items if (live := view.own(item))]
 
 
-def objection(seen: Sight) -> str:
+def objection(view: Sight) -> str:
     """Return why this run's objects must not be deleted; "" if they may."""
-    own = {one.uid for one in remaining(seen)}
-    doomed = _doomed(seen)
-    said = []
-    if lost := [volume.id for volume in seen.of_kind(VOLUME) if _is_lost(volume, doomed)]:
-        said.append(f"delete {some(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
-    if others := [one.id for one in doomed.values() if one.uid not in own and not _is_derived(seen, one, doomed)]:
-        said.append(f"delete what this run has not created: {some(others)}")
-    if hooks := [f"{name} of {one.id}" for one in doomed.values() for name in one.finalizers if name not in _HARMLESS]:
-        said.append(f"run the finalizer {some(hooks)}")
-    if left := [one.id for one in _unrecorded(seen) if one.uid not in doomed]:
+    created_uids = {live.uid for live in remaining(view)}
+    doomed = _find_doomed(view)
+    objections = []
+    if lost := [volume.id for volume in view.of_kind(VOLUME) if _is_lost(volume, doomed)]:
+        objections.append(f"delete {some(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
+    if others := [
+        live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
+    ]:
+        objections.append(f"delete what this run has not created: {some(others)}")
+    if finalizers := [
+        f"{name} of {live.id}"
+        for live in doomed.values()
+        for name in live.finalizers
+        if name not in _HARMLESS_FINALIZERS
+    ]:
+        objections.append(f"run the finalizer {some(finalizers)}")
+    if unrecorded := [live.id for live in _find_unrecorded(view) if live.uid not in doomed]:
         do = "delete them yourself if they are this run's"
-        said.append(f"leave objects that this run may have created, but has no record of: {some(left)} ({do})")
-    return f"the undo would {'; and '.join(said)}" if said else ""
+        objections.append(
+            f"leave objects that this run may have created, but has no record of: {some(unrecorded)} ({do})"
+        )
+    return f"the undo would {'; and '.join(objections)}" if objections else ""
 
 
-def _unrecorded(seen: Sight) -> Iterator[Live]:
+def _find_unrecorded(view: Sight) -> Iterator[Live]:
     """Yield the new objects whose record is missing or torn. Only a recorded UID proves that one is this run's."""
-    for item in seen.items:
-        if item.word not in seen.unsure or (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE:
+    for item in view.items:
+        if item.word not in view.unsure or (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE:
             continue
-        one = seen.lasting(item.id)
-        if one and one.uid != item.uid and len(seen.created.get(item.word, "")) != len(one.uid):
-            yield one
+        live = view.lasting(item.id)
+        if live and live.uid != item.uid and len(view.created.get(item.word, "")) != len(live.uid):
+            yield live
 
 
-def deleting(seen: Sight) -> Iterator[Change]:
+def deleting(view: Sight) -> Iterator[Change]:
     """Yield the deletions, each only for its UID. Raises ParseError if there is an objection."""
-    if why := objection(seen):
+    if why := objection(view):
         raise ParseError(why)
-    below = _below(seen)
-    parts = {item.id for item in seen.items if item.part}
-    namespaces = [live for live in remaining(seen) if live.id.kind == NAMESPACE]
+    dependents = _dependents_by_uid(view)
+    parts = {item.id for item in view.items if item.part}
+    namespaces = [live for live in remaining(view) if live.id.kind == NAMESPACE]
     going_with_namespace = {
         content.uid
         for namespace in namespaces
-        for content in below[namespace.uid]
+        for content in dependents[namespace.uid]
         if content.id.namespace == namespace.id.name
     }
-    for one in remaining(seen):
-        if one.uid in going_with_namespace or not seen.lasting(one.id):
+    for live in remaining(view):
+        if live.uid in going_with_namespace or not view.lasting(live.id):
             continue
         options = {
             "apiVersion": "v1",
             "kind": "DeleteOptions",
             "propagationPolicy": "Background",
-            "preconditions": {"uid": one.uid},
+            "preconditions": {"uid": live.uid},
         }
-        verb = "sweep" if one.id in parts else "delete"  # a controller would replace a part with the newest version
-        path = seen.served[one.id.kind].path(one.id.namespace, one.id.name)
-        yield Change(one.id, f"{verb}\t{path}\t{compact(options)}\n")
+        verb = "sweep" if live.id in parts else "delete"  # a controller would replace a part with the newest version
+        path = view.served[live.id.kind].path(live.id.namespace, live.id.name)
+        yield Change(live.id, f"{verb}\t{path}\t{compact(options)}\n")
 
 
-def _below(seen: Sight) -> dict[str, list[Live]]:
+def _dependents_by_uid(view: Sight) -> dict[str, list[Live]]:
     """Return by UID what goes with an object: its dependents, a namespace's content, a definition's resources."""
-    definitions = {item.defines: seen.live.get(item.id) for item in seen.items if item.defines}
-    below = defaultdict(list)
-    for one in seen.live.values():
-        above = filter(None, (seen.live.get(Id(NAMESPACE, "", one.id.namespace)), definitions.get(one.id.kind)))
-        for uid in (*(it.uid for it in above), *(owner["uid"] for owner in one.owners)):
-            below[uid].append(one)
-    return below
+    definitions = {item.defines: view.live.get(item.id) for item in view.items if item.defines}
+    dependents = defaultdict(list)
+    for live in view.live.values():
+        containers = filter(None, (view.live.get(Id(NAMESPACE, "", live.id.namespace)), definitions.get(live.id.kind)))
+        for uid in (*(container.uid for container in containers), *(owner["uid"] for owner in live.owners)):
+            dependents[uid].append(live)
+    return dependents
 
 
-def _doomed(seen: Sight) -> dict[str, Live]:
-    below = _below(seen)
-    waiting = remaining(seen)
+def _find_doomed(view: Sight) -> dict[str, Live]:
+    dependents = _dependents_by_uid(view)
+    waiting = remaining(view)
     doomed = {}
     while waiting:
-        one = waiting.pop()
-        key = one.uid or str(one.id)
+        live = waiting.pop()
+        key = live.uid or str(live.id)
         if key not in doomed:
-            doomed[key] = one
-            waiting += below[key]
+            doomed[key] = live
+            waiting += dependents[key]
     return doomed
 
 
@@ -115,19 +124,21 @@ def _is_lost(volume: Live, doomed: dict[str, Live]) -> bool:
     return (loses_claim or volume.uid in doomed) and volume.get(POLICY) not in (None, RETAIN)
 
 
-def _is_derived(seen: Sight, one: Live, doomed: dict[str, Live]) -> bool:
+def _is_derived(view: Sight, live: Live, doomed: dict[str, Live]) -> bool:
     """Return True for what a controller has made of other objects, and would make again."""
-    if (one.id.kind, one.id.name) in _IN_EVERY_NAMESPACE:
+    if (live.id.kind, live.id.name) in _IN_EVERY_NAMESPACE:
         return True
-    if one.id.kind == "Endpoints":
-        return one.id._replace(kind=SERVICE) in seen.live
-    makers = [it for it in one.owners if it["uid"] in doomed and not _is_adopted(one, doomed[it["uid"]])]
-    if one.id.kind == LEASE:  # that of a leader election expires by itself
-        return bool(makers or one.get("spec.leaseDurationSeconds"))
-    return is_made_by(seen.served[one.id.kind].in_etcd, makers)
+    if live.id.kind == "Endpoints":
+        return live.id._replace(kind=SERVICE) in view.live
+    makers = [owner for owner in live.owners if owner["uid"] in doomed and not _is_adopted(live, doomed[owner["uid"]])]
+    if live.id.kind == LEASE:  # that of a leader election expires by itself
+        return bool(makers or live.get("spec.leaseDurationSeconds"))
+    return is_made_by(view.served[live.id.kind].in_etcd, makers)
 
 
-def _is_adopted(one: Live, owner: Live) -> bool:
+def _is_adopted(live: Live, owner: Live) -> bool:
     """Return True for an object that is older than its owner. A controller adopts the orphans that it selects."""
-    own, owners = (it.get("metadata.creationTimestamp") for it in (one, owner))
-    return bool(own and owners) and datetime.fromisoformat(own) + _SKEW < datetime.fromisoformat(owners)
+    created, owner_created = (candidate.get("metadata.creationTimestamp") for candidate in (live, owner))
+    return bool(created and owner_created) and datetime.fromisoformat(created) + _SKEW < datetime.fromisoformat(
+        owner_created
+    )

@@ -34,23 +34,23 @@ def volume_of(item: Item) -> Id:
     return Id(VOLUME, "", item.volume)
 
 
-def fates(seen: Sight) -> Iterator[tuple[Item, Fate]]:
+def fates(view: Sight) -> Iterator[tuple[Item, Fate]]:
     """Yield each claim that had a volume."""
-    coming = {item.id for item in seen.items}
-    for item in seen.items:
+    coming = {item.id for item in view.items}
+    for item in view.items:
         if not item.volume:
             continue
-        if volume := seen.lasting(volume_of(item)):
-            yield item, _of_existing(item, volume, seen.lasting(item.id))
+        if volume := view.lasting(volume_of(item)):
+            yield item, _fate_of_existing(item, volume, view.lasting(item.id))
         elif volume_of(item) in coming:
             yield item, Fate.FINE
-        elif volume_of(item) in seen.live:
+        elif volume_of(item) in view.live:
             yield item, Fate.DYING
         else:
             yield item, Fate.DELETED if item.reclaim_policy == "Delete" else Fate.FORGOTTEN
 
 
-def _of_existing(item: Item, volume: Live, claim: Live | None) -> Fate:
+def _fate_of_existing(item: Item, volume: Live, claim: Live | None) -> Fate:
     reserved = volume.get("spec.claimRef") or {}
     if reserved and (reserved.get("namespace"), reserved.get("name")) != (item.id.namespace, item.id.name):
         return Fate.TAKEN
@@ -60,17 +60,19 @@ def _of_existing(item: Item, volume: Live, claim: Live | None) -> Fate:
     return Fate.FINE if reserved.get("uid") in (None, claim_uid) else Fate.WAITS
 
 
-def endangered(seen: Sight) -> list[Live]:
+def endangered(view: Sight) -> list[Live]:
     """Return the volumes whose data Kubernetes is about to delete, also those that are being deleted themselves."""
-    left = []
-    for item in seen.items:
-        volume = seen.live.get(volume_of(item))
-        if volume and _of_existing(item, volume, seen.lasting(item.id)) in (Fate.WAITS, Fate.PASSED_OVER):
-            left.append(volume)
-    return [volume for volume in left if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")]
+    unclaimed = []
+    for item in view.items:
+        volume = view.live.get(volume_of(item))
+        if volume and _fate_of_existing(item, volume, view.lasting(item.id)) in (Fate.WAITS, Fate.PASSED_OVER):
+            unclaimed.append(volume)
+    return [
+        volume for volume in unclaimed if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")
+    ]
 
 
-def emptied(seen: Sight) -> list[Id]:
+def emptied(view: Sight) -> list[Id]:
     """Return the volumes that come back as objects, although their policy may have deleted their data."""
-    gone = (item for item in seen.items if item.id.kind == VOLUME and item.id not in seen.live)
+    gone = (item for item in view.items if item.id.kind == VOLUME and item.id not in view.live)
     return [item.id for item in gone if item.reclaim_policy == "Delete"]

@@ -28,7 +28,7 @@ from runbook.undelete.parcel import Form, compact
 from runbook.undelete.sight import Live, Sight
 from runbook.undelete.volumes import Fate
 
-_AT_ONCE = 250
+_BATCH_SIZE = 250
 
 
 class Change(NamedTuple):
@@ -40,7 +40,7 @@ class Change(NamedTuple):
 
 def patches(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Iterator[Change]:
     """Yield the changes that give many objects one patch."""
-    return (_patch(objects[start : start + _AT_ONCE], patch, verb) for start in range(0, len(objects), _AT_ONCE))
+    return (_patch(objects[start : start + _BATCH_SIZE], patch, verb) for start in range(0, len(objects), _BATCH_SIZE))
 
 
 def _patch(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Change:
@@ -49,58 +49,64 @@ def _patch(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Change:
 
 def change(verb: str, argument: str, objects: Sequence[Live]) -> Change:
     """Return one line for these objects."""
-    named = (
+    references = (
         {
-            "apiVersion": one.get("apiVersion"),
-            "kind": one.get("kind"),
-            "metadata": {"namespace": one.id.namespace, "name": one.id.name},
+            "apiVersion": live.get("apiVersion"),
+            "kind": live.get("kind"),
+            "metadata": {"namespace": live.id.namespace, "name": live.id.name},
         }
-        for one in objects
+        for live in objects
     )
-    return Change(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact, named))}\n")
+    return Change(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact, references))}\n")
 
 
-def retaining(seen: Sight) -> Iterator[Change]:
+def retaining(view: Sight) -> Iterator[Change]:
     """Yield the change that keeps the volumes' data."""
-    if found := volumes.endangered(seen):
-        yield _patch(found, {"spec": {"persistentVolumeReclaimPolicy": volumes.RETAIN}})
+    if released := volumes.endangered(view):
+        yield _patch(released, {"spec": {"persistentVolumeReclaimPolicy": volumes.RETAIN}})
 
 
-def freeing(seen: Sight) -> Iterator[Change]:
+def freeing(view: Sight) -> Iterator[Change]:
     """Yield the change that lets the volumes bind again. The claim's name stays, so no other claim can take one."""
-    if found := [seen.live[volumes.volume_of(item)] for item, fate in volumes.fates(seen) if fate is Fate.WAITS]:
-        yield _patch(found, {"spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
+    if released := [view.live[volumes.volume_of(item)] for item, fate in volumes.fates(view) if fate is Fate.WAITS]:
+        yield _patch(released, {"spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
 
 
-def still_deleting(seen: Sight) -> str:
+def still_deleting(view: Sight) -> str:
     """Return which objects are not gone yet, and what holds them; "" if there is none."""
-    dying = [seen.live[item.id] for item in seen.items if item.id in seen.live and not seen.lasting(item.id)]
+    dying = [view.live[item.id] for item in view.items if item.id in view.live and not view.lasting(item.id)]
     if not dying:
         return ""
-    held = [f"the finalizer {name} of {one.id}" for one in dying for name in one.finalizers]
-    conditions = (it for one in dying if one.id.kind == NAMESPACE for it in one.get("status.conditions") or ())
-    held += [f"{_typed(one)}, which does not answer" for one in silent_apis(seen)]
-    explained = "NamespaceDeletionDiscoveryFailure" if silent_apis(seen) else ""
-    held += [it.get("message", "") for it in conditions if it.get("status") == "True" and it.get("type") != explained]
-    said = f"the deletion of {some((one.id for one in dying), 3)} is not over"
-    return f"{said}; it waits for: {some(held)}" if held else said
+    blockers = [f"the finalizer {name} of {live.id}" for live in dying for name in live.finalizers]
+    conditions = (
+        condition for live in dying if live.id.kind == NAMESPACE for condition in live.get("status.conditions") or ()
+    )
+    blockers += [f"{_kubectl_name(live)}, which does not answer" for live in silent_apis(view)]
+    explained = "NamespaceDeletionDiscoveryFailure" if silent_apis(view) else ""
+    blockers += [
+        condition.get("message", "")
+        for condition in conditions
+        if condition.get("status") == "True" and condition.get("type") != explained
+    ]
+    message = f"the deletion of {some((live.id for live in dying), 3)} is not over"
+    return f"{message}; it waits for: {some(blockers)}" if blockers else message
 
 
-def silent_apis(seen: Sight) -> list[Live]:
+def silent_apis(view: Sight) -> list[Live]:
     """Return the aggregated APIs that hold the deletion of a namespace: Kubernetes cannot list their objects in it."""
-    spaces = (item.id for item in seen.items if item.id.kind == NAMESPACE and item.id in seen.live)
-    dying = {one.name for one in spaces if not seen.lasting(one)}
-    found = []
-    for api in seen.of_kind(API_SERVICE) if dying else ():
-        is_down = any(one.get("status") == "False" for one in api.get("status.conditions") or ())
+    namespaces = (item.id for item in view.items if item.id.kind == NAMESPACE and item.id in view.live)
+    dying = {namespace.name for namespace in namespaces if not view.lasting(namespace)}
+    silent = []
+    for api in view.of_kind(API_SERVICE) if dying else ():
+        is_down = any(condition.get("status") == "False" for condition in api.get("status.conditions") or ())
         if is_down or api.get("spec.service.namespace") in dying:
-            found.append(api)
-    return found
+            silent.append(api)
+    return silent
 
 
-def setting_aside(seen: Sight, kubeconfig: str) -> str:
+def setting_aside(view: Sight, kubeconfig: str) -> str:
     """Return how to let the deletion end without those APIs; "" if there are none."""
-    names = shlex.join(map(_typed, silent_apis(seen)))
+    names = shlex.join(map(_kubectl_name, silent_apis(view)))
     if not names:
         return ""
     kubectl = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}"))
@@ -109,33 +115,33 @@ def setting_aside(seen: Sight, kubeconfig: str) -> str:
     return f"set the APIService aside: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
 
-def _typed(api: Live) -> str:
+def _kubectl_name(api: Live) -> str:
     return f"apiservice/{api.id.name}"
 
 
-def to_create(seen: Sight) -> list[Item]:
+def to_create(view: Sight) -> list[Item]:
     """Return the items that are missing, or this run's. A workload that somebody else has made gets no old parts."""
-    wanted = {item.id: item for item in seen.items if seen.own(item) or not seen.lasting(item.id)}
+    wanted = {item.id: item for item in view.items if view.own(item) or not view.lasting(item.id)}
 
     def has_controller(item: Item) -> bool:
         if not item.part:
             return True
         controller = wanted.get(owner_ids(item, controller_of(item.owners))[0])
         # Once the controller runs, it may have removed the part on purpose.
-        return bool(controller and not seen.own(controller) and has_controller(controller))
+        return bool(controller and not view.own(controller) and has_controller(controller))
 
     return list(filter(has_controller, wanted.values()))
 
 
-def creating(seen: Sight, *, partial: bool) -> str:
+def creating(view: Sight, *, partial: bool) -> str:
     """Return the list for ``create.sh``. It has this run's objects too, whose status may be missing.
 
     Custom resources and bare pods get a second turn, because their webhook may be among the workloads. A workload in
     a rollout needs its parts, or it would start the newest version on the data of a former one.
     """
-    empty = {item.id for item, fate in volumes.fates(seen) if fate is Fate.DELETED}
+    empty = {item.id for item, fate in volumes.fates(view) if fate is Fate.DELETED}
     lines = []
-    items = to_create(seen)
+    items = to_create(view)
     parts: dict[str, list[str]] = defaultdict(list)
     for item in items:
         if item.part and partial:
@@ -158,24 +164,24 @@ def creating(seen: Sight, *, partial: bool) -> str:
     return "".join(lines)
 
 
-def completing(seen: Sight) -> Iterator[Change]:
+def completing(view: Sight) -> Iterator[Change]:
     """Yield what the default ServiceAccounts lack that a controller has created. No value is overwritten."""
-    for item in seen.items:
-        account = seen.lasting(item.id)
-        if account and account.uid != item.uid and (patch := _lacking(item.additions, account.body)):
+    for item in view.items:
+        account = view.lasting(item.id)
+        if account and account.uid != item.uid and (patch := _patch_for_missing(item.additions, account.body)):
             patch.setdefault("metadata", {})["resourceVersion"] = account.get("metadata.resourceVersion")
             yield _patch([account], patch)
 
 
-def _lacking(wanted: Json, has: Json) -> Json:
+def _patch_for_missing(wanted: Json, present: Json) -> Json:
     patch: Json = {}
     for name, value in wanted.items():
-        if has.get(name) is None:
+        if present.get(name) is None:
             patch[name] = value
-        elif isinstance(value, dict) and (inner := _lacking(value, has[name])):
+        elif isinstance(value, dict) and (inner := _patch_for_missing(value, present[name])):
             patch[name] = inner
-        elif isinstance(value, list) and (more := [one for one in value if one not in has[name]]):
-            patch[name] = [*has[name], *more]
+        elif isinstance(value, list) and (missing := [element for element in value if element not in present[name]]):
+            patch[name] = [*present[name], *missing]
     return patch
 
 
@@ -184,57 +190,62 @@ def owner_ids(item: Item, reference: Json) -> list[Id]:
     return [Id(kind_with_group(reference), namespace, reference["name"]) for namespace in (item.id.namespace, "")]
 
 
-def linking(seen: Sight) -> Iterator[Change]:
+def linking(view: Sight) -> Iterator[Change]:
     """Yield the changes that point the objects to their owners. An old UID would get them deleted."""
     alike: dict[str, list[Live]] = defaultdict(list)
-    for item in seen.items:
+    for item in view.items:
         if item.part and item.id.kind == POD:  # it may go at any time
             continue
-        if (own := seen.own(item)) and (more := list(_unlinked(seen, item, own))):
-            alike[compact([*own.owners, *more])].append(own)
-        elif (survivor := seen.lasting(item.id)) and survivor.uid == item.uid:
-            yield from _rescuing(seen, item, survivor)
+        if (created := view.own(item)) and (missing := list(_missing_owners(view, item, created))):
+            alike[compact([*created.owners, *missing])].append(created)
+        elif (survivor := view.lasting(item.id)) and survivor.uid == item.uid:
+            yield from _repoint_survivor(view, item, survivor)
     for owners, objects in alike.items():
         yield from patches(objects, {"metadata": {"ownerReferences": json.loads(owners)}})
 
 
-def _rescuing(seen: Sight, item: Item, survivor: Live) -> Iterator[Change]:
+def _repoint_survivor(view: Sight, item: Item, survivor: Live) -> Iterator[Change]:
     """The garbage collector has not reached it yet. With the UID, the API server refuses to patch a successor."""
-    new = {
+    new_uids = {
         reference["uid"]: owner.uid
         for reference in item.owners
-        for owner in filter(None, map(seen.lasting, owner_ids(item, reference)))
+        for owner in filter(None, map(view.lasting, owner_ids(item, reference)))
     }
-    owners = [{**one, "uid": new.get(one["uid"], one["uid"])} for one in survivor.owners]
+    owners = [
+        {**survivor_owner, "uid": new_uids.get(survivor_owner["uid"], survivor_owner["uid"])}
+        for survivor_owner in survivor.owners
+    ]
     if owners != survivor.owners:
         yield _patch([survivor], {"metadata": {"uid": survivor.uid, "ownerReferences": owners}})
 
 
-def reminding(seen: Sight) -> Iterator[Change]:
+def reminding(view: Sight) -> Iterator[Change]:
     """Yield what controllers know only from their own status: a held-back revision, and a CronJob's running Jobs."""
     running: dict[Id, list[Json]] = defaultdict(list)
-    for item in seen.items:
-        own = seen.own(item)
-        if not own:
+    for item in view.items:
+        created = view.own(item)
+        if not created:
             continue
-        if item.current_revision not in ("", own.get("status.currentRevision")):
-            if (own.get("status.updatedReplicas") or 0) < (own.get("spec.replicas") or 0):
-                yield _patch([own], {"status": {"currentRevision": item.current_revision}}, "status")
-        elif item.id.kind == JOB and not has_ended("jobs", own.body):
+        if item.current_revision not in ("", created.get("status.currentRevision")):
+            if (created.get("status.updatedReplicas") or 0) < (created.get("spec.replicas") or 0):
+                yield _patch([created], {"status": {"currentRevision": item.current_revision}}, "status")
+        elif item.id.kind == JOB and not has_ended("jobs", created.body):
             job = {"apiVersion": item.api_version, "kind": "Job", "namespace": item.id.namespace, "name": item.id.name}
-            cron_job = Id(CRON_JOB, item.id.namespace, controller_of(own.owners).get("name", ""))
-            running[cron_job].append(job | {"uid": own.uid})
-    for schedule in filter(None, map(seen.lasting, running)):
+            cron_job = Id(CRON_JOB, item.id.namespace, controller_of(created.owners).get("name", ""))
+            running[cron_job].append(job | {"uid": created.uid})
+    for schedule in filter(None, map(view.lasting, running)):
         active = schedule.get("status.active") or []
-        if more := [job for job in running[schedule.id] if all(job["uid"] != one.get("uid") for one in active)]:
-            yield _patch([schedule], {"status": {"active": [*active, *more]}}, "status")
+        if unlisted := [
+            job for job in running[schedule.id] if all(job["uid"] != active_job.get("uid") for active_job in active)
+        ]:
+            yield _patch([schedule], {"status": {"active": [*active, *unlisted]}}, "status")
 
 
-def _unlinked(seen: Sight, item: Item, own: Live) -> Iterator[Json]:
-    adopted = any(one.get("controller") for one in own.owners)
+def _missing_owners(view: Sight, item: Item, created: Live) -> Iterator[Json]:
+    adopted = any(current.get("controller") for current in created.owners)
     for reference in item.owners:
         if adopted and reference.get("controller"):
             continue
-        for owner in filter(None, map(seen.lasting, dict.fromkeys(owner_ids(item, reference)))):
-            if all(one["uid"] != owner.uid for one in own.owners):
+        for owner in filter(None, map(view.lasting, dict.fromkeys(owner_ids(item, reference)))):
+            if all(current["uid"] != owner.uid for current in created.owners):
                 yield {**reference, "uid": owner.uid}
