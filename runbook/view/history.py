@@ -51,19 +51,25 @@ class Search:
     """A selection that can say why it found nothing. ``left_out`` counts changes with another time or verb."""
 
     def __init__(self, wanted: Selection) -> None:
-        self._wanted, self._found = wanted, False
-        name = wanted.name or (ObjectName(namespace_option=wanted.namespace) if wanted.namespace else None)
+        self._wanted = wanted
+        self._found = False
+        name = wanted.name
+        if not name:
+            name = ObjectName(namespace_option=wanted.namespace) if wanted.namespace else None
         self._similar = Similar(name) if name else None
         self._restless = wanted.everything or bool(name and name.built_in_kind in ("leases", "events"))
-        self.left_out = self._last = 0
+        self.left_out = 0
+        self._last = 0
 
     def __call__(self, event: Event) -> bool:
         """Return True if the event is wanted."""
-        concerns, passes = self._wanted.concerns(event), self._wanted.passes(event)
+        concerns = self._wanted.concerns(event)
+        passes = self._wanted.passes(event)
         if concerns and passes:
             self._found = True
         elif concerns:
-            self.left_out, self._last = self.left_out + 1, event.time
+            self.left_out += 1
+            self._last = event.time
         elif passes and self._similar and not self._found and (self._restless or not event.key.startswith(RESTLESS)):
             self._similar.add(event.key)
         return concerns and passes
@@ -109,17 +115,19 @@ def text(events: Iterable[Event], search: Search, *, folded: bool = False) -> It
 
 
 def _row(event: Event) -> str:
-    revision = f"{'' if event.exact else '~'}{event.revision}" if event.revision else "?"
+    estimate_mark = "" if event.exact else "~"
+    revision = f"{estimate_mark}{event.revision}" if event.revision else "?"
     name = f"{shown(event.key)} up to {shown(event.end)}" if event.end else shown(name_of(event.key))
     return _ROW.format(rfc3339(event.time) or "?", revision, event.verb, size(event.size) if event.size else "", name)
 
 
 def _contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
-    counts = listed(f"{kind} {count}" for kind, count in (+kinds).most_common())
-    said = (
-        f"deleted with the namespace {shown(namespace)}: {plural(kinds.total(), 'object')} ({counts}); --all lists them"
-    )
-    return Screen.current().wrapped(said, "  ") if kinds.total() else []
+    if not kinds.total():
+        return []
+    counts = listed(f"{kind} {count}" for kind, count in kinds.most_common() if count > 0)
+    objects = plural(kinds.total(), "object")
+    sentence = f"deleted with the namespace {shown(namespace)}: {objects} ({counts}); --all lists them"
+    return Screen.current().wrapped(sentence, "  ")
 
 
 def document(member: str, events: Iterable[Event], search: Search) -> Iterator[str]:

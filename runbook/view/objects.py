@@ -30,8 +30,12 @@ _WHY = {
 
 class _Dumper(yaml.SafeDumper):
     def string(self, text: str) -> yaml.ScalarNode:
-        quoted = _AMBIGUOUS.fullmatch(text) or not _harmless(text)
-        return self.represent_scalar("tag:yaml.org,2002:str", text, '"' if quoted else "|" if "\n" in text else None)
+        style = None
+        if _AMBIGUOUS.fullmatch(text) or not _harmless(text):
+            style = '"'
+        elif "\n" in text:
+            style = "|"
+        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
 _Dumper.add_representer(str, _Dumper.string)
@@ -49,11 +53,10 @@ def as_yaml(found: Extraction) -> str:
         for title, paths in (("Stripped", found.stripped), ("MISSING, unknown to runbook", found.unknown_fields)):
             if paths.get(name):
                 comments += textwrap.wrap(f"{title}: {listed(paths[name])}", 118, break_on_hyphens=False)
-        for volume in (one for one in found.volumes if one.claim == name):
-            comments += [
-                "If its volume is Released, the claim stays Pending until you type:",
-                printable(volume.command),
-            ]
+        for volume in found.volumes:
+            if volume.claim == name:
+                comments.append("If its volume is Released, the claim stays Pending until you type:")
+                comments.append(printable(volume.command))
         text = yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)
         if not _harmless(text):
             text = yaml.dump(body, Dumper=_Dumper, width=1 << 30)
@@ -74,7 +77,8 @@ def notes(found: Extraction) -> Iterator[str]:
         yield f"Stripped (--raw keeps them): {listed(stripped)}"
     for reason in dict.fromkeys(found.left_out.values()):
         names = controlled.rare_first(name for name, why in found.left_out.items() if why == reason)
-        yield f"Left out ({_WHY[reason]}): {some(map(printable, names), 2 if reason == controlled.TRANSIENT else 20)}"
+        max_names = 2 if reason == controlled.TRANSIENT else 20
+        yield f"Left out ({_WHY[reason]}): {some(map(printable, names), max_names)}"
     if found.finished:
         yield f"warning: these have finished, and run again if you apply them: {some(map(printable, found.finished))}"
     if owned := [printable(name) for name, paths in found.stripped.items() if "metadata.ownerReferences" in paths]:
@@ -147,7 +151,8 @@ def _array(name: str, items: Iterable[object]) -> Iterator[str]:
 
 
 def _field(one: Json) -> list[str]:
-    old, new = one.get("before"), one.get("after")
+    old = one.get("before")
+    new = one.get("after")
     if isinstance(old, str) and isinstance(new, str) and "\n" in old and "\n" in new:
         lines = list(difflib.unified_diff(old.split("\n"), new.split("\n"), n=1, lineterm=""))
         return [f"{one['path']}:", *(f"  {line}" for line in lines[2:])]

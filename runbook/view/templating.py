@@ -28,25 +28,32 @@ def fill(package: str, template: str, values: Mapping[str, object], quote: Quote
     text = sys.maxsize  # the indentation of the key with the current text
     for line in resources.files(package).joinpath("templates", template).read_text("utf-8").splitlines():
         indent = len(line) - len(line.lstrip())
-        text = text if indent > text else indent if _TEXT.search(line) else sys.maxsize
+        if indent <= text:
+            text = indent if _TEXT.search(line) else sys.maxsize
         comment = line.lstrip().startswith("#")
         made = _filled(line, values, _in_text if comment or indent > text else quote)
         if comment:
             comments += made
         else:
-            lines += [*comments, *made] if made else []
+            if made:
+                lines += [*comments, *made]
             comments = []
     return "\n".join([*lines, ""])
 
 
 def _filled(line: str, values: Mapping[str, object], quote: Quote) -> list[str]:
     """Return the line once for each combination of its values."""
-    choices = [[part] for part in _PLACE.split(line)]  # every second part is a name
-    for place in choices[1::2]:
-        value = values[place[0]]
-        items = value if isinstance(value, list) else [] if value is None else [value]
-        place[:] = [quote(item, line) for item in items]
+    choices = []
+    for index, part in enumerate(_PLACE.split(line)):
+        is_name = index % 2 == 1
+        choices.append([quote(item, line) for item in _as_list(values[part])] if is_name else [part])
     return ["".join(parts) for parts in product(*choices)]
+
+
+def _as_list(value: object) -> list[object]:
+    if isinstance(value, list):
+        return value
+    return [] if value is None else [value]
 
 
 def _in_text(value: object, _line: str) -> str:

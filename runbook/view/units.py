@@ -19,7 +19,8 @@ def calendar(cron: Cron) -> list[str]:
     A systemd line with both requires both, while cron accepts either. A timer combines all its lines.
     """
     time = f"{_listed(cron.hours, 24)}:{_listed(cron.minutes, 60)}:00 UTC"
-    months, days = _listed(cron.months, 12), _listed(cron.days, 31)
+    months = _listed(cron.months, 12)
+    days = _listed(cron.days, 31)
     names = ",".join(WEEKDAYS[number].capitalize() for number in cron.weekdays)
     weekdays = "" if len(cron.weekdays) == 7 else f"{names} "
     if cron.matches_day_or_weekday:
@@ -74,7 +75,8 @@ def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = 
 
 
 def _removal(services: Sequence[Path], place: Path) -> str:
-    timers = [timer for one in services if (timer := one.with_suffix(".timer")).exists()]
+    timers = [service.with_suffix(".timer") for service in services]
+    timers = [timer for timer in timers if timer.exists()]
     remove = shlex.join(["rm", "--", *map(str, (*timers, *services))])
     if place != SYSTEM:
         return remove

@@ -96,7 +96,8 @@ class Events:
     """Follows a run's journal. ``earlier_lines`` has the lines of earlier engines, which have posted their events."""
 
     def __init__(self, plan: str, run: str, effects: Mapping[Effect, str], earlier_lines: Iterable[Line]) -> None:
-        self._plan, self._run = plan, run
+        self._plan = plan
+        self._run = run
         self._lines: list[Line] = []
         self._past = RunHistory(effects, lines=self._lines)
         self._seen: set[tuple[str, int, datetime | None]] = set()

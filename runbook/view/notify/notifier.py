@@ -52,7 +52,8 @@ class Mailbox:
     """One webhook, ``place`` is its key in the plan."""
 
     def __init__(self, place: str, webhook: Webhook) -> None:
-        self.place, self.webhook = place, webhook
+        self.place = place
+        self.webhook = webhook
         self.deliveries: list[Delivery] = []
         self._waiting: SimpleQueue[Delivery | None] = SimpleQueue()
         self._thread: threading.Thread | None = None
@@ -78,7 +79,10 @@ class Mailbox:
         self._waiting.put(None)
 
     def _work(self) -> None:
-        while (delivery := self._waiting.get()) and not self._closed:
+        while True:
+            delivery = self._waiting.get()
+            if not delivery or self._closed:
+                return
             with contextlib.suppress(Exception):
                 self._deliver(delivery)
             delivery.settled = True

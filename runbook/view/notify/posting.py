@@ -105,7 +105,8 @@ def _posted(url: str, body: bytes, headers: dict[str, str]) -> Answer:
 
 def _seconds(retry_after: str) -> float:
     """Parse the header Retry-After: seconds, or a date."""
-    if (seconds := whole(retry_after.strip())) is not None:
+    seconds = whole(retry_after.strip())
+    if seconds is not None:
         return seconds
     try:
         return max(0.0, parsedate_to_datetime(retry_after).timestamp() - time.time())

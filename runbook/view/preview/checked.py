@@ -23,7 +23,8 @@ PAGE = 46
 
 def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Checked, estimate: str = "") -> str:
     """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
-    whole, screen = collect.gather(plan, inputs, procedure), Screen.current()
+    whole = collect.gather(plan, inputs, procedure)
+    screen = Screen.current()
     start = [
         *checked.opening_lines(include_passed=False),
         *screen.wrapped(title(whole, checked)),
@@ -40,7 +41,8 @@ def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Checked
 
 
 def _steps(whole: RunOutline) -> list[str]:
-    rows, before = [], None
+    rows = []
+    before = None
     for number, part in enumerate(whole.steps, start=1):
         step = part.step
         phase = "" if step.phase is before else step.phase.name
@@ -53,7 +55,10 @@ def _steps(whole: RunOutline) -> list[str]:
 def _facts(whole: RunOutline, checked: Checked, estimate: str) -> Iterator[Row]:
     """Yield what only some restores have."""
     plan = whole.plan
-    for label, text in (*addresses.rows(plan), *(fresh_hosts.rows(plan) if plan.fresh_hosts else ())):
+    rows = addresses.rows(plan)
+    if plan.fresh_hosts:
+        rows += fresh_hosts.rows(plan)
+    for label, text in rows:
         yield Row(label.capitalize(), text)
     if checked.snapshot_sha256:
         yield Row("sha256", checksum(whole, checked))

@@ -70,13 +70,16 @@ def placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
     The SHA-256 of a snapshot on a node or in a store is not known yet, unless the plan has it.
     """
     source = plan.snapshot if isinstance(plan, RestorePlan) else None
-    sha256 = (source.sha256 or "$SHA256") if source and (source.node or source.needs_supply) else inputs.sha256
+    sha256 = inputs.sha256
+    if source and (source.node or source.needs_supply):
+        sha256 = source.sha256 or "$SHA256"
     return replace(inputs, run="$RUN", holder="$HOLDER", sha256=sha256)
 
 
 def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
     """Collect all steps for every host except the binding's absent nodes."""
-    plan, inputs = plan.as_written(), placeholders(plan, inputs)
+    inputs = placeholders(plan, inputs)
+    plan = plan.as_written()
     nodes = [Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent]
     workers = [Target(plan, inputs, w) for w in plan.workers]
     steps = []
@@ -111,29 +114,29 @@ def _part(step: Step, target: Target) -> Part:
 
 
 def _checks(checks: CheckList, plan: Plan, inputs: RunInputs, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
-    found = []
+    outlines = []
     for check in checks:
-        if check.applies(plan):
-            last = check.final_check()
-            on_hosts = {
-                target.name: (*check.all_host_commands(target), *(last.all_host_commands(target) if last else ()))
-                for target in targets
-            }
-            asks = {"": tuple(check.local_commands(plan, inputs)), **on_hosts}
-            found.append(CheckPart(check, {host: commands for host, commands in asks.items() if commands}))
-    return tuple(found)
+        if not check.applies(plan):
+            continue
+        final_check = check.final_check()
+        on_hosts = {}
+        for target in targets:
+            on_hosts[target.name] = tuple(check.all_host_commands(target))
+            if final_check:
+                on_hosts[target.name] += tuple(final_check.all_host_commands(target))
+        by_host = {"": tuple(check.local_commands(plan, inputs)), **on_hosts}
+        outlines.append(CheckPart(check, {host: commands for host, commands in by_host.items() if commands}))
+    return tuple(outlines)
 
 
-def questions(outlook: RunOutline) -> list[tuple[str, str, Command]]:
+def questions(outline: RunOutline) -> list[tuple[str, str, Command]]:
     """Return every question of every probe as (text, host, command)."""
-    probes = [
-        (host, p)
-        for s in outlook.steps
-        for host, part in s.hosts.items()
-        for p in (part.ready, part.done, part.clue, part.undone)
-    ]
-    probes += list(outlook.may_roll_back.items())
-    return [(q.claim, host, q.command) for host, p in probes for q in p.questions]
+    probes = []
+    for step in outline.steps:
+        for host, part in step.hosts.items():
+            probes += [(host, probe) for probe in (part.ready, part.done, part.clue, part.undone)]
+    probes += outline.may_roll_back.items()
+    return [(question.claim, host, question.command) for host, probe in probes for question in probe.questions]
 
 
 # The digest.
@@ -184,8 +187,9 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
     for step in plain["steps"]:
         for check in step["checks"]:
             check["asks"].pop("", None)
-        for action in (action for part in step["hosts"].values() for action in part["do"]):
-            action.pop("source", None)
+        for part in step["hosts"].values():
+            for action in part["do"]:
+                action.pop("source", None)
     return _sha256(plain)
 
 

@@ -41,7 +41,8 @@ def digest(plan: Plan, inputs: RunInputs, procedure: Procedure) -> str:
 
 def holding(plan: Plan) -> list[str]:
     """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd, unless it fences a host."""
-    held = [hold_of(unit) for name in ((ETCD,) if plan.repair else COMPONENTS) if (unit := plan.runs_as.unit_of(name))]
+    services = (ETCD,) if plan.repair else COMPONENTS
+    held = [hold_of(unit) for name in services if (unit := plan.runs_as.unit_of(name))]
     if any(repair.fences_host for repair in plan.repair):
         held += [fence_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
     return held
@@ -55,7 +56,12 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
     unlock = {host: _actions(actions, scripts) for host, actions in whole.unlock.items()}
     rollback = {host: _probe(p, scripts) for host, p in whole.may_roll_back.items()}
     finish = {host: _actions(commands, scripts) for host, commands in whole.sweep.items()}
-    covers = repair.service(plan) if plan.repair else [] if plan.fresh_hosts else list(OUTAGE_COVERS)
+    if plan.repair:
+        covers = repair.service(plan)
+    elif plan.fresh_hosts:
+        covers = []
+    else:
+        covers = list(OUTAGE_COVERS)
     return {
         "program": f"runbook {__version__}",
         "plan": _plan(whole),
@@ -81,8 +87,9 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
 
 
 def _restore(plan: RestorePlan, inputs: RunInputs) -> dict[str, Any]:
+    is_sha256_known = inputs.sha256 and "$" not in inputs.sha256
     return {
-        "snapshot": {"from": plan.snapshot.source, "sha256": None if "$" in inputs.sha256 else inputs.sha256 or None},
+        "snapshot": {"from": plan.snapshot.source, "sha256": inputs.sha256 if is_sha256_known else None},
         "cluster": {
             "token": plan.cluster.token,
             "bump_revision": plan.cluster.bump_revision,
@@ -93,7 +100,7 @@ def _restore(plan: RestorePlan, inputs: RunInputs) -> dict[str, Any]:
 
 def _plan(whole: RunOutline) -> dict[str, Any]:
     plan = whole.plan
-    return {
+    described: dict[str, Any] = {
         "name": plan.name,
         "file": str(plan.file),
         "ticket": plan.ticket,
@@ -109,16 +116,17 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
             }
             for node in plan.members
         ],
-        **(
-            {"api_hosts": [{"name": node.name, "host": node.host} for node in plan.api_only_hosts]}
-            if plan.api_only_hosts
-            else {}
-        ),
-        **({"drop_ins": holding(plan)} if holding(plan) else {}),
-        **({"fresh_hosts": fresh_hosts.document(plan)} if plan.fresh_hosts else {}),
-        **({"own_steps": [asdict(step) for step in plan.steps]} if plan.steps else {}),
-        "workers": [w.host for w in plan.workers],
     }
+    if plan.api_only_hosts:
+        described["api_hosts"] = [{"name": node.name, "host": node.host} for node in plan.api_only_hosts]
+    if drop_ins := holding(plan):
+        described["drop_ins"] = drop_ins
+    if plan.fresh_hosts:
+        described["fresh_hosts"] = fresh_hosts.document(plan)
+    if plan.steps:
+        described["own_steps"] = [asdict(step) for step in plan.steps]
+    described["workers"] = [worker.host for worker in plan.workers]
+    return described
 
 
 def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:

@@ -51,7 +51,11 @@ class Measured:
 
 def snapshot_bytes(findings: Sequence[Finding]) -> int | None:
     """Return the snapshot's size as the checks found it; None if they did not."""
-    return next((f.data["bytes"] for f in findings if f.check == SnapshotWhole.id() and "bytes" in f.data), None)
+    for finding in findings:
+        if finding.check == SnapshotWhole.id() and "bytes" in finding.data:
+            size_in_bytes: int = finding.data["bytes"]
+            return size_in_bytes
+    return None
 
 
 def measured(plan: Plan) -> Measured | None:
@@ -59,10 +63,12 @@ def measured(plan: Plan) -> Measured | None:
     same = (plan.name, [node.name for node in plan.nodes])
     with suppress(RunbookError, OSError):
         known = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
-        for run in [run for run in known if run.id.startswith(f"{plan.name}-")][:RUNS]:
+        runs_of_plan = [run for run in known if run.id.startswith(f"{plan.name}-")]
+        for run in runs_of_plan[:RUNS]:
             with suppress(RunbookError, OSError):
                 history = replay_run(run)
-                if (history.header.get("plan"), history.header.get("nodes")) == same and (found := _figures(history)):
+                is_same_cluster = (history.header.get("plan"), history.header.get("nodes")) == same
+                if is_same_cluster and (found := _figures(history)):
                     return found
     return None
 
@@ -78,7 +84,9 @@ def _figures(history: RunHistory) -> Measured | None:
     ended = times.get((history.step_with_effect(Effect.RESTORES_DATA), StepState.DONE))
     served = (history.step_with_effect(Effect.ENDS_OUTAGE), StepState.DONE) in times
     down, up = history.outages[0] if history.outages and served else (None, None)
-    if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
+    if not (began and ended and down and up and began < ended):
+        return None
+    if not (isinstance(octets, int) and 0 < octets < 2**63):
         return None
     controllers_back = times.get((history.step_with_effect(Effect.STARTS_CONTROLLERS), StepState.DONE))
     controllers_stopped = between(down, controllers_back) if controllers_back else None
@@ -104,7 +112,8 @@ def words(earlier: Measured | None, octets: int | None, rate_now: float | None =
     outage = f"its outage took {duration(earlier.outage_seconds)}"
     if earlier.controllers_stopped_seconds is not None:
         outage += f" (controllers stopped {duration(earlier.controllers_stopped_seconds)})"
-    if (seconds := earlier.seconds_for(octets)) is None:
+    seconds = earlier.seconds_for(octets)
+    if seconds is None:
         took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
         return f"{'no estimate for this size: ' if octets else ''}an earlier run copied and restored {took}; {outage}"
     rate = size(round(earlier.snapshot_bytes / earlier.prepare_seconds))

@@ -26,10 +26,8 @@ def follow_up(plan: Plan, inputs: RunInputs, found: Found | None = None) -> list
     """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
     if plan.repair:
         return []
-    member, api = (
-        Target(plan, inputs, next(node for node in nodes if node.name not in inputs.absent))
-        for nodes in (plan.members, plan.api_hosts)
-    )
+    member = Target(plan, inputs, next(node for node in plan.members if node.name not in inputs.absent))
+    api = Target(plan, inputs, next(node for node in plan.api_hosts if node.name not in inputs.absent))
     parts = ((member, _data_directory), (api, _network), (api, _gitops), (member, _addresses))
     return [
         {"why": why, "on": target.name, "command": command, "when": when}
@@ -45,12 +43,8 @@ def sentence(todo: Mapping[str, str]) -> str:
 
 
 def _kubectl(target: Target, *words: str) -> str:
-    return " ".join(
-        map(
-            quote,
-            as_root(effective_login(target.node), ("kubectl", "--kubeconfig", target.node.paths.kubeconfig, *words)),
-        )
-    )
+    command = ("kubectl", "--kubeconfig", target.node.paths.kubeconfig, *words)
+    return " ".join(map(quote, as_root(effective_login(target.node), command)))
 
 
 def _typed(command: Command) -> str:
@@ -63,16 +57,16 @@ def _restart(target: Target, daemon_set: str) -> str:
 
 
 def _data_directory(target: Target, _: Found) -> _Work:
-    if (directory := data_directories.data_dir_after_swap(target)) != target.node.paths.data_dir:
+    directory = data_directories.data_dir_after_swap(target)
+    if directory == target.node.paths.data_dir:
+        return
+    if target.plan.api_only_hosts:
+        why = f"set etcd.local.dataDir to {directory} in the file from which kubeadm writes etcd.yaml on each member"
+        yield "", f"{why}, and update your plans; this command shows the directory", f"ls -ld {quote(directory)}"
+    else:
         why = f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`"
         why += "; update your plans too"
-        if target.plan.api_only_hosts:
-            why = (
-                f"set etcd.local.dataDir to {directory} in the file from which kubeadm writes etcd.yaml on each member"
-            )
-            yield "", f"{why}, and update your plans; this command shows the directory", f"ls -ld {quote(directory)}"
-        else:
-            yield "", why, _kubectl(target, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
+        yield "", why, _kubectl(target, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
 
 
 def _network(target: Target, found: Found) -> _Work:
@@ -94,7 +88,8 @@ def _gitops(target: Target, found: Found) -> _Work:
     if GITOPS not in found:
         command = _kubectl(target, *controllers, "-A", "-l", f"{add_ons.PART_OF} in ({','.join(add_ons.GITOPS)})")
         yield f"only if you use GitOps ({listed(add_ons.GITOPS.values())})", f"check what it syncs: {danger}", command
-    for namespace, _, tool in (name.partition("/") for name in found.get(GITOPS, ())):
+    for name in found.get(GITOPS, ()):
+        namespace, _, tool = name.partition("/")
         command = _kubectl(target, "-n", namespace, *controllers, "-l", f"{add_ons.PART_OF}={tool}")
         yield "", f"check what {add_ons.GITOPS.get(tool, tool)} in the namespace {namespace} syncs: {danger}", command
 

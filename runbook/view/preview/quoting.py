@@ -37,7 +37,8 @@ class Scripts:
 
     def name(self, text: str) -> str:
         """Return the script's name, and mark the script as used."""
-        name = text.name if isinstance(text, Script) else self.own.setdefault(text, f"PLAN-{len(self.own) + 1}")
+        next_plan_name = f"PLAN-{len(self.own) + 1}"
+        name = text.name if isinstance(text, Script) else self.own.setdefault(text, next_plan_name)
         self.used[name] = text
         return name
 
@@ -69,7 +70,8 @@ def action_line(action: Action, scripts: Scripts) -> str:
         printed = f"{action.source}, made of what {host} prints with {scripts.line(action.source_command)}"
         return f"upload {printed} → {quote(action.dest)} (mode {action.mode:04o})"
     if isinstance(action, Upload):
-        sum_, mode = action.sha256 or "unknown", f"{action.mode:04o}"
+        sum_ = action.sha256 or "unknown"
+        mode = f"{action.mode:04o}"
         return f"upload {upload_source(action)} → {quote(action.dest)} (sha256 {sum_}, mode {mode})"
     return scripts.line(action)
 

@@ -70,7 +70,8 @@ def describe_nothing_to_undelete(findings: Sequence[Finding]) -> str:
 
 def stakes(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen) -> Summary:
     """Sort the findings of a repair's first checks."""
-    warnings, final = finding_text.problems_to_read(findings), without_undo(procedure)
+    warnings = finding_text.problems_to_read(findings)
+    final = without_undo(procedure)
     dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
     newer = [f for f in warnings if warns_of_other_data(f) and f.host in dropped]
     rest = [f for f in warnings if f not in newer]
@@ -84,12 +85,11 @@ def stakes(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequen
     ]
     other = listed(f"{repair.other_data_dir} on {repair.target}" for repair in plan.repair if repair.other_data_dir)
     until = "a step without an undo begins" if final else "you type `runbook finish`"
+    source = "; ".join(f.saw for f in sources) or other or "the cluster's current data; no backup is restored"
     summary = [
         cluster(plan, inputs),
         Row("Repair", "; ".join(map(str, plan.repair))),
-        Row(
-            "Source", "; ".join(f.saw for f in sources) or other or "the cluster's current data; no backup is restored"
-        ),
+        Row("Source", source),
         Row("You lose", f"any write that {other} lacks" if other else _loss(plan, newer)),
         newer_data(newer, (f"perhaps on {f.host}" for f in newer)) if newer else Row("Newer data", ""),
         Row("Rollback", f"possible until {until}"),

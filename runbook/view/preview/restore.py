@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
@@ -68,43 +68,59 @@ OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, W
 
 def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = KINDS) -> Summary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
-    lost = [f for f in findings if f.check == WhatIsLost.id()]
+    loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
     at_stake = stakes_of_plan(plan, inputs, findings)
     figures = find_loss_finding(findings)
     data = figures.data if figures else {}
-    told = [f for f in lost if f is figures or "about" in f.data]
-    warnings = [f for f in finding_text.problems_to_read(findings) if f not in told]
-    newer = [f for f in warnings if _newer(f)]
-    rest = [f for f in warnings if f not in newer]
+    shown_elsewhere = [finding for finding in loss_findings if finding is figures or "about" in finding.data]
+    warnings = [finding for finding in finding_text.problems_to_read(findings) if finding not in shown_elsewhere]
+    newer_warnings = [warning for warning in warnings if _newer(warning)]
+    other_warnings = [warning for warning in warnings if warning not in newer_warnings]
     advice = figures.do if figures else ""
     is_counted = at_stake.loss is not None
-    beside = listed([*data.get("foreign", ()), *(f.data["beside"] for f in newer if "beside" in f.data)])
-    table = list(_table(screen, data, kinds)) if "kinds" in data else []
-    objects = [
-        *([OBJECTS_HEADING, *table] if table else []),
-        *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
-        *labelled(screen, [Row("Not counted", _uncounted(data))], LABEL),
-        *labelled(
-            screen, [Row("Do first", text) for text in _do_first(lost, advice if newer or is_counted else "")], LABEL
-        ),
-        *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
-    ]
-    loss = _loss(at_stake.loss, data)
-    if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
-        loss += "; also all writes up to the outage"
+    objects = _format_objects(screen, plan, loss_findings, data, kinds, advice if newer_warnings or is_counted else "")
+    if newer_warnings:
+        newer_row = newer_data(newer_warnings, map(_newer, newer_warnings))
+    else:
+        newer_row = Row("Newer data", _newer_in_cluster(at_stake.loss, data, advice))
     summary = [
         cluster(plan, inputs),
         Row("Source", plan.restore.snapshot.display_name),
-        Row("Age", _age(data, _revision(lost))),
-        Row("You lose", f"the writes on {beside}; apart from those, {loss}" if beside else loss),
-        newer_data(newer, map(_newer, newer))
-        if newer
-        else Row("Newer data", _newer_in_cluster(at_stake.loss, data, advice)),
+        Row("Age", _age(data, _revision(loss_findings))),
+        Row("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
+        newer_row,
         Row("Rollback", _rollback(plan, at_stake)),
     ]
-    return Summary(
-        [f for f in rest if f.check not in OF_DATA], [f for f in rest if f.check in OF_DATA], summary, objects
-    )
+    data_warnings = [warning for warning in other_warnings if warning.check in OF_DATA]
+    general_warnings = [warning for warning in other_warnings if warning.check not in OF_DATA]
+    return Summary(general_warnings, data_warnings, summary, objects)
+
+
+def _format_objects(
+    screen: Screen, plan: Plan, loss_findings: Sequence[Finding], data: Mapping[str, Any], max_kinds: int, advice: str
+) -> list[str]:
+    """Return the lines about the objects that the restore changes, and what to do about them first."""
+    table = list(_table(screen, data, max_kinds)) if "kinds" in data else []
+    lines = [OBJECTS_HEADING, *table] if table else []
+    is_fully_counted = "kinds" in data and not data.get("at_least")
+    lines += labelled(screen, _named(loss_findings, counted=is_fully_counted), LABEL)
+    lines += labelled(screen, [Row("Not counted", _uncounted(data))], LABEL)
+    lines += labelled(screen, [Row("Do first", text) for text in _do_first(loss_findings, advice)], LABEL)
+    if any(data.get(verb) for verb in VERBS):
+        lines += _listing(screen, plan, loss_findings)
+    return lines
+
+
+def _describe_whole_loss(at_stake: Stakes, data: Mapping[str, Any], newer_warnings: Sequence[Finding]) -> str:
+    """Return the lost objects, together with the writes of separate clusters and those still to come."""
+    separate_hosts = list(data.get("foreign", ()))
+    separate_hosts += [warning.data["beside"] for warning in newer_warnings if "beside" in warning.data]
+    loss = _loss(at_stake.loss, data)
+    if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
+        loss += "; also all writes up to the outage"
+    if hosts := listed(separate_hosts):
+        return f"the writes on {hosts}; apart from those, {loss}"
+    return loss
 
 
 def _newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advice: str) -> str:
@@ -185,30 +201,48 @@ def _rollback(plan: Plan, at_stake: Stakes) -> str:
     return "possible with `runbook rollback`, until you type `runbook finish`"
 
 
-def _table(screen: Screen, data: Mapping[str, Any], most: int) -> Iterator[str]:
+class _KindCount(NamedTuple):
+    """The objects of one kind. ``sample`` has some of their ``names``, and the ``count`` of all names."""
+
+    objects: int
+    noun: str
+    sample: Mapping[str, Any]
+
+
+def _table(screen: Screen, data: Mapping[str, Any], max_kinds: int) -> Iterator[str]:
     """Yield a row for each effect and kind, with the count and the first names that fit."""
     rows = []
-    for verb in (verb for verb in VERBS if data[verb]):
-        kinds = data["kinds"][verb]
-        kinds = kinds if len(kinds) <= most else kinds[: most - 1]
-        own = [(kind["count"], inflect_kind(kind["count"], kind["kind"]), kind) for kind in kinds]
-        if rest := data[verb] - sum(count for count, *_ in own):
-            others = [kind["kind"] for kind in data["kinds"][verb][len(kinds) :]]
-            noun = "object" if rest == 1 else "objects"
-            own.append((rest, f"other {noun}" if own else noun, {"count": len(others), "names": others}))
-        rows += [("" if number else EFFECTS[verb].capitalize(), *row) for number, row in enumerate(own)]
-    digits = max((len(str(count)) for _, count, _, _ in rows), default=0)
-    width = min(24, max((len(kind) for _, _, kind, _ in rows), default=0))
-    for label, count, kind, names in rows:
-        start = f"{label:{LABEL}}{count:{digits}} {kind:{width}}  "
-        yield (start + _fitting(names, (screen.columns or 100) - len(start))).rstrip()
+    for verb in VERBS:
+        if not data[verb]:
+            continue
+        for number, kind in enumerate(_count_by_kind(data[verb], data["kinds"][verb], max_kinds)):
+            rows.append(("" if number else EFFECTS[verb].capitalize(), kind))
+    digits = max((len(str(kind.objects)) for _, kind in rows), default=0)
+    width = min(24, max((len(kind.noun) for _, kind in rows), default=0))
+    for label, kind in rows:
+        start = f"{label:{LABEL}}{kind.objects:{digits}} {kind.noun:{width}}  "
+        yield (start + _fitting(kind.sample, (screen.columns or 100) - len(start))).rstrip()
+
+
+def _count_by_kind(total: int, kinds: Sequence[Mapping[str, Any]], max_kinds: int) -> list[_KindCount]:
+    """Return the first kinds, and one entry for all other objects."""
+    shown = kinds if len(kinds) <= max_kinds else kinds[: max_kinds - 1]
+    counts = [_KindCount(kind["count"], inflect_kind(kind["count"], kind["kind"]), kind) for kind in shown]
+    remaining = total - sum(kind.objects for kind in counts)
+    if remaining:
+        other_kinds = [kind["kind"] for kind in kinds[len(shown) :]]
+        noun = "object" if remaining == 1 else "objects"
+        sample = {"count": len(other_kinds), "names": other_kinds}
+        counts.append(_KindCount(remaining, f"other {noun}" if counts else noun, sample))
+    return counts
 
 
 def _fitting(found: Mapping[str, Any], room: int) -> str:
     """Return as many names as fit. The first one is cut if it must be."""
     names = found["names"]
     for count in range(len(names), 0, -1):
-        text = listed([*names[:count], *(["…"] if count < found["count"] else [])])
+        ellipsis = ["…"] if count < found["count"] else []
+        text = listed([*names[:count], *ellipsis])
         if len(text) <= room:
             return text
     return f"{names[0][: room - 1]}…" if names and room > 1 else ""
@@ -216,18 +250,27 @@ def _fitting(found: Mapping[str, Any], room: int) -> str:
 
 def _named(lost: Sequence[Finding], *, counted: bool) -> list[Row]:
     found = {f.data["about"]: f.data for f in lost if "about" in f.data}
-    rows = [Row(NAMED[about][0], NAMED[about][1].format(changes.some(data, NAMES))) for about, data in found.items()]
-    return rows if counted or "access-back" in found else [*rows, Row("Valid again", UNNAMED)]
+    rows = []
+    for subject, data in found.items():
+        label, template = NAMED[subject]
+        rows.append(Row(label, template.format(changes.some(data, NAMES))))
+    if not counted and "access-back" not in found:
+        rows.append(Row("Valid again", UNNAMED))
+    return rows
 
 
 def _listing(screen: Screen, plan: Plan, lost: Sequence[Finding]) -> list[str]:
     """Return the command that lists every object. A moment is given by its revision, because the log goes on."""
-    source, file = plan.restore.snapshot, str(plan.file)
+    source = plan.restore.snapshot
+    file = str(plan.file)
     word = source.display_name if source.needs_supply or source.node else str(source.path)
     if source.recovery:
         revision = _revision(lost)
         place, _, query = source.source.partition("?")
         options = [pair for pair in query.split("&") if pair and not pair.startswith(("until=", "force="))]
-        word = f"{place}?{'&'.join([*options, f'until={revision}'])}" if revision else source.source
-    words = ["runbook", "snapshot", "diff", word, file, *(["--plan", file] if "://" in word else [])]
+        options.append(f"until={revision}")
+        word = f"{place}?{'&'.join(options)}" if revision else source.source
+    words = ["runbook", "snapshot", "diff", word, file]
+    if "://" in word:
+        words += ["--plan", file]
     return screen.commands([NextStep(shlex.join(words), "lists every object")])

@@ -74,7 +74,8 @@ class Summary:
 
 def labelled(screen: Screen, rows: Iterable[Row], width: int = LABEL) -> list[str]:
     """Return the wrapped texts. A label is left out if it is that of the row before."""
-    lines, before = [], ""
+    lines = []
+    before = ""
     for row in rows:
         lines += screen.labelled(row.label if row.label != before else "", printable(row.text), width)
         before = row.label

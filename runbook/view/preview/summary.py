@@ -45,18 +45,10 @@ def render(
     whole = collect.gather(plan, inputs, procedure)
     verdict = checked.opening_lines() if checked else []
     screen = Screen.current()
-    outage = [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_COVERS)]
-    restores = [
-        *([] if plan.fresh_hosts else outage),
-        "A snapshot never restores:",
-        *(f"  - {line}" for line in never_restored(fresh=bool(plan.fresh_hosts))),
-    ]
-    kept = fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
-    kept = repair.kept(plan) if plan.repair else kept
     notes = [
-        *(["During the repair:", *(f"  - {line}" for line in repair.service(plan))] if plan.repair else restores),
+        *_describe_impact(plan, estimate),
         "",
-        f"{kept} If a step fails, type `runbook resume` or `runbook rollback`.",
+        f"{_describe_kept(plan)} If a step fails, type `runbook resume` or `runbook rollback`.",
         "--commands shows every command. --scripts also shows every script and read-only command.",
         "",
     ]
@@ -77,54 +69,77 @@ def render(
     return visible("\n".join(lines))
 
 
+def _describe_impact(plan: Plan, estimate: str) -> list[str]:
+    if plan.repair:
+        return ["During the repair:", *(f"  - {line}" for line in repair.service(plan))]
+    lines = []
+    if not plan.fresh_hosts:
+        lines += [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_COVERS)]
+    lines.append("A snapshot never restores:")
+    lines += [f"  - {line}" for line in never_restored(fresh=bool(plan.fresh_hosts))]
+    return lines
+
+
+def _describe_kept(plan: Plan) -> str:
+    if plan.repair:
+        return repair.kept(plan)
+    return fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
+
+
 def _own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
     for line in own_steps.in_brief(plan):
         yield from screen.wrapped(line)
 
 
-def _hosts(whole: RunOutline) -> list[str]:
+def _hosts(outline: RunOutline) -> list[str]:
+    plan = outline.plan
     rows = [
         (node.name, f"{effective_login(node).user}@{node.host}", " ".join(node.peer_urls) or "API server")
-        for node in whole.plan.nodes
+        for node in plan.nodes
     ]
-    rows += [(w.name, f"{w.ssh.user}@{w.host}", "worker") for w in whole.plan.workers[:MAX_PARALLEL_WORKERS]]
-    if more := len(workers_beyond_limit(whole.plan)):
-        rows.append((f"and {more} more", "", "workers"))
-    absent = whole.inputs.absent
-    later = "" if whole.plan.repair else ": when the node is back, type `runbook resume` to run the steps there"
-    missing = [f"  without {', '.join(absent)}{later}"] if absent else []
-    new = listed(
-        sorted(
-            {data_directories.restored_data_dir(Target(whole.plan, whole.inputs, node)) for node in whole.plan.members}
-        )
-    )
-    moves = (
-        [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"]
-        if whole.plan.uses_new_directory
-        else []
-    )
-    when = "while a member is stopped" if whole.plan.repair else "during the outage"
-    holds = [f"  {when}, this file keeps a unit stopped: {path}" for path in holding(whole.plan)]
-    holds += ["  the repair may edit the files of etcd's unit; --check names them"] * bool(holds and whole.plan.repair)
-    files = [f"  writes {line}" for line in fresh_hosts.files(whole.plan)] if whole.plan.fresh_hosts else []
-    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves, *holds, *files]
+    for worker in plan.workers[:MAX_PARALLEL_WORKERS]:
+        rows.append((worker.name, f"{worker.ssh.user}@{worker.host}", "worker"))
+    if further_workers := len(workers_beyond_limit(plan)):
+        rows.append((f"and {further_workers} more", "", "workers"))
+    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *_remark_on_hosts(outline)]
 
 
-def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
-    rows = [
-        (f"{number:2}", s.step.name(), where(whole, s), s.step.describe_changes() if s.hosts else "nothing", _undo(s))
-        for number, s in enumerate(whole.steps, start=1)
-    ]
-    heading, *lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
-    before: Phase | None = None
-    for s, line in zip(whole.steps, lines, strict=True):
-        if s.step.phase is not before:
-            phase = f"  {phases(whole.plan, PHASES)[s.step.phase]}"
-            both = [f"{phase}  {BARRIER}"]
-            barred = both if screen.rows(both) == 1 else [f"  {BARRIER}", phase]
-            yield from ("", *heading, phase) if before is None else barred
-        yield from line
-        before = s.step.phase
+def _remark_on_hosts(outline: RunOutline) -> Iterator[str]:
+    plan = outline.plan
+    if absent := outline.inputs.absent:
+        later = "" if plan.repair else ": when the node is back, type `runbook resume` to run the steps there"
+        yield f"  without {', '.join(absent)}{later}"
+    if plan.uses_new_directory:
+        directories = {data_directories.restored_data_dir(Target(plan, outline.inputs, node)) for node in plan.members}
+        yield f"  the data moves to {listed(sorted(directories))}; etcd.yaml is edited; a file blocks the old path"
+    when = "while a member is stopped" if plan.repair else "during the outage"
+    drop_ins = holding(plan)
+    yield from (f"  {when}, this file keeps a unit stopped: {path}" for path in drop_ins)
+    if drop_ins and plan.repair:
+        yield "  the repair may edit the files of etcd's unit; --check names them"
+    if plan.fresh_hosts:
+        yield from (f"  writes {line}" for line in fresh_hosts.files(plan))
+
+
+def _steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
+    rows = []
+    for number, part in enumerate(outline.steps, start=1):
+        changes = part.step.describe_changes() if part.hosts else "nothing"
+        rows.append((f"{number:2}", part.step.name(), where(outline, part), changes, _undo(part)))
+    heading, *row_lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
+    previous_phase: Phase | None = None
+    for part, lines in zip(outline.steps, row_lines, strict=True):
+        if part.step.phase is not previous_phase:
+            phase = f"  {phases(outline.plan, PHASES)[part.step.phase]}"
+            phase_with_barrier = [f"{phase}  {BARRIER}"]
+            if previous_phase is None:
+                yield from ("", *heading, phase)
+            elif screen.rows(phase_with_barrier) == 1:
+                yield from phase_with_barrier
+            else:
+                yield from (f"  {BARRIER}", phase)
+        yield from lines
+        previous_phase = part.step.phase
 
 
 def where(whole: RunOutline, s: StepPart) -> str:
@@ -139,4 +154,6 @@ def where(whole: RunOutline, s: StepPart) -> str:
 def _undo(s: StepPart) -> str:
     if s.step.on is Scope.PLAN and any(part.do for part in s.hosts.values()):
         return "your undo command" if any(part.undo for part in s.hosts.values()) else "NO UNDO"
-    return "NO UNDO" if s.step.remains_after_rollback else s.step.undo_short or NO_UNDO
+    if s.step.remains_after_rollback:
+        return "NO UNDO"
+    return s.step.undo_short or NO_UNDO

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol
 
 from runbook import __version__
@@ -97,8 +97,11 @@ def render(
         *own_steps.definitions(plan),
         *_ends(whole, scripts),
     ]
-    lines += [*_read_only(whole, scripts), *_scripts(scripts), ""] if appendix else [""]
-    lines += checked.closing_lines() if checked else []
+    if appendix:
+        lines += [*_read_only(whole, scripts), *_scripts(scripts)]
+    lines.append("")
+    if checked:
+        lines += checked.closing_lines()
     lines.append(f"digest: {outlook.digest(whole)}")
     return visible("\n".join(lines))
 
@@ -127,39 +130,45 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
 def title(whole: RunOutline, checked: Checked | None) -> str:
     """Return the preview's first sentences."""
     plan = whole.plan
-    count, absent = plural(len(plan.nodes), "host"), whole.inputs.absent
+    count = plural(len(plan.nodes), "host")
+    absent = whole.inputs.absent
     if absent:
         count = f"{len(plan.nodes) - len(absent)} of {count}, without {', '.join(absent)}"
-    asked = (
-        "Nothing was changed"
-        if checked and checked.were_hosts_asked
-        else "No host was contacted, and nothing was changed"
-    )
-    does = "repair etcd" if plan.repair else "restore etcd from a snapshot"
-    does = "build a control plane from a snapshot and its bundle" if plan.fresh_hosts else does
-    return f"PREVIEW: {does} on {count}. {asked}."
+    if plan.fresh_hosts:
+        purpose = "build a control plane from a snapshot and its bundle"
+    elif plan.repair:
+        purpose = "repair etcd"
+    else:
+        purpose = "restore etcd from a snapshot"
+    if checked and checked.were_hosts_asked:
+        return f"PREVIEW: {purpose} on {count}. Nothing was changed."
+    return f"PREVIEW: {purpose} on {count}. No host was contacted, and nothing was changed."
 
 
 def phases(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
     """Return the headings of the phases; ``usual`` are those of an ordinary restore."""
-    return repair.PHASES if plan.repair else fresh_hosts.PHASES if plan.fresh_hosts else usual
+    if plan.repair:
+        return repair.PHASES
+    return fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 
 def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
-    plan, cluster = whole.plan.restore, whole.plan.restore.cluster
+    plan = whole.plan.restore
+    cluster = whole.plan.restore.cluster
     seen = checked.snapshot_sha256 if checked else ""
     bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
     if cluster.bump_may_grow:
         bump += " or more"
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
-    return [
-        ("snapshot", printable(plan.snapshot.source)),
-        ("sha256", checksum(whole, checked)),
-        *([("", printable(note))] if note and not seen else []),
-        *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.needs_supply else []),
-        ("cluster", f"token {cluster.token}; {bump}; {marked}"),
-        *(fresh_hosts.rows(plan) if plan.fresh_hosts else ()),
-    ]
+    rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", checksum(whole, checked))]
+    if note and not seen:
+        rows.append(("", printable(note)))
+    if plan.snapshot.node or plan.snapshot.needs_supply:
+        rows.append(("", fetches(plan)))
+    rows.append(("cluster", f"token {cluster.token}; {bump}; {marked}"))
+    if plan.fresh_hosts:
+        rows += fresh_hosts.rows(plan)
+    return rows
 
 
 def _webhook(webhook: Webhook) -> str:
@@ -174,7 +183,9 @@ def checksum(whole: RunOutline, checked: Checked | None) -> str:
     """Return the snapshot's SHA-256 as the checks have seen it, else the one in the digest."""
     bound = "$" not in whole.inputs.sha256
     if checked and checked.snapshot_sha256:
-        seen, place, built = checked.snapshot_sha256, checked.snapshot_location, whole.plan.restore.snapshot.recovery
+        seen = checked.snapshot_sha256
+        place = checked.snapshot_location
+        built = whole.plan.restore.snapshot.recovery
         return f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
     if whole.inputs.stored_sha256 and not whole.plan.restore.snapshot.recovery:
         return "not known before the file is unpacked; the digest covers the file as it is stored"
@@ -201,15 +212,18 @@ def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
         wal = node.paths.wal_dir or "in the data directory"
         rows.append((node.name, ssh, " ".join(node.peer_urls), " ".join(node.client_urls), node.paths.data_dir, wal))
     workers = [f"{w.ssh.user}@{with_port(w.host, w.ssh.port)}" for w in plan.workers]
-    pending = "no step runs there until a later `runbook resume`, and the digest does not cover these steps"
-    pending = "no step runs there" if plan.repair else pending
+    pending = "no step runs there"
+    if not plan.repair:
+        pending += " until a later `runbook resume`, and the digest does not cover these steps"
     api = [f"{node.name} ({node.ssh.user}@{with_port(node.host, node.ssh.port)})" for node in plan.api_only_hosts]
-    remarks = [
-        *([f"  API servers: {', '.join(api)}"] if api else []),
-        *([f"  workers: {', '.join(workers)}"] if workers else []),
-        *([f"  without {', '.join(absent)}: {pending}"] if absent else []),
-    ]
-    return ["", "HOSTS", *columns(rows, "  "), *remarks]
+    lines = ["", "HOSTS", *columns(rows, "  ")]
+    if api:
+        lines.append(f"  API servers: {', '.join(api)}")
+    if workers:
+        lines.append(f"  workers: {', '.join(workers)}")
+    if absent:
+        lines.append(f"  without {', '.join(absent)}: {pending}")
+    return lines
 
 
 def _covers(plan: Plan) -> list[str]:
@@ -264,7 +278,8 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     lines += _listed("only if needed", {host: p.mend for host, p in s.hosts.items()}, scripts)
     lines += _says("if not done, shows", [p.clue for p in s.hosts.values()])
     undos = {host: p.undo for host, p in s.hosts.items()}
-    lines += [f"{PAD}no undo: {s.step.remains_after_rollback}"] if s.step.remains_after_rollback else []
+    if s.step.remains_after_rollback:
+        lines.append(f"{PAD}no undo: {s.step.remains_after_rollback}")
     undo = _listed("undone by", undos, scripts)
     if not (undo or s.step.remains_after_rollback):
         undo = [f"{PAD}undo: {'the plan has none' if is_own else 'nothing to undo'}"]
@@ -274,16 +289,17 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
 def _says(label: str, probes: Sequence[Probe]) -> list[str]:
     """Return the claims of the probes, without duplicates: all hosts have the same text."""
     found = []
-    for p in dict.fromkeys((p.claims, p.wait) for p in probes if p.questions):
-        wait = f" (waits for up to {duration(p[1])})" if p[1] else ""
-        found.append(f"{PAD}{label}: {p[0]}{wait}")
+    for claims, seconds in dict.fromkeys((p.claims, p.wait) for p in probes if p.questions):
+        wait = f" (waits for up to {duration(seconds)})" if seconds else ""
+        found.append(f"{PAD}{label}: {claims}{wait}")
     return found
 
 
 def _listed(label: str, actions: Mapping[str, Sequence[Action]], scripts: Scripts) -> list[str]:
     """Return every action once, with the hosts that share it."""
     shown = {host: [_with_remark(a, scripts) for a in todo] for host, todo in actions.items()}
-    lines, heading = [], ""
+    lines = []
+    heading = ""
     for hosts, line in in_order(shown):
         remark, _, command = line.partition("\0")
         mine = f"on {', '.join(hosts)}{remark}:"
@@ -321,28 +337,35 @@ def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
     lines.append(f"{PAD}which undoes the steps in reverse order; all hosts finish a step before the next one begins")
     lines += _says("before a rollback, runbook checks", list(whole.may_roll_back.values()))
     lines += ["", "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`", *_listed("removes", whole.sweep, scripts)]
-    lines += [] if plan.repair else ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
+    if not plan.repair:
+        lines += ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
     for todo in follow_up(plan, whole.inputs):
         lines += [f"{PAD}{without_backticks(sentence(todo))}:", f"{PAD}  {todo['command']}"]
     return lines
 
 
-def _read_only(whole: RunOutline, scripts: Scripts) -> list[str]:
+def _read_only(outline: RunOutline, scripts: Scripts) -> list[str]:
     """Return every read-only command, grouped by question."""
-    own = {c.run for c in whole.plan.verify.checks}
-    asked = [
-        (c.check.title(), host or "this machine", x)
-        for s in whole.steps
-        for c in s.checks
-        for host, xs in c.asks.items()
-        for x in xs
-    ]
+    plan_scripts = {check.run for check in outline.plan.verify.checks}
+    built_in: list[tuple[str, str, Command]] = []
+    from_plan: list[tuple[str, str, Command]] = []
+    for check_title, host, command in _list_check_commands(outline):
+        questions = from_plan if _is_own(command, plan_scripts) else built_in
+        questions.append((check_title, host, command))
     lines = ["", "READ-ONLY COMMANDS: they change nothing on the hosts"]
-    lines += _by_title([a for a in asked if not _is_own(a[2], own)] + outlook.questions(whole), scripts)
-    mine = [a for a in asked if _is_own(a[2], own)]
-    if mine:
-        lines += ["", f"THE PLAN'S OWN CHECKS: {OWN_TEXT}", *_own(whole.plan), *_by_title(mine, scripts)]
+    lines += _by_title(built_in + outlook.questions(outline), scripts)
+    if from_plan:
+        lines += ["", f"THE PLAN'S OWN CHECKS: {OWN_TEXT}", *_own(outline.plan), *_by_title(from_plan, scripts)]
     return lines
+
+
+def _list_check_commands(outline: RunOutline) -> Iterator[tuple[str, str, Command]]:
+    """Yield each command of a check, after the check's title and the host."""
+    for step in outline.steps:
+        for part in step.checks:
+            for host, commands in part.asks.items():
+                for command in commands:
+                    yield part.check.title(), host or "this machine", command
 
 
 def _is_own(command: Command, own: set[str]) -> bool:
@@ -364,7 +387,8 @@ def _by_title(asked: Sequence[tuple[str, str, Command]], scripts: Scripts) -> li
         heading = ""
         for line, hosts in commands.items():
             mine = f"    on {', '.join(hosts)}:"
-            lines += [mine] if mine != heading else []
+            if mine != heading:
+                lines.append(mine)
             lines.append(f"      {line}")
             heading = mine
     return lines

@@ -49,7 +49,8 @@ PHASES = {
 
 def phase(board: Tracker) -> str:
     """Return what the command is doing, in a word or two. The run's state only describes its past."""
-    history, over = board.history, board.history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
+    history = board.history
+    over = board.history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
     if board.joining:
         return f"{board.joining} catches up"
     if history.finishing:
@@ -86,7 +87,8 @@ def answering(hosts: Iterable[str]) -> list[str]:
 def unanswered(board: Tracker, hosts: Mapping[str, float]) -> str:
     """Say that these hosts do not answer, and what happens next; "" if there are none."""
     workers = set(hosts) <= set(board.history.header.get("workers", ()))
-    then = f"this run continues without {'it' if len(hosts) == 1 else 'them'}" if workers else sentences.STOPS
+    pronoun = "it" if len(hosts) == 1 else "them"
+    then = f"this run continues without {pronoun}" if workers else sentences.STOPS
     said = sentences.silence(hosts, acting=any(host in board.open for host in hosts), then=then)
     return f"{said}. {SAFE}" if said else ""
 
@@ -98,16 +100,12 @@ def activity(board: Tracker, now: datetime) -> str:
         return f"visiting the workers: {done} of {of}"
     if said := unanswered(board, away(board, now)):
         return said
-    if said := sending(
-        {host: one for host, one in active_uploads().items() if one.counts_objects or one.size >= LEAST}
-    ):
+    uploads = {host: one for host, one in active_uploads().items() if one.counts_objects or one.size >= LEAST}
+    if said := sending(uploads):
         return said
     if said := progress.current():
-        return (
-            f"{said}; {FASTER_NEARBY_HINT}"
-            if progress.advice() and board.history.status == RunStatus.PREPARING
-            else said
-        )
+        is_slow_preparation = progress.advice() and board.history.status == RunStatus.PREPARING
+        return f"{said}; {FASTER_NEARBY_HINT}" if is_slow_preparation else said
     is_rollback = board.command == "rollback" or board.history.generation.is_rollback
     if board.plan and (phrase := describe_own_command(board.history, board.plan, now, is_rollback=is_rollback)):
         return phrase
@@ -131,7 +129,8 @@ def sending(files: Mapping[str, UploadProgress]) -> str:
     said = f"{doing} {so_far(one.sent, one.size)} ({100 * one.sent // one.size} %)"
     if one.rate:
         said += f", {size(round(one.rate))}/s, {duration(round((one.size - one.sent) / one.rate))} left"
-    said += f"; slowest: {slowest}" if len(files) > 1 else f", {'on' if one.is_on_host else 'to'} {slowest}"
+    preposition = "on" if one.is_on_host else "to"
+    said += f"; slowest: {slowest}" if len(files) > 1 else f", {preposition} {slowest}"
     takes_minutes = one.rate and not one.is_on_host and (one.size - one.sent) / one.rate > progress.SLOW
     return f"{said}; {FASTER_NEARBY_HINT}" if takes_minutes else said
 

@@ -27,7 +27,8 @@ class Json:
     """Print each event of the journal as one JSON line, with a message for people; the last line is the ``result``."""
 
     def __init__(self, stream: TextIO | Outlet, summary: Summary | None = None) -> None:
-        self.stream, self.summary = stream, summary
+        self.stream = stream
+        self.summary = summary
         self.run = ""
         self._mutex = threading.Lock()
         self._tracker: Tracker | None = None

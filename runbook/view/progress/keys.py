@@ -16,6 +16,9 @@ from runbook.base.terminal import ASKING
 LOOK = 0.2
 """Seconds between two looks at the terminal's settings. A shell may change them when it suspends this program."""
 _OURS = termios.ECHO | termios.ICANON
+_LOCAL_MODES = 3
+_CONTROL_CHARACTERS = 6
+"""Positions in the list that ``termios.tcgetattr`` returns."""
 
 
 class Keys:
@@ -26,7 +29,8 @@ class Keys:
     """
 
     def __init__(self, pressed: Callable[[str], object], terminal: int = 0) -> None:
-        self._pressed, self._terminal = pressed, terminal
+        self._pressed = pressed
+        self._terminal = terminal
         self._over = threading.Event()
         self._before: int | None = None
         """The terminal's local modes before the first change."""
@@ -55,7 +59,8 @@ class Keys:
                     self._over.wait(LOOK)
                     continue
                 self._quiet()
-                if select.select([self._terminal], [], [], LOOK)[0] and self._ours() and not ASKING.is_set():
+                readable, _, _ = select.select([self._terminal], [], [], LOOK)
+                if readable and self._ours() and not ASKING.is_set():
                     typed = os.read(self._terminal, 64)
                     if not typed:  # the terminal is gone
                         return
@@ -69,17 +74,19 @@ class Keys:
     def _quiet(self) -> None:
         """Turn off the echo, and pass on each key at once."""
         modes = termios.tcgetattr(self._terminal)
-        if modes[3] & _OURS:
-            self._before = modes[3] if self._before is None else self._before
-            modes[3] &= ~_OURS
-            modes[6][termios.VMIN], modes[6][termios.VTIME] = 1, 0
+        if modes[_LOCAL_MODES] & _OURS:
+            if self._before is None:
+                self._before = modes[_LOCAL_MODES]
+            modes[_LOCAL_MODES] &= ~_OURS
+            modes[_CONTROL_CHARACTERS][termios.VMIN] = 1
+            modes[_CONTROL_CHARACTERS][termios.VTIME] = 0
             termios.tcsetattr(self._terminal, termios.TCSANOW, modes)
 
     def _restore(self) -> None:
         with _unstoppable(), contextlib.suppress(OSError, termios.error):
             if self._before is not None and self._ours():
                 modes = termios.tcgetattr(self._terminal)
-                modes[3] |= self._before & _OURS
+                modes[_LOCAL_MODES] |= self._before & _OURS
                 termios.tcsetattr(self._terminal, termios.TCSANOW, modes)
                 self._before = None
 

@@ -55,19 +55,20 @@ def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fo
 
     The current step always has its own line. Once the run is ``over``, the steps that never started share one too.
     """
-    focus = next((i for i, row in enumerate(rows) if row.state in (StepState.ACTING, StepState.UNDOING)), None)
-    if focus is None:
-        focus = next((i for i, row in enumerate(rows) if row.state not in (*FINISHED, StepState.UNDONE)), len(rows))
+    focus = _find_current_index(rows)
     current = [row for row in rows[focus : focus + 1] if not (over and row.state == StepState.PENDING)]
-    before, after = list(rows[:focus]), list(rows[focus + len(current) :])
+    before = list(rows[:focus])
+    after = list(rows[focus + len(current) :])
     back = bool(current) and current[0].state == StepState.UNDOING
     hidden = {"before": 0, "after": len(after) if over else 0}
     sizes = {"before": len(before), "after": len(after)}
-    for part in ("after", "before") if back else ("before", "after"):
+    folding_order = ("after", "before") if back else ("before", "after")
+    for part in folding_order:
         excess = len(rows) - sum(max(0, n - 1) for n in hidden.values()) - room
         if excess > 0:
             hidden[part] = min(sizes[part], max(hidden[part], excess + 1))
-    top, end = hidden["before"], len(after) - hidden["after"]
+    top = hidden["before"]
+    end = len(after) - hidden["after"]
     return [
         *_folded(before[:top]),
         *before[top:],
@@ -75,6 +76,17 @@ def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fo
         *after[:end],
         *_folded(after[end:]),
     ]
+
+
+def _find_current_index(rows: Sequence[Row]) -> int:
+    """Return the index of the step under way, or else of the first that is not over; the length if all are."""
+    for index, row in enumerate(rows):
+        if row.state in (StepState.ACTING, StepState.UNDOING):
+            return index
+    for index, row in enumerate(rows):
+        if row.state not in (*FINISHED, StepState.UNDONE):
+            return index
+    return len(rows)
 
 
 def _folded(rows: Sequence[Row]) -> list[Row | Fold]:
@@ -95,31 +107,43 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
     """Return the steps with a mark for each host. ``time`` returns how long a step has taken."""
     if LOCAL not in hosts and any(map(_runs_here, lines)):
         hosts = [*hosts, LOCAL]
-    names = sum(max(len(host), 1) + 2 for host in hosts)
-    listed = width - names - BESIDE >= TITLE
-    marked = not listed and len(hosts) <= SINGLE
-    drawn = Table(box=None, pad_edge=False, header_style="bold", expand=False)
-    drawn.add_column("", justify="right", no_wrap=True, min_width=2)
-    beside = names if listed else 2 + len(hosts) if marked else 20
-    room = max(10, width - BESIDE - beside)
-    drawn.add_column(
-        Text(printable(run)), no_wrap=True, overflow="ellipsis", min_width=min(room, TITLE), max_width=room
-    )
-    for host in hosts if listed else ["" if marked else "hosts"]:
-        drawn.add_column(Text(printable(host)), justify="center" if listed else "left", no_wrap=True)
-    drawn.add_column("time", justify="right", no_wrap=True, min_width=8)
+    names_width = sum(max(len(host), 1) + 2 for host in hosts)
+    has_column_per_host = width - names_width - BESIDE >= TITLE
+    has_mark_per_host = not has_column_per_host and len(hosts) <= SINGLE
+    if has_column_per_host:
+        hosts_width = names_width
+        headings = hosts
+    elif has_mark_per_host:
+        hosts_width = 2 + len(hosts)
+        headings = [""]
+    else:
+        hosts_width = 20
+        headings = ["hosts"]
+    title_width = max(10, width - BESIDE - hosts_width)
+
+    grid = Table(box=None, pad_edge=False, header_style="bold", expand=False)
+    grid.add_column("", justify="right", no_wrap=True, min_width=2)
+    min_width = min(title_width, TITLE)
+    grid.add_column(Text(printable(run)), no_wrap=True, overflow="ellipsis", min_width=min_width, max_width=title_width)
+    for heading in headings:
+        grid.add_column(Text(printable(heading)), justify="center" if has_column_per_host else "left", no_wrap=True)
+    grid.add_column("time", justify="right", no_wrap=True, min_width=8)
     for line in lines:
         marks = [line.mark(host) if isinstance(line, Fold) else line.marks.get(host, Mark.NONE) for host in hosts]
         cells = [Text(str(mark), style=STYLES[mark]) for mark in marks]
-        if not listed:
-            cells = [Text.assemble(*cells) if marked else _counted(marks)]
-        if isinstance(line, Fold):
-            drawn.add_row("", Text(line.title, style="dim"), *cells, "")
-        else:
-            style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
-            took = "skipped" if line.was_skipped else time(line)
-            drawn.add_row(str(line.number), Text(line.title, style=style), *cells, Text(took))
-    return drawn
+        if not has_column_per_host:
+            cells = [Text.assemble(*cells) if has_mark_per_host else _counted(marks)]
+        _add_row(grid, line, cells, time)
+    return grid
+
+
+def _add_row(grid: Table, line: Row | Fold, host_cells: Sequence[Text], time: Callable[[Row], str]) -> None:
+    if isinstance(line, Fold):
+        grid.add_row("", Text(line.title, style="dim"), *host_cells, "")
+        return
+    style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
+    took = "skipped" if line.was_skipped else time(line)
+    grid.add_row(str(line.number), Text(line.title, style=style), *host_cells, Text(took))
 
 
 def _runs_here(line: Row | Fold) -> bool:

@@ -69,13 +69,12 @@ def not_shown(count: int) -> str:
 
 def ending(error: RunbookError | None, history: RunHistory, seconds: float) -> str:
     """Return the outcome of the run in one line. The result that follows a success has the outage."""
-    down = (
-        f"; {describe_outage(history)}"
-        if error and history.outages
-        else "; nothing was changed"
-        if history.was_refused
-        else ""
-    )
+    if error and history.outages:
+        down = f"; {describe_outage(history)}"
+    elif history.was_refused:
+        down = "; nothing was changed"
+    else:
+        down = ""
     failed = f" with exit code {error.code}" if error and not history.was_refused else ""  # a second prompt may follow
     return f"{history.display_status}{failed} after {duration(seconds)}{down}"
 
@@ -84,7 +83,8 @@ class Watched:
     """Hosts that also pass their answers to a view, which can then show the reason for a wait."""
 
     def __init__(self, hosts: RunHosts, hear: Callable[[str, Command, Result], None]) -> None:
-        self.hosts, self.hear = hosts, hear
+        self.hosts = hosts
+        self.hear = hear
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         """See :meth:`runbook.model.transport.Hosts.ask`."""

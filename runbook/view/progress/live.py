@@ -50,7 +50,8 @@ class Live:
         """``terminal``: the number of the file from which keys are read; None for none."""
         self.console = console or Console(file=stream)
         self.board: Tracker | None = None
-        self.run, self.end = "", ""
+        self.run = ""
+        self.end = ""
         self.time = SteadyTime()
         self.began = self.time.now()
         self.keys = None if terminal is None else Keys(self.pressed, terminal)
@@ -67,10 +68,8 @@ class Live:
 
     def start(self, start: Start) -> None:
         """Start drawing, at most eight times a second."""
-        self.board, self.run = (
-            Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True),
-            start.run,
-        )
+        self.board = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        self.run = start.run
         self.began = self.time.now()
         with contextlib.suppress(Exception):
             self.listens = bool(self.keys and self.keys.start())
@@ -135,7 +134,8 @@ class Live:
         """Stop drawing. The last view stays on the screen."""
         with self._mutex:
             self.end = ending(error, history, between(self.began, self.time.now()))
-            self.helps = self.listens = False
+            self.helps = False
+            self.listens = False
         with contextlib.suppress(Exception):
             if self.keys:
                 self.keys.stop()
@@ -173,31 +173,34 @@ class Live:
         if board.command == "finish" or board.is_starting:  # the steps would be those of an earlier command
             return Group(*clock, *below)
         room = height - len(clock) - len(below) - 1  # one line for the heading
-        rows = fold(list(board.rows.values()), max(LEAST - 1, room - min(LOG, room // 3)), over=bool(self.end))
+        room_for_steps = max(LEAST - 1, room - min(LOG, room // 3))
+        rows = fold(list(board.rows.values()), room_for_steps, over=bool(self.end))
         return Group(*clock, table(rows, self.run, board.hosts, width, self._time), *below)
 
     def _clock(self, board: Tracker) -> str:
         """Return the first line: the outage, or what the command does, and the reason for a wait."""
         if self.end:
             return f"ended: {self.end}"
-        history, now = board.history, self.time.now()
+        history = board.history
+        now = self.time.now()
         elapsed = duration(round(between(self.began, now)))
         said = [f"{phase(board)}, {elapsed}"]
         if history.in_outage:
             known = ", as far as this machine knows" if history.is_outdated else ""
             what = phase(board)
-            this = between(history.outages[-1].start, history.known_until if history.superseded_at else now)
-            said = [
-                f"OUTAGE {duration(round(this))}{known}",
-                *([what] if what != "restoring" else []),
-            ]
+            until = history.known_until if history.superseded_at else now
+            said = [f"OUTAGE {duration(round(between(history.outages[-1].start, until)))}{known}"]
+            if what != "restoring":
+                said.append(what)
             if history.controller_stops[-1].start < history.outages[-1].start:  # else one clock counts for both
                 said.append(describe_controller_stop(history, now))
         elif history.outages:
-            in_all = " in all" if history.outages[1:] else ""
+            in_all = " in all" if len(history.outages) > 1 else ""
             said.append(f"the API was down for {duration(history.outage_seconds(now))}{in_all}")
             said.append(describe_controller_stop(history, now))
-        return " · ".join([*said, *([doing] if (doing := printable(activity(board, now))) else [])])
+        if doing := printable(activity(board, now)):
+            said.append(doing)
+        return " · ".join(said)
 
     def _below(self, board: Tracker, width: int, room: int) -> list[Text]:
         """Return the effect of Ctrl-C, or a hint at the key that shows it."""

@@ -31,7 +31,8 @@ def describe_own_command(history: RunHistory, plan: Plan, now: datetime, *, is_r
         if not begin_lines:
             continue
         timeout = record.step.find_definition(plan.steps).timeout or plan.timeouts.command
-        seconds_left = max(0, timeout - between(max(map(line_time, begin_lines.values())), now))
+        last_begin = max(map(line_time, begin_lines.values()))
+        seconds_left = max(0, timeout - between(last_begin, now))
         phrase = f"waiting for {some(list(begin_lines), 3)}, {duration(round(seconds_left))} left"
         for host, line in begin_lines.items():
             if output := latest_line(host, line.get("key", "")):

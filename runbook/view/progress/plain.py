@@ -34,7 +34,8 @@ class Plain:
     """One line for each notable event: the time since the start, the outage clock, step, host, message."""
 
     def __init__(self, stream: TextIO | Outlet, patience: float = LONG_SILENCE) -> None:
-        self.stream, self.patience = stream, patience
+        self.stream = stream
+        self.patience = patience
         self.board: Tracker | None = None
         self.time = SteadyTime()
         self.began = self.time.now()
@@ -51,11 +52,10 @@ class Plain:
 
     def start(self, start: Start) -> None:
         """Print the heading. From now on, print a message during long waits."""
-        self.board, self._heard = (
-            Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True),
-            not start.earlier_lines,
-        )
-        self.began = self.spoke = self.time.now()
+        self.board = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        self._heard = not start.earlier_lines
+        self.began = self.time.now()
+        self.spoke = self.began
         began = f"{'this command started' if start.earlier_lines else 'started'} {utc(self.began)}"
         self._say(f"{start.run}: {len(start.procedure.steps)} steps, hosts {', '.join(self.board.hosts)}; {began}")
         VIEW_PAUSERS.append(self._paused)
@@ -79,14 +79,16 @@ class Plain:
                 self._release()
             if self.board and not isinstance(entry, CheckResult) and self._held is not None:
                 self._warnings += [f for f in self.board.found if f.severity == "warns"]
-            for sentence in self.board.take(line) if self.board else ():
+            sentences = self.board.take(line) if self.board else []
+            for sentence in sentences:
                 if self._held is None:
                     self._say(sentence)
                 else:
                     self._held.append(sentence)
 
     def _release(self) -> None:
-        held, self._held = self._held or [], None
+        held = self._held or []
+        self._held = None
         for sentence in held:
             self._say(sentence)
 
@@ -150,7 +152,8 @@ class Plain:
 
     def _say(self, text: str) -> None:
         now = self.time.now()
-        history, down = self.board.history if self.board else None, ""
+        history = self.board.history if self.board else None
+        down = ""
         if history and self._heard and not history.is_outdated:
             if history.in_outage:
                 down = f" [API down {timer(between(history.outages[-1].start, now))}]"

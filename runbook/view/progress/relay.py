@@ -47,7 +47,10 @@ class DropQueue(Generic[T]):
     def __init__(
         self, name: str, take: Callable[[T], object], missed: Callable[[int], object], entries: int = ENTRIES
     ) -> None:
-        self._name, self._take, self._missed, self._most = name, take, missed, entries
+        self._name = name
+        self._take = take
+        self._missed = missed
+        self._most = entries
         self._lock = threading.Lock()
         self._waiting: deque[tuple[T, int, bool]] = deque()
         self._octets = 0
@@ -87,7 +90,9 @@ class DropQueue(Generic[T]):
         while self._busy or self._waiting:
             now = time.monotonic()
             idle = now - max(self.moved, moved())
-            if (idle > WAITS.idle_reader and now - began > LEAST) or now - began > LONGEST:
+            waited = now - began
+            has_reader_stopped = idle > WAITS.idle_reader and waited > LEAST
+            if has_reader_stopped or waited > LONGEST:
                 return False
             time.sleep(0.003)
         return True
@@ -104,7 +109,8 @@ class DropQueue(Generic[T]):
                 self._busy = False
                 return False
             self._busy = True
-            untold, self._untold = self._untold, 0
+            untold = self._untold
+            self._untold = 0
             entry, octets, _ = self._waiting.popleft()
             self._octets -= octets
         with contextlib.suppress(Exception):
@@ -123,7 +129,8 @@ class Outlet(io.TextIOBase):
     """
 
     def __init__(self, stream: TextIO, missing: Callable[[int], str]) -> None:
-        self._stream, self._missing = stream, missing
+        self._stream = stream
+        self._missing = missing
         self._queue: DropQueue[str] = DropQueue("output", self._put, self._tell)
 
     @property

@@ -79,9 +79,9 @@ class Row:
         """Name the last host, if it was at least a second behind."""
         if len(self.finished) < 2:
             return ""
-        order = sorted(self.finished, key=lambda host: self.finished[host])
-        behind = between(self.finished[order[-2]], self.finished[order[-1]])
-        return f"; {order[-1]} was last, {duration(behind)} after {order[-2]}" if behind >= 1 else ""
+        *_, second_last, last = sorted(self.finished, key=lambda host: self.finished[host])
+        behind = between(self.finished[second_last], self.finished[last])
+        return f"; {last} was last, {duration(behind)} after {second_last}" if behind >= 1 else ""
 
 
 def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
@@ -93,7 +93,8 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
             kind, why = parse_journalled_answer(said)
             if kind == verdict:
                 new = why.replace(row.said.get(host, ""), "", 1).strip("; ")
-                reasons += [] if why and not new else [(host, new or "not done")]
+                if new or not why:
+                    reasons.append((host, new or "not done"))
         lines += [f"  {mark} {sentence}" for sentence in group_hosts_by_message(reasons)]
     return lines
 
@@ -105,8 +106,12 @@ def waits(row: Row, begin: HostCommand) -> str:
     """
     target = next((other_target for other_target in row.targets if other_target.name == begin.host), None)
     key = begin.key.split(".")
-    if target is None or len(key) != 5 or not key[4].isdecimal():
+    if target is None or len(key) != 5:
         return ""
-    actions = {"undo": row.step.undo, "mend": row.step.mend}.get(key[1], row.step.do)(target)
-    action = actions[int(key[4])] if int(key[4]) < len(actions) else None
+    _, verb, _, _, number = key
+    if not number.isdecimal():
+        return ""
+    list_actions = {"undo": row.step.undo, "mend": row.step.mend}.get(verb, row.step.do)
+    actions = list_actions(target)
+    action = actions[int(number)] if int(number) < len(actions) else None
     return action.waits_for if isinstance(action, Command) else ""

@@ -49,48 +49,83 @@ def silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> s
 
 def patience(then: str = STOPS, seconds: float = 0.0) -> str:
     """Say how long a host is waited for during a command, after so many seconds of silence, and what follows."""
-    return (
-        f"waiting up to {WAITS.lost_host:.0f} s, then {then}"
-        if seconds <= WAITS.lost_host
-        else f"{then} after this step"
-    )
+    if seconds <= WAITS.lost_host:
+        return f"waiting up to {WAITS.lost_host:.0f} s, then {then}"
+    return f"{then} after this step"
 
 
 def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent: bool) -> list[str]:
     """Return the messages about a step's new state. ``label`` is its number; ``with_absent``: some nodes are absent."""
-    saw = entry.saw
-    seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
-    took, after = (f" {word} {duration(seconds)}" if seconds >= 0.05 else "" for word in ("in", "after"))
-    where = f" on {', '.join(saw) if with_absent or row.step.phase is Phase.REPAIR else 'every host'}"
-    left = [target.name for target in row.targets if isinstance(target.host, Worker) and target.name not in saw]
-    if left and not with_absent:
-        where += f" except {'the workers that are left out' if len(left) > MAX_NAMED_HOSTS else ', '.join(left)}"
     if entry.joining:  # a single node catches up on the step
-        label, title, where = f"{label} on {entry.joining} alone:", row.step.name(), ""
-    done = [host for host, v in saw.items() if v == "yes"]
-    already = f" (already done on {', '.join(done)})" if done else ""
-    left_out = with_absent and row.step.phase is Phase.REPAIR and not saw
-    undone = "left as it is, because its host is absent" if left_out else f"undone{took}{row.late()}"
-    sentences = {
-        StepState.ACTING: f"{label} {'again: ' if entry.trigger == 'resume' else ''}{title}{already}",
-        StepState.PENDING: f"{label} checking again before the start: {title}",
-        StepState.DONE: f"{label} done{where}{took}{row.late()}"
-        if saw
-        else f"{label} {'left as work by hand' if left else 'nothing to do: the plan has no host for this step'}",
-        StepState.SKIPPED: f"{label} already done{where}: {title}"
-        if saw
-        else f"{label} skipped, because the plan has no host for it: {title}",
-        StepState.BLOCKED: f"{label} cannot start: {title}",
-        StepState.FAILED: f"{label} FAILED{after}: {title}",
-        StepState.UNKNOWN: f"{label} must be done again: {title}"
-        if entry.trigger == Trigger.ADOPT
-        else f"{label} UNKNOWN{after}, because a host does not answer: {title}",
-        StepState.UNDOING: f"{label} {row.title} ({row.step.name()})" if row.changes() else "",
-        StepState.UNDONE: f"{label} {undone}" if row.changes() else "",
-        StepState.STUCK: f"{label} could not be undone: {title}",
+        label = f"{label} on {entry.joining} alone:"
+        title = row.step.name()
+    if row.state in FINISHED:
+        state = _describe_finished_step(row, entry, title, with_absent=with_absent)
+    elif row.state in (StepState.UNDOING, StepState.UNDONE):
+        state = _describe_undo(row, entry, with_absent=with_absent)
+    else:
+        state = _describe_open_step(row, entry, title)
+    messages = [f"{label} {state}"] if state else []
+    if not isinstance(row.step, CheckStep):
+        messages += objections(row, entry.saw)
+    return messages
+
+
+def _describe_finished_step(row: Row, entry: StepChange, title: str, *, with_absent: bool) -> str:
+    workers = [target.name for target in row.targets if isinstance(target.host, Worker)]
+    left_out = [name for name in workers if name not in entry.saw]
+    if not entry.saw:
+        if row.state == StepState.SKIPPED:
+            return f"skipped, because the plan has no host for it: {title}"
+        return "left as work by hand" if left_out else "nothing to do: the plan has no host for this step"
+    where = "" if entry.joining else _describe_hosts(row, entry, left_out, with_absent=with_absent)
+    if row.state == StepState.SKIPPED:
+        return f"already done{where}: {title}"
+    return f"done{where}{_format_time(row, 'in')}{row.late()}"
+
+
+def _describe_hosts(row: Row, entry: StepChange, left_out: Sequence[str], *, with_absent: bool) -> str:
+    names_hosts = with_absent or row.step.phase is Phase.REPAIR
+    where = f" on {', '.join(entry.saw)}" if names_hosts else " on every host"
+    if not left_out or with_absent:
+        return where
+    if len(left_out) > MAX_NAMED_HOSTS:
+        return f"{where} except the workers that are left out"
+    return f"{where} except {', '.join(left_out)}"
+
+
+def _describe_undo(row: Row, entry: StepChange, *, with_absent: bool) -> str:
+    if not row.changes():
+        return ""
+    if row.state == StepState.UNDOING:
+        return f"{row.title} ({row.step.name()})"
+    if with_absent and row.step.phase is Phase.REPAIR and not entry.saw:
+        return "left as it is, because its host is absent"
+    return f"undone{_format_time(row, 'in')}{row.late()}"
+
+
+def _describe_open_step(row: Row, entry: StepChange, title: str) -> str:
+    if row.state == StepState.ACTING:
+        again = "again: " if entry.trigger == "resume" else ""
+        done = [host for host, answer in entry.saw.items() if answer == "yes"]
+        already = f" (already done on {', '.join(done)})" if done else ""
+        return f"{again}{title}{already}"
+    if row.state == StepState.UNKNOWN and entry.trigger == Trigger.ADOPT:
+        return f"must be done again: {title}"
+    after = _format_time(row, "after")
+    words = {
+        StepState.PENDING: "checking again before the start",
+        StepState.BLOCKED: "cannot start",
+        StepState.FAILED: f"FAILED{after}",
+        StepState.UNKNOWN: f"UNKNOWN{after}, because a host does not answer",
+        StepState.STUCK: "could not be undone",
     }
-    sentence = sentences.get(row.state, f"{label} {row.state}: {title}")
-    return [*([sentence] if sentence else []), *([] if isinstance(row.step, CheckStep) else objections(row, saw))]
+    return f"{words.get(row.state, row.state)}: {title}"
+
+
+def _format_time(row: Row, preposition: str) -> str:
+    seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
+    return f" {preposition} {duration(seconds)}" if seconds >= 0.05 else ""
 
 
 def of_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[str]:
@@ -121,11 +156,14 @@ def of_findings(found: Sequence[Finding], others: Sequence[Finding] = (), *, bri
     """Return the findings, with equal ones merged. ``brief``: without the blocking ones."""
     if not found:
         return []
-    groups = [g for g in group_problems(problems_to_read(found, others)) if g.severity == "warns" or not brief]
-    return [f"  {line}" for line in format_passed_findings(found)] + [
-        f"  ! {g.text}{f' → {g.remedy}' if g.remedy else ''}" if g.severity == "warns" else f"  ✗ {g.text}"
-        for g in groups
-    ]
+    lines = [f"  {line}" for line in format_passed_findings(found)]
+    for group in group_problems(problems_to_read(found, others)):
+        if group.severity == "warns":
+            remedy = f" → {group.remedy}" if group.remedy else ""
+            lines.append(f"  ! {group.text}{remedy}")
+        elif not brief:
+            lines.append(f"  ✗ {group.text}")
+    return lines
 
 
 def of_controllers_back(history: RunHistory) -> str:

@@ -43,7 +43,8 @@ from runbook.view.progress.sentences import of_controllers_back, of_findings, of
 
 _SLOW = 10.0
 """Seconds from which on a single command gets a message."""
-PHRASE, ANSWER = 80, 60
+PHRASE = 80
+ANSWER = 60
 """Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
 SENTENCES: Mapping[str, str] = {
     Event.RUN: "run {run}, started by {holder}",
@@ -76,10 +77,13 @@ class Tracker:
         brief: bool = False,
     ) -> None:
         self.brief = brief
-        self.plan, self.inputs, self.procedure = plan, inputs or RunInputs(), procedure
-        self.hosts = (
-            [node.name for node in plan.nodes] + [w.name for w in plan.workers[:MAX_PARALLEL_WORKERS]] if plan else []
-        )
+        self.plan = plan
+        self.inputs = inputs or RunInputs()
+        self.procedure = procedure
+        self.hosts: list[str] = []
+        if plan:
+            self.hosts += [node.name for node in plan.nodes]
+            self.hosts += [worker.name for worker in plan.workers[:MAX_PARALLEL_WORKERS]]
         self.rows = self._rows(FIRST_GENERATION)
         self.lines: list[Line] = []
         self.open: dict[str, HostCommand] = {}
@@ -139,7 +143,8 @@ class Tracker:
     def take(self, line: Line) -> list[str]:
         """Add one line. Return the messages about it, without control characters."""
         self.lines.append(line)
-        outages, down = len(self.history.outages), self.history.in_outage
+        outages = len(self.history.outages)
+        down = self.history.in_outage
         were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
         entry = entry_of(line)
@@ -165,10 +170,10 @@ class Tracker:
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Record a host's answer. If it is not yes, it is the reason why the current step waits."""
         row = self.current() or self.upcoming()
-        target = (
-            next((other_target for other_target in row.targets if other_target.name == host), None) if row else None
-        )
-        if row is None or target is None:
+        if row is None:
+            return
+        target = next((target for target in row.targets if target.name == host), None)
+        if target is None:
             return
         for question in row.asks(target).questions:
             if question.command == command:
@@ -189,22 +194,19 @@ class Tracker:
         if awaited() or (row and isinstance(row.step, CheckStep)):  # under the lock, checks run between two steps
             return clipped(awaited() or "the results of the checks", PHRASE)
         if self.lacking:
-            return _first(
-                {
-                    host: f": {saw}" if 0 < len(saw) <= ANSWER else f" until: {says}"
-                    for host, (says, saw) in self.lacking.items()
-                }
-            )
-        if row is None:
-            return ""
-        open_ = [
-            target for target in row.targets if row.marks.get(target.name) not in (Mark.DONE, Mark.ABSENT)
-        ] or list(row.targets)
-        unmet = {
-            target.name: [q.claim for q in row.asks(target).questions if (target.name, q.claim) not in self.met]
-            for target in open_
-        }
-        return _first({host: f" until: {says[0]}" for host, says in unmet.items() if says})
+            reasons = {}
+            for host, (claim, answer) in self.lacking.items():
+                reasons[host] = f": {answer}" if 0 < len(answer) <= ANSWER else f" until: {claim}"
+            return _first(reasons)
+        return self._describe_unmet_condition(row) if row else ""
+
+    def _describe_unmet_condition(self, row: Row) -> str:
+        unfinished = [target for target in row.targets if row.marks.get(target.name) not in (Mark.DONE, Mark.ABSENT)]
+        unmet = {}
+        for target in unfinished or row.targets:
+            claims = [question.claim for question in row.asks(target).questions]
+            unmet[target.name] = [claim for claim in claims if (target.name, claim) not in self.met]
+        return _first({host: f" until: {claims[0]}" for host, claims in unmet.items() if claims})
 
     def label(self, row: Row) -> str:
         """Return the step's number and the number of steps."""
@@ -213,7 +215,9 @@ class Tracker:
     # One method for each event that is not in `SENTENCES`; each returns messages.
 
     def _engine(self, entry: EngineStart) -> list[str]:
-        self.open, self.lost, self.command = {}, {}, entry.command
+        self.open = {}
+        self.lost = {}
+        self.command = entry.command
         self.has_moved = False
         who = f", started by {entry.holder}" if entry.holder else ""
         return [f"`runbook {entry.command}`{who}" if entry.command else f"a runbook process{who}"]
@@ -272,7 +276,7 @@ class Tracker:
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
-        return [f"── {entry.to}{f': {why}' if why else ''} ──"]
+        return [f"── {entry.to}: {why} ──" if why else f"── {entry.to} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:
         self.open[entry.host] = entry
@@ -282,7 +286,8 @@ class Tracker:
         return []
 
     def _end(self, entry: HostCommand) -> list[str]:
-        host, code = entry.host, entry.code
+        host = entry.host
+        code = entry.code
         begun = self.open.pop(host, None)
         self.lost.pop(host, None)
         row = self.rows.get(entry.step)
@@ -293,18 +298,10 @@ class Tracker:
         if entry.step in self.history.own_steps:  # the step's next line reports a failure
             return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
         action = _short(begun.action) if begun else "a command"
-        why = entry.cause or entry.said
-        said = f": {why}" if why else ""
         if code != 0 and row:
-            row.said[host] = why
-        if entry.cause:
-            return [f"  {'!' if entry.optional else '?' if code is None else '✗'} {host}{said}"]
-        if code is None:
-            return [f"  ? {host}: result unknown{said} ({action})"]
-        if entry.optional:
-            return [f"  ! {host}: a command that the step does not need failed{said or f': exit code {code}'}"]
-        if code != 0:
-            return [f"  ✗ {host}: exit code {code}{said} ({action})"]
+            row.said[host] = entry.cause or entry.said
+        if failure := _describe_failed_command(entry, action):
+            return [failure]
         took = between(begun.time, entry.time) if begun else 0.0
         return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW else []
 
@@ -315,10 +312,17 @@ class Tracker:
             return of_own_step(record, entry, "")
         if row is None:
             return [f"{self.procedure.name_of_step(entry.step)}: {entry.from_} → {entry.to}"]
-        row.state, self.lacking, self.met, self.joining = entry.to, {}, set(), entry.joining
+        row.state = entry.to
+        self.lacking = {}
+        self.met = set()
+        self.joining = entry.joining
         self._mark(row, entry.saw, entry.joining)
         if row.state in (StepState.ACTING, StepState.UNDOING):
-            row.began, row.ended, row.finished, row.said, self.open = entry.time, None, {}, {}, {}
+            row.began = entry.time
+            row.ended = None
+            row.finished = {}
+            row.said = {}
+            self.open = {}
         else:
             row.ended = entry.time
         if record:
@@ -329,7 +333,8 @@ class Tracker:
             elif record.step.is_pause and row.state not in EVERYWHERE:
                 row.marks = dict.fromkeys(row.marks, Mark.WAITING)
             return of_own_step(record, entry, f"{self.label(row)} ")
-        label, title = self.label(row), row.step.name() if self.brief else row.step.title()
+        label = self.label(row)
+        title = row.step.name() if self.brief else row.step.title()
         return of_step(row, entry, label, title, with_absent=bool(self.history.absent))
 
     def _mark(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
@@ -357,7 +362,8 @@ class Tracker:
         """Return the findings, with equal ones merged."""
         if not self.found:  # for almost every line
             return []
-        found, self.found = self.found, []
+        found = self.found
+        self.found = []
         return of_findings(found, self.history.findings, brief=self.brief)
 
     def _finishing(self, _: Entry) -> list[str]:
@@ -381,7 +387,8 @@ class Tracker:
 
     def _settings(self, entry: Entry) -> list[str]:
         file = str(entry.line.get("file", "another file"))
-        return [f"now using the settings {'that `runbook adopt` found' if file == 'adopt' else f'in {file}'}"]
+        origin = "that `runbook adopt` found" if file == "adopt" else f"in {file}"
+        return [f"now using the settings {origin}"]
 
     def _closed(self, _: Entry) -> list[str]:
         return [] if self.brief and self.history.was_refused else [explanation.describe_closed(self.history)]
@@ -392,10 +399,10 @@ class Tracker:
         self.lost[host] = entry.time
         nodes = [node.name for node in self.plan.members] if self.plan else []
         needed = self.history.repairs or self.history.is_on_fresh_hosts
-        few = host in nodes and not needed and len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
-        again = (
-            f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}" if few else ""
-        )
+        is_minority = len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
+        again = ""
+        if host in nodes and not needed and is_minority:
+            again = f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}"
         later = "" if self.brief else f"; {patience()}; Ctrl-C is safe"  # the view itself says so
         return [f"  ? {host}: connection lost ({said}){later}{again}"]
 
@@ -417,18 +424,40 @@ class Tracker:
     _discarded = _loss
 
     def _evidence(self, entry: Entry) -> list[str]:
-        step, hosts = self.procedure.name_of_step(entry.step), ", ".join(entry.line["hosts"])
+        step = self.procedure.name_of_step(entry.step)
+        hosts = ", ".join(entry.line["hosts"])
         return [f"  ! {hosts}: the step `{step}` may have been started there; no other host confirms it"]
 
     def _undelivered(self, entry: Entry) -> list[str]:
         return [f"  ! {sentence}" for sentence in describe_undelivered([entry.line])]
 
     def _other(self, entry: Entry) -> list[str]:
-        if (sentence := SENTENCES.get(entry.event)) is not None:
+        sentence = SENTENCES.get(entry.event)
+        if sentence is not None:
             return [sentence.format_map(defaultdict(lambda: "?", entry.line))] if sentence else []
         plain = ("seq", "at", "epoch", "event", *INTEGRITY_FIELDS)
         said = entry.line.get("text") or ", ".join(f"{k}: {v}" for k, v in entry.line.items() if k not in plain)
         return [f"{entry.event}: {said}"]
+
+
+def _describe_failed_command(entry: HostCommand, action: str) -> str:
+    """Return the message for the end of a command; "" if it has succeeded."""
+    host = entry.host
+    code = entry.code
+    why = entry.cause or entry.said
+    detail = f": {why}" if why else ""
+    if entry.cause:
+        failure_sign = "?" if code is None else "✗"
+        sign = "!" if entry.optional else failure_sign
+        return f"  {sign} {host}{detail}"
+    if code is None:
+        return f"  ? {host}: result unknown{detail} ({action})"
+    if entry.optional:
+        detail = detail or f": exit code {code}"
+        return f"  ! {host}: a command that the step does not need failed{detail}"
+    if code != 0:
+        return f"  ✗ {host}: exit code {code}{detail} ({action})"
+    return ""
 
 
 def _first(reasons: Mapping[str, str]) -> str:
@@ -436,7 +465,8 @@ def _first(reasons: Mapping[str, str]) -> str:
     if not reasons:
         return ""
     first = next(iter(reasons.values()))
-    same, others = ([host for host, reason in reasons.items() if (reason == first) is kind] for kind in (True, False))
+    same = [host for host, reason in reasons.items() if reason == first]
+    others = [host for host, reason in reasons.items() if reason != first]
     also = f"; also for {_some(others)}" if others else ""
     return clipped(printable(_some(same) + first), PHRASE - len(also)) + also
 
@@ -444,12 +474,13 @@ def _first(reasons: Mapping[str, str]) -> str:
 def _some(hosts: Sequence[str]) -> str:
     """A long host name loses its domain, so that there is room for the reason."""
     hosts = [host.partition(".")[0] if len(host) > PHRASE // 4 else host for host in hosts]
-    many = hosts[1:] and len(listed(hosts)) > PHRASE // 3
+    many = len(hosts) > 1 and len(listed(hosts)) > PHRASE // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
 def _indented(sentence: str) -> str:
-    return "  " * sentence.startswith("  ") + printable(sentence)
+    indent = "  " if sentence.startswith("  ") else ""
+    return indent + printable(sentence)
 
 
 def _short(action: str, limit: int = 90) -> str:

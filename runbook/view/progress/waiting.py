@@ -38,7 +38,12 @@ def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[N
 def busy(stream: TextIO, doing: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
     """Like :func:`notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
-    return notices(stream, lambda: f"{doing if isinstance(doing, str) else doing()}, {time.monotonic() - began:.0f} s")
+
+    def describe_wait() -> str:
+        activity = doing if isinstance(doing, str) else doing()
+        return f"{activity}, {time.monotonic() - began:.0f} s"
+
+    return notices(stream, describe_wait)
 
 
 def say(stream: TextIO, text: str) -> None:
@@ -50,17 +55,20 @@ def say(stream: TextIO, text: str) -> None:
 
 
 def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> None:
-    spoke, advised = -WAITS.next_notice, False
+    spoke = -WAITS.next_notice
+    advised = False
     with contextlib.suppress(OSError, ValueError):
         drawn = is_terminal(stream)
         if over.wait(WAITS.redrawn_notice / 2 if drawn else WAITS.first_notice):
             return
         while True:
-            for warning in () if ASKING.is_set() else progress.warnings():
-                say(stream, warning)
+            if not ASKING.is_set():
+                for warning in progress.warnings():
+                    say(stream, warning)
             if not (advised or ASKING.is_set()) and (advice := progress.advice()):
                 say(stream, advice)
-                spoke, advised = -WAITS.next_notice, True
+                spoke = -WAITS.next_notice
+                advised = True
             text = printable(progress.current() or says())
             if ASKING.is_set():
                 pass

@@ -72,7 +72,8 @@ class Attempt:
     @property
     def waited(self) -> float:
         """Seconds without a running command: settling, and waiting for the postcondition."""
-        busy, until = 0.0, self.began
+        busy = 0.0
+        until = self.began
         for begin, end in sorted(self.commands):
             busy += between(max(begin, until), end)
             until = max(until, end)
@@ -96,7 +97,9 @@ def read(lines: Sequence[Line]) -> Work:
             _take(entry, work.attempts, acting)
         if not isinstance(entry, HostCommand):
             continue
-        step, host, key = entry.step, entry.host, entry.key
+        step = entry.step
+        host = entry.host
+        key = entry.key
         if entry.event == Event.BEGIN:
             ran = Ran(step, host, entry.epoch, key, entry.action, began=entry.at, attempt=acting.get(step))
             running[(host, key)] = ran
@@ -106,7 +109,9 @@ def read(lines: Sequence[Line]) -> Work:
             if ended is None:
                 ended = Ran(step, host, entry.epoch, key, attempt=acting.get(step))
                 work.commands.append(ended)
-            ended.ended, ended.code, ended.said = entry.at, entry.code, entry.said
+            ended.ended = entry.at
+            ended.code = entry.code
+            ended.said = entry.said
             if ended.began and ended.attempt is not None:
                 work.attempts[ended.attempt].commands.append(ended.times)
     return work
@@ -114,7 +119,10 @@ def read(lines: Sequence[Line]) -> Work:
 
 def _take(entry: StepChange, found: list[Attempt], acting: dict[str, int]) -> None:
     """Add a step's change of state. ``acting``: by step, the number of the attempt that has not ended."""
-    step, to, now, joining = entry.step, entry.to, entry.time, entry.joining
+    step = entry.step
+    to = entry.to
+    now = entry.time
+    joining = entry.joining
     if to in (StepState.ACTING, StepState.UNDOING):
         if step in acting:
             found[acting[step]].result = "cut off"
@@ -125,6 +133,7 @@ def _take(entry: StepChange, found: list[Attempt], acting: dict[str, int]) -> No
         open_ = acting.pop(step, None)
         if open_ is None:
             found.append(Attempt(step, "look", entry.epoch, now, joining=joining, generation=entry.generation))
-        attempt = found[-1 if open_ is None else open_]
+        attempt = found[-1] if open_ is None else found[open_]
         attempt.saw = {host: str(said) for host, said in entry.saw.items()}
-        attempt.ended, attempt.result = now, to
+        attempt.ended = now
+        attempt.result = to

@@ -91,7 +91,9 @@ class Chart:
     def names(self) -> str:
         """Return how much room the hosts' names need: short; wide, too much for a phone; or long, always too much."""
         room = max(map(len, self.hosts), default=0) * len(self.hosts)
-        return "long" if room > 28 else "wide" if room > 5 else "short"
+        if room > 28:
+            return "long"
+        return "wide" if room > 5 else "short"
 
 
 def chart(report: Mapping[str, Any]) -> Chart | None:
@@ -110,7 +112,8 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
     for outage in report["outages"]:
         inside = [number for number, row in enumerate(rows) if row.data is outage]
         last = inside[-1] if outage["to"] else len(rows) - 1
-        top, bottom = scale(moment(outage["from"])), scale(moment(outage["to"] or report["ended"]))
+        top = scale(moment(outage["from"]))
+        bottom = scale(moment(outage["to"] or report["ended"]))
         outages.append(Link(top, bottom, inside[0] * ROW, (last + 1) * ROW, "outage"))
         for number in range(inside[0], last + 1):
             classes[number] += " outage"
@@ -130,17 +133,20 @@ class Scale:
     def __init__(self, report: Mapping[str, Any], height: float) -> None:
         spans = [(moment(e["at"]), moment(e["last"])) for e in report["engines"]]
         whole = sum(between(*span) for span in spans)
-        began, ended = moment(report["began"]), moment(report["ended"])
-        gaps = [(a[1], b[0]) for a, b in pairwise(spans) if between(a[1], b[0]) > whole / 10]
+        began = moment(report["began"])
+        ended = moment(report["ended"])
+        gaps = [(end, start) for (_, end), (start, _) in pairwise(spans) if between(end, start) > whole / 10]
         kept = between(began, ended) - sum(between(*gap) for gap in gaps)
         self.height = height
         self._unit = max(0.0, height - PAUSE * len(gaps)) / kept if kept else 0.0
-        self._began, self._gaps = began, gaps
+        self._began = began
+        self._gaps = gaps
         self.pauses = [self(start) for start, _ in gaps]
 
     def __call__(self, time: datetime) -> float:
         """Return the place of a moment."""
-        seconds, pauses = between(self._began, time), 0.0
+        seconds = between(self._began, time)
+        pauses = 0.0
         for start, end in self._gaps:
             if time > start:
                 inside = between(start, min(time, end))
@@ -167,7 +173,11 @@ def _rows(report: Mapping[str, Any]) -> Iterator[Row]:
 def _begin(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
     """Return the place of the outage's start in the list: before the step that stops the first API server."""
     start = moment(outage["from"])
-    during = [moment(s["began"]) for s in steps if moment(s["began"]) <= start <= moment(s["ended"] or outage["from"])]
+    during = []
+    for step in steps:
+        began = moment(step["began"])
+        if began <= start <= moment(step["ended"] or outage["from"]):
+            during.append(began)
     return max(during, default=start)
 
 

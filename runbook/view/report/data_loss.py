@@ -22,8 +22,13 @@ from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RECOVERED, RunHistory
 from runbook.sources import newer_copies
 
-SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
-"""What is lost: all changes after the snapshot, all changes to the restored cluster, nothing; or not decided yet."""
+SINCE_SNAPSHOT = "since-snapshot"
+"""All changes after the snapshot are lost."""
+SINCE_RESTORE = "since-restore"
+"""All changes to the restored cluster are lost."""
+NOTHING = "nothing"
+OPEN = "open"
+"""What is lost is not decided yet."""
 REPAIR = "repair"
 """The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
 
@@ -115,12 +120,12 @@ def lost(history: RunHistory) -> Lost:
     first = _first_count(figures, newest)
     on_disk = history.loss or LossCount()
     final = history.loss is not None and _is_better(on_disk, first)
-    count = (
-        on_disk if final else replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
-    )
-    why = (
-        _lacking(count, history, copies, final=final) if count.loss else on_disk.why_incomplete or count.why_incomplete
-    )
+    count = on_disk
+    if not final:
+        count = replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
+    why = on_disk.why_incomplete or count.why_incomplete
+    if count.loss:
+        why = _lacking(count, history, copies, final=final)
     notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
     has_writes = bool(count.loss and (count.loss.created or count.loss.changed))
     what = _what(history)
@@ -173,11 +178,9 @@ def _lacking(count: LossCount, history: RunHistory, copies: Sequence[NewerCopy],
 
 
 def _discarded(history: RunHistory) -> LossCount | None:
-    return (
-        history.set_aside_writes
-        if history.generation.is_rollback and history.set_aside_writes and history.set_aside_writes.loss
-        else None
-    )
+    if history.generation.is_rollback and history.set_aside_writes and history.set_aside_writes.loss:
+        return history.set_aside_writes
+    return None
 
 
 def _has_uncounted_return(history: RunHistory) -> bool:
@@ -201,6 +204,9 @@ def _what(history: RunHistory) -> str:
 
 def _served(history: RunHistory) -> tuple[str, str]:
     """Return when the discarded data served: from the end of the last outage but one to the start of the last."""
-    if len(history.outages) < 2 or not history.outages[-2][1]:
+    if len(history.outages) < 2:
         return "", ""
-    return history.outages[-2][1].isoformat(), history.outages[-1][0].isoformat()
+    *_, previous, last = history.outages
+    if not previous.end:
+        return "", ""
+    return previous.end.isoformat(), last.start.isoformat()

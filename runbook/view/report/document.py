@@ -165,75 +165,92 @@ def proof(history: RunHistory, plan: Plan | None = None) -> dict[str, Any] | Non
         entry for entry in history.entries(StepChange) if entry.step == history.step_with_effect(Effect.STARTS_ETCD)
     ]
     seen = [entry for entry in steps if entry.to in FINISHED]
-    whole = [entry for entry in seen if not entry.joining][-1:]
-    if not whole:
+    on_all_hosts = [entry for entry in seen if not entry.joining]
+    if not on_all_hosts:
         return None
-    later = [entry for entry in seen if entry.joining and entry.seq > whole[0].seq]
-    hosts = [host for entry in (*whole, *later) for host, saw in entry.saw.items() if saw == "yes"]
+    last = on_all_hosts[-1]
+    later = [entry for entry in seen if entry.joining and entry.seq > last.seq]
+    hosts = [host for entry in (last, *later) for host, saw in entry.saw.items() if saw == "yes"]
     compacted = [COMPACTED] if not isinstance(plan, RestorePlan) or plan.cluster.mark_compacted else []
-    return {"at": whole[0].at, "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
+    return {"at": last.at, "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
 
 
 def remains(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the files that the run left on the hosts, until ``finish``."""
     if history.closed:
-        left = [
-            f"on {host}: all files of this run, because the run was closed without this host"
-            for host in history.closed_without
-        ]
-        return left + [f"on {host}: unknown, because {NOT_FOUND}" for host in history.not_found_on]
+        return _remains_after_closing(history)
     if not history.has_effect_begun(Effect.LOCKS):
         return []
     run = history.run_id
-    nodes = [Target(plan, RunInputs(run), node) for node in plan.members] if plan else []
-    places = sorted(
-        {d for target in nodes for d in (data_directories.hidden_dirs_parent(target), target.node.paths.wal_dir) if d}
-    )
-    discarded, restored = ("new", "new") if plan and plan.uses_new_directory else ("discarded", "restored")
-    spaces = sorted({plan_node.paths.workspace for plan_node in plan.nodes}) if plan else []
-    data_dirs = " and ".join(places) or "the data directory (and the WAL directory)"
-    of_run = f"{' and '.join(spaces) or '<workspace>'}/{run}"
-    copies = (
-        "the plan and the journal"
-        if history.steps.get(history.step_with_effect(Effect.SAVES_CONFIG)) == StepState.UNDONE
-        else "the plan, the journal and the manifests"
-    )
-    staged = (
-        ", the snapshot"
-        if history.steps.get(history.step_with_effect(Effect.STAGES_SNAPSHOT), StepState.PENDING)
-        not in (StepState.PENDING, StepState.UNDONE)
-        else ""
-    )
-    left = [f"{of_run}: copies of {copies}{staged}, and the results of commands"]
+    data_dirs = _describe_data_dirs(run, plan)
+    workspaces = sorted({node.paths.workspace for node in plan.nodes}) if plan else []
+    run_dir = f"{' and '.join(workspaces) or '<workspace>'}/{run}"
     if not all(repair.changes_hosts for repair in history.repairs):
-        return [f"{of_run}: the plan, the journal, the results of commands, and the copies of the objects"]
+        return [f"{run_dir}: the plan, the journal, the results of commands, and the copies of the objects"]
     if history.repairs:
         old = f".{run}.NUMBER.old in {data_dirs}: the data that a repair has set aside, if any"
-        return [f"{of_run}: the plan, the journal, the results of commands, and any snapshot and old files", old]
+        return [f"{run_dir}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if history.generation.is_rollback:
-        return [*left, *_of_generations(history, data_dirs, of_run), *_absent(history)]
-    swapped = history.steps.get(history.step_with_effect(Effect.REPLACES_DATA), StepState.PENDING)
-    if swapped == StepState.UNDONE:
-        left.append(f".{run}.{discarded} in {data_dirs}: the restored data, with all later writes")
-        if history.discarded_data_host:
-            left.append(
-                f"{of_run}/discarded.db on {history.discarded_data_host}: a snapshot of the restored data, "
-                "if etcd still answered"
-            )
-    elif history.is_on_fresh_hosts:
-        left.append(f"{of_run}/in-the-way: the files that the bundle's have replaced, if any")
-    elif history.has_effect_begun(Effect.REPLACES_DATA) and had_no_data(history):
-        left.append(f".{run}.old in {data_dirs}: whatever was in the data directory; the checks found no data there")
-    elif history.has_effect_begun(Effect.REPLACES_DATA) and was_salvaged(history):
-        left.append(f".{run}.old in {data_dirs}: the damaged files, unchanged")
-    elif history.has_effect_begun(Effect.REPLACES_DATA):
-        left.append(f".{run}.old in {data_dirs}: the old data, complete")
-    elif (
-        history.has_effect_begun(Effect.RESTORES_DATA)
-        and history.steps[history.step_with_effect(Effect.RESTORES_DATA)] != StepState.UNDONE
-    ):
-        left.append(f".{run}.{restored} in {data_dirs}: the restored data, not used by etcd yet")
-    return [*left, *_absent(history)]
+        data = _of_generations(history, data_dirs, run_dir)
+    else:
+        data = _remains_of_restore(history, plan, data_dirs, run_dir)
+    return [_describe_run_dir(history, run_dir), *data, *_absent(history)]
+
+
+def _remains_after_closing(history: RunHistory) -> list[str]:
+    lines = [
+        f"on {host}: all files of this run, because the run was closed without this host"
+        for host in history.closed_without
+    ]
+    return lines + [f"on {host}: unknown, because {NOT_FOUND}" for host in history.not_found_on]
+
+
+def _describe_data_dirs(run: str, plan: Plan | None) -> str:
+    targets = [Target(plan, RunInputs(run), node) for node in plan.members] if plan else []
+    directories = {data_directories.hidden_dirs_parent(target) for target in targets}
+    directories |= {target.node.paths.wal_dir for target in targets}
+    return " and ".join(sorted(filter(None, directories))) or "the data directory (and the WAL directory)"
+
+
+def _step_state(history: RunHistory, effect: Effect) -> StepState:
+    return history.steps.get(history.step_with_effect(effect), StepState.PENDING)
+
+
+def _describe_run_dir(history: RunHistory, run_dir: str) -> str:
+    if _step_state(history, Effect.SAVES_CONFIG) == StepState.UNDONE:
+        copies = "the plan and the journal"
+    else:
+        copies = "the plan, the journal and the manifests"
+    if _step_state(history, Effect.STAGES_SNAPSHOT) not in (StepState.PENDING, StepState.UNDONE):
+        copies += ", the snapshot"
+    return f"{run_dir}: copies of {copies}, and the results of commands"
+
+
+def _remains_of_restore(history: RunHistory, plan: Plan | None, data_dirs: str, run_dir: str) -> list[str]:
+    """Return the data that a restore has set aside or prepared, unless a rollback has restored in its turn."""
+    run = history.run_id
+    uses_new_directory = plan and plan.uses_new_directory
+    if _step_state(history, Effect.REPLACES_DATA) == StepState.UNDONE:
+        suffix = "new" if uses_new_directory else "discarded"
+        lines = [f".{run}.{suffix} in {data_dirs}: the restored data, with all later writes"]
+        if host := history.discarded_data_host:
+            lines.append(f"{run_dir}/discarded.db on {host}: a snapshot of the restored data, if etcd still answered")
+        return lines
+    if history.is_on_fresh_hosts:
+        return [f"{run_dir}/in-the-way: the files that the bundle's have replaced, if any"]
+    if history.has_effect_begun(Effect.REPLACES_DATA):
+        return [f".{run}.old in {data_dirs}: {_describe_old_data(history)}"]
+    has_restored = history.has_effect_begun(Effect.RESTORES_DATA)
+    if has_restored and history.steps[history.step_with_effect(Effect.RESTORES_DATA)] != StepState.UNDONE:
+        suffix = "new" if uses_new_directory else "restored"
+        return [f".{run}.{suffix} in {data_dirs}: the restored data, not used by etcd yet"]
+    return []
+
+
+def _describe_old_data(history: RunHistory) -> str:
+    if had_no_data(history):
+        return "whatever was in the data directory; the checks found no data there"
+    return "the damaged files, unchanged" if was_salvaged(history) else "the old data, complete"
 
 
 def _absent(history: RunHistory) -> list[str]:

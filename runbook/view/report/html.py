@@ -47,16 +47,14 @@ REPAIR_TITLES = {
 """The same, where a repair differs."""
 QUOTED = re.compile(r"`([^`]+)`")
 """A command or a name within a sentence."""
-GOOD, OPEN = (
-    (RunStatus.COMPLETE, RunStatus.ROLLED_BACK),
-    (
-        RunStatus.PREPARING,
-        RunStatus.OUTAGE,
-        RunStatus.REPAIRING,
-        RunStatus.VERIFYING,
-        RunStatus.ROLLING_BACK,
-        RunStatus.PLANNED,
-    ),
+GOOD = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
+OPEN = (
+    RunStatus.PREPARING,
+    RunStatus.OUTAGE,
+    RunStatus.REPAIRING,
+    RunStatus.VERIFYING,
+    RunStatus.ROLLING_BACK,
+    RunStatus.PLANNED,
 )
 
 
@@ -147,7 +145,8 @@ def title(report: Mapping[str, Any]) -> str:
         return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
-    return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
+    titles = (TITLES | REPAIR_TITLES) if "repair" in report["header"] else TITLES
+    return titles[outcome["state"]]
 
 
 def mood(report: Mapping[str, Any]) -> str:

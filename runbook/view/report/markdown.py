@@ -30,7 +30,8 @@ def code(value: object) -> str:
     """Return inline code, for commands; not for table cells that contain bars."""
     plain = printable(value)
     longest = max((len(run) for run in re.findall(r"`+", plain)), default=0)
-    fence, pad = "`" * (longest + 1), " " if "`" in plain else ""
+    fence = "`" * (longest + 1)
+    pad = " " if "`" in plain else ""
     return f"{fence}{pad}{plain}{pad}{fence}" if plain else ""
 
 
@@ -63,7 +64,8 @@ def text(report: Mapping[str, Any], *, with_record: bool = True) -> str:
         "Accepted manifests", table(("time", "host", "file", "sha256 before", "sha256 now"), _accepted(report))
     )
     lines += _objections(report)
-    lines += [] if stops_services(report["header"]) else _proof(report)
+    if not stops_services(report["header"]):
+        lines += _proof(report)
     if with_record:
         lines += _section("Details", table(("", ""), facts(report)))
         lines += _section(
@@ -79,7 +81,7 @@ def _section(title: str, lines: Sequence[str]) -> list[str]:
 
 def _outcome(report: Mapping[str, Any]) -> list[str]:
     outcome = report["outcome"]
-    marks = [w for w, on in (("accepted", outcome["accepted"]), ("closed", outcome["closed"])) if on]
+    marks = "".join(f", {mark}" for mark in ("accepted", "closed") if outcome[mark])
     called = "refused" if outcome["refused"] else outcome["state"]
     where = f" {outcome['position']}" if outcome["halted_from"] and outcome["position"] else ""
     why = f": {escaped(outcome['why'])}" if outcome["why"] else ""
@@ -87,9 +89,12 @@ def _outcome(report: Mapping[str, Any]) -> list[str]:
         called = "paused"
         where = f" at {code(pause['step'])}"
         why = f": {escaped(pause['message'])}"
-    state = f"**{escaped(called)}**{where}{''.join(f', {m}' for m in marks)}{why}"
-    down = [] if report["outages"] else ["This run never stopped the Kubernetes API."]
-    down = [NOT_MEASURED] if stops_services(report["header"]) else down
+    state = f"**{escaped(called)}**{where}{marks}{why}"
+    down = []
+    if stops_services(report["header"]):
+        down.append(NOT_MEASURED)
+    elif not report["outages"]:
+        down.append("This run never stopped the Kubernetes API.")
     for key, services in (("outages", "the API servers"), ("controller_stops", "the controllers")):
         down += [_down(services, period, superseded=outcome["superseded"]) for period in report[key]]
     notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
@@ -139,7 +144,8 @@ def _steps(report: Mapping[str, Any]) -> list[Sequence[object]]:
         step = f"{s['name']} on {s['joining']}" if s["joining"] else s["name"]
         result = s["result"]
         if s["paused"]:
-            what, result = "", "paused"
+            what = ""
+            result = "paused"
         rows.append((step, what, result, _clock(s["began"], report), *took, s["commands"]))
     return rows
 
@@ -193,7 +199,8 @@ def _left(report: Mapping[str, Any]) -> list[str]:
     remains = [f"- {escaped(what)}" for what in report["remains"]] or ["No files of this run."]
     lines = _section("What remains on the hosts", [*remains, ""])
     never = [f"- {escaped(what)}" for what in report["never_restored"]]
-    lines += _section("Not restored by the snapshot", [*never, ""]) if report["proof"] else []
+    if report["proof"]:
+        lines += _section("Not restored by the snapshot", [*never, ""])
     following = [f"- {escaped(step) if isinstance(step, Prose) else code(step)}" for step in report["next"]]
     return lines + _section("Next", [*following, ""] if following else [])
 

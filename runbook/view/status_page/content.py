@@ -78,14 +78,14 @@ class Content:
 def follow(run: Run) -> Callable[[], Content]:
     """Return a function that reads the current content. The plan is read only now: a run never changes its steps."""
     history = replay_run(run)
-    plan, inputs = None, None
+    plan = None
+    inputs = None
     with contextlib.suppress(RunbookError):  # the journal is enough for the page
         plan, inputs = approved_plan.load_plan_and_inputs(run, history, f"runbook serve {run.id}")
 
     def read() -> Content:
-        engine = (
-            run.find_engine_process()
-        )  # before the journal: an engine that ends in between has written its last line
+        # Before the journal: an engine that ends in between has written its last line.
+        engine = run.find_engine_process()
         return content(replay_run(run), engine, plan, inputs)
 
     return read
@@ -159,7 +159,8 @@ def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
         f"{html.clock(o['from'])} to {html.clock(o['to'])} UTC" if o["to"] else f"since {html.clock(o['from'])} UTC"
         for o in outages
     ]
-    return duration(int(seconds) if running else seconds), f"{'in all: ' if outages[1:] else ''}{listed(times)}{known}"
+    in_all = "in all: " if len(outages) > 1 else ""
+    return duration(int(seconds) if running else seconds), f"{in_all}{listed(times)}{known}"
 
 
 def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *, over: bool) -> tuple[str, str]:
@@ -168,47 +169,60 @@ def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *,
         last = f"last activity at {stamp(history.lines[-1]['at'])}" if history.lines else ""
         if over:
             return "Ended", last
-        return "Paused" if history.pause else "Stopped", last
+        return ("Paused" if history.pause else "Stopped"), last
     row = tracker.current() or tracker.upcoming()
     silent = silent_hosts(engine.document(), history)
     if row is None:
         return "In progress", ", ".join(silent)
     waiting = tracker.waiting_for()
-    spent = [duration(int(between(row.began, datetime.now(UTC))))] if row.began and not row.ended else []
-    return _called(row), ", ".join([*spent, *(silent or ([f"waiting for {waiting}"] if waiting else []))])
+    details = []
+    if row.began and not row.ended:
+        details.append(duration(int(between(row.began, datetime.now(UTC)))))
+    if silent:
+        details += silent
+    elif waiting:
+        details.append(f"waiting for {waiting}")
+    return _called(row), ", ".join(details)
 
 
 def _called(row: Row) -> str:
-    return (
-        f"Undo: {row.step.name()}"
-        if row.state in (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
-        else row.step.name()
-    )
+    if row.state in (StepState.UNDOING, StepState.UNDONE, StepState.STUCK):
+        return f"Undo: {row.step.name()}"
+    return row.step.name()
 
 
 def _step(row: Row, record: OwnStepRecord | None) -> Item:
     """Return a step: its mark, name and duration, and its hosts if they differ or if there is trouble."""
-    kind, mark = SIGNS[row.state]
-    if record and row.state == StepState.SKIPPED and record.was_skipped:
+    css_class, mark = SIGNS[row.state]
+    if record and (item := _describe_unusual_own_step(row, record)):
+        return item
+    if row.state == StepState.SKIPPED:
+        return css_class, str(mark), _called(row), "", "skipped: nothing to do"
+    seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
+    hosts_by_mark: dict[Mark, list[str]] = {}
+    for host, host_mark in row.marks.items():
+        if host_mark is not Mark.NONE:
+            hosts_by_mark.setdefault(host_mark, []).append(host)
+    note = ""
+    if len(hosts_by_mark) > 1 or css_class == "bad":
+        note = "; ".join(f"{', '.join(hosts)}: {WORDS[host_mark]}" for host_mark, hosts in hosts_by_mark.items())
+    return css_class, str(mark), _called(row), duration(seconds) if seconds >= 0.05 else "", note
+
+
+def _describe_unusual_own_step(row: Row, record: OwnStepRecord) -> Item | None:
+    """Return one of the plan's own steps if it was skipped, pauses, has failed, or lacked a host."""
+    if row.state == StepState.SKIPPED and record.was_skipped:
+        _, mark = SIGNS[row.state]
         note = "skipped on request; it began, but did not succeed" if record.has_begun else "skipped on request"
         return "open", str(mark), _called(row), "", note
-    if record and row.state == StepState.BLOCKED and record.step.is_pause:
+    if row.state == StepState.BLOCKED and record.step.is_pause:
         return "open", str(Mark.WAITING), _called(row), "", "paused"
-    if record and row.state in FINISHED and record.failures:
+    if row.state in FINISHED and record.failures:
         return "open", str(Mark.NO), _called(row), "", f"{listed(record.failures)}: failed; the plan lets the run go on"
-    if record and row.state in FINISHED and record.not_run_on_absent_nodes:
+    if row.state in FINISHED and record.not_run_on_absent_nodes:
         note = f"{listed(record.not_run_on_absent_nodes)}: absent, so the step is work by hand"
         return "open", str(Mark.ABSENT), _called(row), "", note
-    took = between(row.began, row.ended) if row.began and row.ended else 0.0
-    by_mark: dict[Mark, list[str]] = {}
-    for host, state in row.marks.items():
-        if state is not Mark.NONE:
-            by_mark.setdefault(state, []).append(host)
-    shown = len(by_mark) > 1 or kind == "bad"
-    hosts = "; ".join(f"{', '.join(hosts)}: {WORDS[mark]}" for mark, hosts in by_mark.items()) if shown else ""
-    if row.state == StepState.SKIPPED:
-        return kind, str(mark), _called(row), "", "skipped: nothing to do"
-    return kind, str(mark), _called(row), duration(took) if took >= 0.05 else "", hosts
+    return None
 
 
 def _next(history: RunHistory, engine: EngineProcess | None, report: Mapping[str, Any]) -> Iterator[Item]:
@@ -238,11 +252,12 @@ def _findings(history: RunHistory) -> list[Item]:
         [found for found in history.findings if found.check != WhatIsLost.id()], history.findings
     )
     groups = group_problems(f for f in problems if not (f.severity == "warns" and f.check in over))
-    kinds = {"warns": "open"}
-    return [
-        (kinds.get(g.severity, "bad"), listed(filter(None, g.hosts)) or "plan", _prose(g.observation), _prose(g.remedy))
-        for g in groups
-    ]
+    items: list[Item] = []
+    for group in groups:
+        css_class = "open" if group.severity == "warns" else "bad"
+        hosts = listed(filter(None, group.hosts)) or "plan"
+        items.append((css_class, hosts, _prose(group.observation), _prose(group.remedy)))
+    return items
 
 
 def _counts(lost: data_loss.Lost, history: RunHistory) -> bool:
@@ -268,4 +283,6 @@ def _lost(lost: data_loss.Lost, history: RunHistory) -> tuple[str, str]:
     if not _counts(lost, history):
         return "Not decided", "The run is not over."
     said = aftercare.loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
-    return aftercare.headline(lost), f"if the restore completes: {said}" if lost.what == data_loss.OPEN else said
+    if lost.what == data_loss.OPEN:
+        said = f"if the restore completes: {said}"
+    return aftercare.headline(lost), said

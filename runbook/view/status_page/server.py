@@ -46,7 +46,8 @@ class Latest:
 
     def __init__(self, read: Callable[[], Content]) -> None:
         """Raises RunbookError if the journal cannot be read."""
-        self._read, self._content = read, read()
+        self._read = read
+        self._content = read()
         self._read_at = time.monotonic()
         self._lock = threading.Lock()
 
@@ -69,7 +70,9 @@ class PageServer(ThreadingTCPServer):
     Raises OSError if the address cannot be used.
     """
 
-    allow_reuse_address, daemon_threads, request_queue_size = True, True, 64
+    allow_reuse_address = True
+    daemon_threads = True
+    request_queue_size = 64
 
     def __init__(
         self,
@@ -79,7 +82,9 @@ class PageServer(ThreadingTCPServer):
         tls: ssl.SSLContext | None = None,
         patience: float = REQUEST_TIMEOUT,
     ) -> None:
-        self.access, self.latest, self.patience = access, Latest(read), patience
+        self.access = access
+        self.latest = Latest(read)
+        self.patience = patience
         self.streams = threading.BoundedSemaphore(STREAMS)
         self.closing = threading.Event()
         self.deadlines: dict[Any, float] = {}
@@ -129,7 +134,8 @@ class Reader(BaseHTTPRequestHandler):
     """Answers one request of one reader."""
 
     server: PageServer
-    server_version, sys_version = "runbook", ""
+    server_version = "runbook"
+    sys_version = ""
 
     def setup(self) -> None:
         """Set the time limit for each read and write."""
@@ -216,7 +222,8 @@ NOTHING = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancest
 
 def page(content: Content) -> tuple[str, str]:
     """Return the HTML and its Content-Security-Policy."""
-    style, script = html.template("report.css") + _template("board.css"), _template("board.js")
+    style = html.template("report.css") + _template("board.css")
+    script = _template("board.js")
     text = html.environment(_template).get_template("board.html").render(content=content, style=style, script=script)
     own = f"style-src 'sha256-{html.digest(style)}'; script-src 'sha256-{html.digest(script)}'; connect-src 'self'"
     return text, f"{NOTHING}; {own}; require-trusted-types-for 'script'; trusted-types 'none'"
