@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Job, Visit
-from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts import Facts, HostFacts, NotChecked
 
 Following = Callable[[Check, Target, Seen], Sequence[Command]]
 
@@ -38,6 +38,13 @@ class _Collection:
         self.job = Job(fact if known is None else replace(fact, is_needed=lambda _: False), visit)
         if known is not None:
             self.job.found = known
+
+    @property
+    def gap(self) -> NotChecked | None:
+        """Why the host does not show the fact; None if it does."""
+        if self.fact.keeps_failures and self.job.found is not None:
+            return None
+        return self.job.gap
 
     def go_on(self, said: Mapping[_Question, Result]) -> list[_Question]:
         """Run it as far as these answers allow, and return the questions that it then waits for."""
@@ -196,13 +203,14 @@ class Survey:
     def gaps(self, check: Check) -> dict[Node | Worker, str]:
         """Return the hosts that answer, but do not show a fact that this check needs, each with the reason."""
         lost = self.lost(check)
-        heard = (target for target in self._targets if target.name not in lost)
-        return {
-            target.host: one.job.gap.why
-            for target in heard
-            for one in self._collected(check, target.name)
-            if one.job.gap
-        }
+        reasons: dict[Node | Worker, str] = {}
+        for target in self._targets:
+            if target.name in lost:
+                continue
+            for collection in self._collected(check, target.name):
+                if collection.gap:
+                    reasons[target.host] = collection.gap.why
+        return reasons
 
     def late(self, check: Check) -> list[str]:
         """Return the hosts on which a question of this check ran out of time.

@@ -45,6 +45,8 @@ class Fact(Collector, Generic[Found]):
     """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already."""
 
     collect: Callable[[Visit], Collecting[Found]]
+    keeps_failures: bool = False
+    """The fact also holds an answer that has failed, for the check to judge. So such an answer leaves no gap."""
 
     def everywhere(self, answers: Answers) -> Mapping[Node | Worker, Found]:
         """Return the fact by host. Raises KeyError for a check that has not named this collector."""

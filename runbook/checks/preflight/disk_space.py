@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from runbook.base.text import listed, plural, size
 from runbook.base.untrusted import whole
@@ -19,7 +19,8 @@ from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.machine import INODES, Disk, reserve, room_for_member
 
 WAL = room_for_member(0)
@@ -35,110 +36,130 @@ class Sizes:
     """What is left once the run has defragmented etcd; 0 if it will not."""
 
 
+class _Need(NamedTuple):
+    path: str
+    octets: int
+
+
+def _has_snapshot(visit: Visit) -> bool:
+    return is_member(visit.target) and visit.target.plan.restore.snapshot.node == visit.target.name
+
+
+def _measure_snapshot(visit: Visit) -> Collecting[int | None]:
+    path = visit.target.plan.restore.snapshot.path
+    stat = (yield {"stat": read_only_command("stat", "-L", "-c", "%s", "--", str(path))})["stat"]
+    return whole(stat.out.strip()) if stat.ok else None
+
+
+def _keeps_discarded_data(visit: Visit) -> bool:
+    """A rollback keeps a snapshot of the data that it discards, on the first member that takes part."""
+    target = visit.target
+    if not (is_member(target) and target.inputs.generation.is_rollback):
+        return False
+    return target.name == next(node.name for node in target.plan.members if node.name not in target.inputs.absent)
+
+
+def _measure_discarded_data(visit: Visit) -> Collecting[int]:
+    database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
+    answers = yield {"size": read_only_script(DISCARDED, database, str(clients.client_port(visit.target.node)))}
+    return whole(answers["size"].out.strip()) or 0
+
+
+SNAPSHOT_BYTES = Fact("snapshot_bytes", "the snapshot's size", Cost.LOCAL, _measure_snapshot, _has_snapshot)
+DISCARDED_BYTES = Fact(
+    "discarded_bytes",
+    "the data's size",
+    Cost.LOCAL,
+    _measure_discarded_data,
+    _keeps_discarded_data,
+    keeps_failures=True,
+)
+
+
 class DiskSpace(Surveyed, id=check_ids.DISK_SPACE):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
     if_ignored = "the disk fills up, which fails the run and can stop an etcd that still serves"
-    collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS,)
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS, SNAPSHOT_BYTES, DISCARDED_BYTES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """The members."""
         return place in plan.members
 
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The size of a snapshot on this host, and of the data that a rollback discards."""
-        if not is_member(target):
-            return ()
-        source = target.plan.restore.snapshot
-        there = (
-            [read_only_command("stat", "-L", "-c", "%s", "--", str(source.path))] if source.node == target.name else []
-        )
-        if target.name == _discards(target.plan, target.inputs):
-            port = str(clients.client_port(target.node))
-            there.append(
-                read_only_script(DISCARDED, f"{data_directories.data_dir_before_swap(target)}/member/snap/db", port)
-            )
-        return there
-
     def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
         """The size of a snapshot on this machine."""
-        if plan.restore.snapshot.node:
-            return Sizes()
-        try:
-            return Sizes(os.stat(plan.restore.snapshot.path).st_size)
-        except OSError:
-            return Sizes()
+        return measure_local_snapshot(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The needs of paths on the same file system are added up."""
-        return self.room(plan, inputs, answers)
+        return self.judge_room(plan, inputs, answers)
 
-    def room(self, plan: Plan, inputs: RunInputs, answers: Answers, to_defragment: int = 0) -> Iterator[Finding]:
+    def judge_room(self, plan: Plan, inputs: RunInputs, answers: Answers, to_defragment: int = 0) -> Iterator[Finding]:
         """Judge each host. ``to_defragment``: the bytes of the copy that etcd will write beside its database."""
-        octets = snapshot_size(plan, answers) or inputs.expected_size
+        octets = snapshot_size(plan, looked(self.look, answers), answers) or inputs.expected_size
         if octets is None:
             return  # reported by the snapshot's own check
-        for node, found in DISKS.of(answers).items():
-            kept = answers[node.name][-1].out.strip() if node.name == _discards(plan, inputs) else ""
-            staged = (
-                inputs.generation.is_rollback and plan.restore.snapshot.node == node.name
-            )  # a rollback has created it there
-            needs = _needs(Target(plan, inputs, node), octets)
-            needs[0] = (needs[0][0], (0 if staged else octets) + (whole(kept) or 0))
-            needs[1] = (needs[1][0], needs[1][1] + to_defragment)
-            yield from self._node(node, needs, [found[path] for path, _ in needs])
+        for node, disks in DISKS.of(answers).items():
+            # A rollback has created its snapshot in the workspace already.
+            is_staged = inputs.generation.is_rollback and plan.restore.snapshot.node == node.name
+            workspace_bytes = (0 if is_staged else octets) + DISCARDED_BYTES.of(answers).get(node, 0)
+            needs = _list_needs(Target(plan, inputs, node), workspace_bytes, data_bytes=octets + to_defragment)
+            yield from self._judge_host(node, needs, disks)
 
-    def _node(self, node: Node, needs: list[tuple[str, int]], found: Sequence[Disk]) -> Iterator[Finding]:
-        wanted: dict[int, int] = defaultdict(int)
+    def _judge_host(self, node: Node, needs: Sequence[_Need], disks: Mapping[str, Disk]) -> Iterator[Finding]:
+        needed_bytes: dict[int, int] = defaultdict(int)
         paths: dict[int, list[str]] = defaultdict(list)
-        systems = {disk.number: disk for disk in found}
-        for (path, need), disk in zip(needs, found, strict=True):
-            wanted[disk.number] += need
-            paths[disk.number].append(path)
-        short = False
-        for device, fs in systems.items():
-            where, need, keep = listed(paths[device]), wanted[device], reserve(fs.size)
-            look = ssh_command(node, "df", "-h", *paths[device])
-            do = f"free disk space on this host, but do not delete etcd's data; to see the free space: {look}"
-            if fs.free < need + keep:
-                short = True
-                saw = f"{where}: {size(fs.free)} free, {size(need)} needed, plus a reserve of {size(keep)}"
+        disk_by_device: dict[int, Disk] = {}
+        for need in needs:
+            disk = disks[need.path]
+            disk_by_device[disk.number] = disk
+            needed_bytes[disk.number] += need.octets
+            paths[disk.number].append(need.path)
+        is_short = False
+        summaries = []
+        for device, disk in disk_by_device.items():
+            where = listed(paths[device])
+            needed = needed_bytes[device]
+            reserved = reserve(disk.size)
+            df_command = ssh_command(node, "df", "-h", *paths[device])
+            do = f"free disk space on this host, but do not delete etcd's data; to see the free space: {df_command}"
+            if disk.free < needed + reserved:
+                is_short = True
+                saw = f"{where}: {size(disk.free)} free, {size(needed)} needed, plus a reserve of {size(reserved)}"
                 yield self.blocks(node.name, saw, do)
-            if fs.lacks_inodes:
-                short = True
-                yield self.blocks(node.name, f"{where}: {plural(fs.free_inodes, 'inode')} free, {INODES} needed", do)
-        if not short:
-            rooms = (
-                f"{listed(paths[d])}: {size(fs.free)} free, {size(wanted[d] + reserve(fs.size))} needed"
-                for d, fs in systems.items()
-            )
-            yield self.ok(node.name, "; ".join(rooms))
+            if disk.lacks_inodes:
+                is_short = True
+                yield self.blocks(node.name, f"{where}: {plural(disk.free_inodes, 'inode')} free, {INODES} needed", do)
+            summaries.append(f"{where}: {size(disk.free)} free, {size(needed + reserved)} needed")
+        if not is_short:
+            yield self.ok(node.name, "; ".join(summaries))
 
 
-def _needs(target: Target, octets: int) -> list[tuple[str, int]]:
-    """Return paths and bytes for the staged snapshot, the restored data, and the WAL if it has a separate directory."""
+def _list_needs(target: Target, workspace_bytes: int, data_bytes: int) -> list[_Need]:
+    """Return the needs of the staged snapshot, the restored data, and the WAL if it has a separate directory."""
     paths = target.node.paths
-    data = (
-        paths.data_dir
-        if data_directories.data_dir_after_swap(target) == paths.data_dir
-        else data_directories.hidden_dirs_parent(target)
-    )
-    needs = [(paths.workspace, octets), (data, octets + (0 if paths.wal_dir else WAL))]
-    return [*needs, (paths.wal_dir, WAL)] if paths.wal_dir else needs
+    data_path = paths.data_dir
+    if data_directories.data_dir_after_swap(target) != paths.data_dir:
+        data_path = data_directories.hidden_dirs_parent(target)
+    workspace = _Need(paths.workspace, workspace_bytes)
+    if paths.wal_dir:
+        return [workspace, _Need(data_path, data_bytes), _Need(paths.wal_dir, WAL)]
+    return [workspace, _Need(data_path, data_bytes + WAL)]
 
 
-def _discards(plan: Plan, inputs: RunInputs) -> str:
-    """Return the host on which a rollback keeps a snapshot of the discarded data; "" for the plan's own restore."""
-    first = next(node.name for node in plan.members if node.name not in inputs.absent)
-    return first if inputs.generation.is_rollback else ""
+def measure_local_snapshot(plan: Plan) -> Sizes:
+    """Return the size of the plan's snapshot, if it is on this machine."""
+    if plan.restore.snapshot.node:
+        return Sizes()
+    try:
+        return Sizes(os.stat(plan.restore.snapshot.path).st_size)
+    except OSError:
+        return Sizes()
 
 
-def snapshot_size(plan: Plan, answers: Answers) -> int | None:
-    """Return the size of the snapshot in bytes, from the answers to :class:`DiskSpace`; None if unknown."""
+def snapshot_size(plan: Plan, local_sizes: Sizes | None, answers: Answers) -> int | None:
+    """Return the snapshot's bytes; None if unknown. The check must have :data:`SNAPSHOT_BYTES` among its collectors."""
     if plan.restore.snapshot.node is None:
-        sizes = looked(DiskSpace.look, answers)
-        return sizes.file if sizes else None
-    mine = answers.get(plan.restore.snapshot.node, ())
-    result = mine[0] if mine else Result(None)
-    return whole(result.out.strip()) if result.ok else None
+        return local_sizes.file if local_sizes else None
+    return next(iter(SNAPSHOT_BYTES.of(answers).values()), None)

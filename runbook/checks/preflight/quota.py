@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import size
-from runbook.checks.facts.host import CONFIG, DISKS, member_configs, plane_of
+from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.disk_space import DiskSpace, Sizes, snapshot_size
 from runbook.checks.surveyed import looked
@@ -28,7 +28,7 @@ class Quota(DiskSpace, id="Quota"):
 
     advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
     if_ignored = "the restored etcd raises NOSPACE, and refuses every write"
-    collectors = (CONFIG, DISKS)
+    collectors = (CONFIG, *DiskSpace.collectors)
     judges_accepted = False
     slow = True
     fetches_snapshot = True
@@ -49,10 +49,10 @@ class Quota(DiskSpace, id="Quota"):
 
         If the snapshot has that alarm, the run drops its history. Then only the rest must fit.
         """
-        octets = snapshot_size(plan, answers)
+        sizes = looked(self.look, answers)
+        octets = snapshot_size(plan, sizes, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        sizes = looked(self.look, answers)
         live = sizes.defragmented if sizes else 0
         configs = member_configs(answers)
         if plan.fresh_hosts and (plane := plane_of(plan)):
@@ -61,7 +61,7 @@ class Quota(DiskSpace, id="Quota"):
             yield self._fits(plan, node, member, live or octets, is_defragmented=bool(live))
         if not live:
             return
-        for finding in self.room(plan, inputs, answers, to_defragment=live):
+        for finding in self.judge_room(plan, inputs, answers, to_defragment=live):
             if finding.severity is Severity.BLOCKS:
                 yield self.blocks(finding.host, f"no room to defragment the restored etcd: {finding.saw}", finding.do)
         for name in inputs.absent:

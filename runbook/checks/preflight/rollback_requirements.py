@@ -17,10 +17,10 @@ from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
 from runbook.checks.facts.host import DISKS
-from runbook.checks.preflight.disk_space import WAL, DiskSpace, Sizes, snapshot_size
+from runbook.checks.preflight.disk_space import SNAPSHOT_BYTES, WAL, Sizes, measure_local_snapshot, snapshot_size
 from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount, remount
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, looked
 from runbook.cluster import tools
 from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
@@ -47,7 +47,7 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
     goes_stale = True
-    collectors = (DISKS,)
+    collectors = (DISKS, SNAPSHOT_BYTES)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Possible sources of an etcd server, and the size and the state of the data."""
@@ -60,7 +60,7 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
-        snapshot = snapshot_size(plan, answers) or 0
+        snapshot = snapshot_size(plan, looked(self.look, answers), answers) or 0
         if not inputs.joining:  # one node that catches up says nothing about the others
             yield from self._old_data(plan, answers)
         for node, (look, mount, _) in hosts_that_answered(answers, plan.members):
@@ -123,7 +123,7 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
 
     def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
         """The size of a snapshot on this machine."""
-        return DiskSpace().look(plan, inputs)
+        return measure_local_snapshot(plan)
 
 
 def quick_questions(target: Target) -> list[Command]:
