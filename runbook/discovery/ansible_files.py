@@ -52,7 +52,8 @@ class Inventory:
     def __init__(self, directory: Path | None = None) -> None:
         self.groups: dict[str, Group] = defaultdict(Group)
         self.hosts: dict[str, Variables] = defaultdict(dict)
-        self._directory, self._entries = directory, 0
+        self._directory = directory
+        self._entries = 0
 
     def members(self, group: str) -> list[str]:
         """Return the hosts of a group and of all groups below it."""
@@ -95,7 +96,8 @@ class Inventory:
 
     def _add_hosts(self, group: str, pattern: str, variables: Variables) -> None:
         if found := _WITH_PORT.fullmatch(pattern):
-            pattern, variables = found[1], {"ansible_port": found[2], **variables}
+            pattern = found[1]
+            variables = {"ansible_port": found[2], **variables}
         for host in _expanded(pattern):
             self._count()
             self.groups[group].hosts.append(host)
@@ -103,7 +105,8 @@ class Inventory:
 
     def add_ini(self, text: str) -> None:
         """Add the content of an INI file."""
-        group, kind = "ungrouped", ""
+        group = "ungrouped"
+        kind = ""
         for number, line in enumerate(map(str.strip, text.splitlines()), 1):
             if section := _SECTION.fullmatch(line):
                 group, kind = section.groups("")
@@ -133,9 +136,9 @@ class Inventory:
         for name, value in groups.items():
             self._count()
             content = _mapping(value, f"the group {name}")
-            hosts, children, variables = (
-                _mapping(content.get(key), f"{name}.{key}") for key in ("hosts", "children", "vars")
-            )
+            hosts = _mapping(content.get("hosts"), f"{name}.hosts")
+            children = _mapping(content.get("children"), f"{name}.children")
+            variables = _mapping(content.get("vars"), f"{name}.vars")
             self.groups[name].variables |= variables
             self.groups[name].children += children
             for pattern, own in hosts.items():
@@ -162,7 +165,8 @@ def read(path: Path) -> Inventory:
 
 def from_files(path: Path) -> Inventory:
     """Return a static inventory, without Ansible's help. Raises :class:`Unusable` and OSError."""
-    made, files = Inventory(path.parent), [path]
+    made = Inventory(path.parent)
+    files = [path]
     if path.is_dir():
         made = Inventory(path)
         files = [file for file in sorted(path.glob("[!.]*")) if file.is_file() and file.suffix in ("", ".ini", *YAML)]

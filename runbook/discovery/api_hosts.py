@@ -35,7 +35,8 @@ def is_external(seen: Sequence[HostFacts]) -> bool:
     """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
     alone = any(s.setup.etcd_only and s.setup.has_etcd_manifest for s in seen)
     apart = any(s.setup.etcd_only and s.setup.unit for s in seen)
-    return bool(among(seen)) or apart or (alone and not any(s.setup.member and s.setup.api for s in seen))
+    has_stacked_host = any(s.setup.member and s.setup.api for s in seen)
+    return bool(among(seen)) or apart or (alone and not has_stacked_host)
 
 
 def lacks_one(seen: Sequence[HostFacts], stored: StoredNodes) -> bool:
@@ -56,9 +57,12 @@ def _without_manifest(seen: Sequence[HostFacts], stored: StoredNodes) -> list[Ho
     if not places and not any(s.setup.api for s in seen):
         by_kubeadm = (s for s in seen if s.setup.kubeconfig.startswith("/etc/kubernetes/") and not s.setup.standalone)
         places = {place for s in by_kubeadm for place in s.called}
-    return [
-        s for s in seen if not (s.silent or s.setup.api or (s.setup.member and not s.setup.unit)) and places & s.called
-    ]
+    return [s for s in seen if _has_no_control_plane_pods(s) and places & s.called]
+
+
+def _has_no_control_plane_pods(host: HostFacts) -> bool:
+    has_etcd_pod = host.setup.member and not host.setup.unit
+    return not (host.silent or host.setup.api or has_etcd_pod)
 
 
 def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, set[str]]:
@@ -78,7 +82,8 @@ def _address(name: str, places: set[str]) -> str:
 
 def refuse_half(seen: Sequence[HostFacts], stored: StoredNodes, again: Again, *, restores: bool) -> None:
     """Raise Refused unless the hosts are those of etcd and, for a restore, of at least one API server too."""
-    apis, members = among(seen), [s for s in seen if s.setup.member]
+    apis = among(seen)
+    members = [s for s in seen if s.setup.member]
     servers = "; ".join(f"{s.name}: kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}" for s in apis)
     said = f"etcd is external, not a static pod on the control planes: {servers}"
     both = [s for s in members if s.setup.api]
@@ -107,44 +112,45 @@ def add(
     draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
 ) -> list[HostFacts]:
     """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
-    left, lost, rest = known(seen, stored), _without_manifest(seen, stored), []
-    units = [s for s in seen if s.setup.unit]
-    members = {host_of(url) for one in members_of(units, Source()) for url in (*one.peer_urls, *one.client_urls)}
-    for s in seen:
-        called = {
-            *s.called,
-            *resolved.get(s.name, ()),
-            normalize_host(s.setup.api.flag("advertise-address")) if s.setup.api else "",
-        }
-        names = [name for name, places in left.items() if places & called]
-        beside = bool(s.setup.unit or (s.silent and called & members))
-        if beside:
-            rest.append(s)
-        if s not in (*among(seen), *lost) and not (s.silent and names) and not (beside and s.setup.api):
-            rest += [s] * (not beside)
+    unmatched = known(seen, stored)
+    without_manifest = _without_manifest(seen, stored)
+    api_hosts = (*among(seen), *without_manifest)
+    members = members_of([host for host in seen if host.setup.unit], Source())
+    member_addresses = {host_of(url) for member in members for url in (*member.peer_urls, *member.client_urls)}
+    other_hosts = []
+    for host in seen:
+        advertised = normalize_host(host.setup.api.flag("advertise-address")) if host.setup.api else ""
+        aliases = {*host.called, *resolved.get(host.name, ()), advertised}
+        names = [name for name, places in unmatched.items() if places & aliases]
+        has_etcd_unit = bool(host.setup.unit or (host.silent and aliases & member_addresses))
+        is_api_host = host in api_hosts or (host.silent and names) or (has_etcd_unit and host.setup.api)
+        if has_etcd_unit or not is_api_host:
+            other_hosts.append(host)
+        if not is_api_host:
             continue
-        name = next(iter(names), s.hostname.lower() or s.name)
-        left = {other: places for other, places in left.items() if other not in names}
-        node = Node(name, s.place.host, (), (), s.place.ssh, s.setup.paths, s.setup.api_server)
+        name = next(iter(names), host.hostname.lower() or host.name)
+        unmatched = {other: places for other, places in unmatched.items() if other not in names}
+        node = Node(name, host.place.host, (), (), host.place.ssh, host.setup.paths, host.setup.api_server)
         draft.api_hosts.append(node)
-        if s.silent and beside:
-            pass  # it is reported as a member, and a run can leave it out
-        elif s.silent:
-            must = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
-            draft.warn(f"node {name}", f"{name} ({s.name}) did not answer: {s.silent}; {must}")
-        elif s in lost:
-            draft.warn(
-                "manifests",
-                f"{s.setup.paths.manifests} has no kube-apiserver.yaml: move the manifests back first",
-                name,
-            )
-        elif not s.setup.kubeconfig:
-            draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
-    for name, places in left.items():
-        draft.missing.append(place := _address(name, places))
-        add = f"run init again with --host {place} too, unless it is gone for good"
-        draft.warn("api hosts", f"the API server {name} uses this etcd, but is not given with --host: {add}")
-    return rest
+        if not (host.silent and has_etcd_unit):  # that one is reported as a member, and a run can leave it out
+            _warn_of_api_host(draft, host, name, lacks_manifest=host in without_manifest)
+    for name, places in unmatched.items():
+        address = _address(name, places)
+        draft.missing.append(address)
+        remedy = f"run init again with --host {address} too, unless it is gone for good"
+        draft.warn("api hosts", f"the API server {name} uses this etcd, but is not given with --host: {remedy}")
+    return other_hosts
+
+
+def _warn_of_api_host(draft: Draft, host: HostFacts, name: str, *, lacks_manifest: bool) -> None:
+    if host.silent:
+        remedy = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
+        draft.warn(f"node {name}", f"{name} ({host.name}) did not answer: {host.silent}; {remedy}")
+    elif lacks_manifest:
+        text = f"{host.setup.paths.manifests} has no kube-apiserver.yaml: move the manifests back first"
+        draft.warn("manifests", text, name)
+    elif not host.setup.kubeconfig:
+        draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
 
 
 def balancers(seen: Sequence[HostFacts]) -> set[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, printable
@@ -91,15 +92,13 @@ class Draft:
         )
         return Plan(self.name, tuple(nodes), workers=tuple(self.workers), runs_as=self.runs_as)
 
-    def move(self, moved: Sequence[MovedHost]) -> None:
+    def move(self, moves: Sequence[MovedHost]) -> None:
         """Give these hosts their new addresses."""
-        for at, node in enumerate(self.nodes):
-            for one in (one for one in moved if one.name == node.name):
-                new = Change({one.old: one.new}).in_text
-                peers, clients = (tuple(map(new, urls)) for urls in (node.peer_urls, node.client_urls))
-                api = replace(node.api_server, bind_address=new(node.api_server.bind_address))
-                self.nodes[at] = replace(node, peer_urls=peers, client_urls=clients, api_server=api)
-                self.readdress.append(Move(one.name, one.old))
+        for index, node in enumerate(self.nodes):
+            for move in moves:
+                if move.name == node.name:
+                    self.nodes[index] = _with_new_address(node, move)
+                    self.readdress.append(Move(move.name, move.old))
 
     def note(self, key: str, text: str, who: str = "") -> None:
         """Add a comment at that key, once. ``who``: the host concerned, if others may have the same comment."""
@@ -126,6 +125,16 @@ class Draft:
         return f"{listed(who)}: {text}" if who else text
 
 
+def _with_new_address(node: Node, move: MovedHost) -> Node:
+    readdress = Change({move.old: move.new}).in_text
+    return replace(
+        node,
+        peer_urls=tuple(map(readdress, node.peer_urls)),
+        client_urls=tuple(map(readdress, node.client_urls)),
+        api_server=replace(node.api_server, bind_address=readdress(node.api_server.bind_address)),
+    )
+
+
 @dataclass(frozen=True)
 class Known:
     """A member or node that a host or a file names. ``living``: whether it answers now; None: unknown."""
@@ -141,7 +150,8 @@ class Known:
 def run_command(draft: Draft, seen: Sequence[HostFacts], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _spare(draft, seen)
-    if not spare and {s.place.host for s in seen if s.silent} & {node.host for node in draft.nodes}:
+    silent = {s.place.host for s in seen if s.silent}
+    if not spare and any(node.host in silent for node in draft.nodes):
         return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview says how to recover")
     return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
@@ -164,35 +174,36 @@ def _without(names: Sequence[str]) -> str:
 
 def members_of(seen: Sequence[HostFacts], source: Source) -> list[Known]:
     """Return every known member once: from running members; else from etcd.yaml, dead members' data, the snapshot."""
-    living = {e.member_id for s in seen for e in (*s.statuses, *s.roster.everyone)}
+    answering_ids = {status.member_id for host in seen for status in (*host.statuses, *host.roster.everyone)}
     by_id: dict[int, Known] = {}
-    for s in seen:
-        for m in s.roster.members:
-            by = f"known from {s.setup.name}'s member list"
-            by_id.setdefault(m.id, Known(m.name, m.peer_urls, m.client_urls, by, m.id in living, m.is_learner))
-    found = list(by_id.values())
-    own = [Known(s.setup.name, s.setup.peer_urls) for s in seen if s.setup.member]
-    if found and all(_held(k, found) for k in own):
-        return found
-    for known in (*own, *_remembered(seen, source)):  # the lists may lack a member that started a new cluster alone
-        if not _held(known, found):
-            found.append(known)
-    return found
+    for host in seen:
+        origin = f"known from {host.setup.name}'s member list"
+        for entry in host.roster.members:
+            answers = entry.id in answering_ids
+            member = Known(entry.name, entry.peer_urls, entry.client_urls, origin, answers, entry.is_learner)
+            by_id.setdefault(entry.id, member)
+    members = list(by_id.values())
+    configured = [Known(host.setup.name, host.setup.peer_urls) for host in seen if host.setup.member]
+    if members and all(_held(member, members) for member in configured):
+        return members
+    # The lists may lack a member that started a new cluster alone.
+    for member in (*configured, *_remembered(seen, source)):
+        if not _held(member, members):
+            members.append(member)
+    return members
 
 
 def _remembered(seen: Sequence[HostFacts], source: Source) -> Iterator[Known]:
     """Yield members that files name. Each may have been removed since, or may have joined after the others."""
-    for s in seen:
-        for w in s.roster.written:
-            yield Known(w.name, w.peer_urls, w.client_urls, f"known from the data of {s.setup.name}")
-    for w in source.members:
-        yield Known(w.name, w.peer_urls, w.client_urls, "known from the snapshot")
-    for s in seen:
-        file = etcd_file(s)
-        for name, urls in s.setup.initial_cluster.items():
-            yield Known(
-                name, urls, (), f"known from {s.setup.name}'s {file}, as of the time when {s.setup.name} joined"
-            )
+    for host in seen:
+        for member in host.roster.written:
+            yield Known(member.name, member.peer_urls, member.client_urls, f"known from the data of {host.setup.name}")
+    for member in source.members:
+        yield Known(member.name, member.peer_urls, member.client_urls, "known from the snapshot")
+    for host in seen:
+        origin = f"known from {host.setup.name}'s {etcd_file(host)}, as of the time when {host.setup.name} joined"
+        for name, urls in host.setup.initial_cluster.items():
+            yield Known(name, urls, (), origin)
 
 
 def kube_nodes(seen: Sequence[HostFacts]) -> list[kubernetes.KubeNode]:
@@ -205,50 +216,82 @@ def add_nodes(draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, It
 
     ``resolved``: the addresses of silent hosts, by host name.
     """
-    for s in seen:
-        if s.setup.member:
-            urls = s.setup.client_urls or s.setup.peer_urls
-            own = replace(s.node, name=s.setup.name, peer_urls=s.setup.peer_urls, client_urls=urls, paths=s.setup.paths)
-            draft.nodes.append(replace(own, api_server=s.setup.api_server))
+    draft.nodes += [_make_member_node(host) for host in seen if host.setup.member]
     members = members_of(seen, draft.source)
-    silent = [s for s in seen if s.silent]
-    left = [m for m in members if not _held(m, draft.nodes)]
-    others = [m for m in _remembered(seen, draft.source) if not _held(m, [*draft.nodes, *members])]
-    for s in list(silent):
-        places = {s.name, s.place.host, *resolved.get(s.name, ())}
-        match = next((m for m in [*left, *others] if m.name and places & _places(m, seen)), None)
-        worker = next((n for n in kube_nodes(seen) if places & {n.name, *n.addresses} and not n.control_plane), None)
-        if match:
-            _absent(draft, s, match, "" if match in left else f"; {UNLISTED}")
-            left = [m for m in left if m is not match]
-            silent.remove(s)
-        elif worker:
-            draft.warn("workers", f"--host {s.name}, the worker {worker.name}, did not answer: {s.silent}")
-            silent.remove(s)
-    if len(silent) == 1 and len(left) == 1 and _may_be(silent[0], left[0], resolved):
-        guess = f"; runbook assumes that this host is {left[0].name}, because no other is left: please check"
-        _absent(draft, silent[0], left[0], guess)
-        silent, left = [], []
-    for s in silent:
-        why = f"--host {s.name} is not in this plan: {s.silent}; no other host knows which member runs there"
+    hostless_members = _add_silent_hosts(draft, seen, members, resolved)
+    for member in hostless_members:
+        _stranger(draft, member)
+    _warn_of_missing_control_planes(draft, seen, hostless_members)
+    _warn_of_learners(draft, members)
+
+
+def _make_member_node(host: HostFacts) -> Node:
+    setup = host.setup
+    return replace(
+        host.node,
+        name=setup.name,
+        peer_urls=setup.peer_urls,
+        client_urls=setup.client_urls or setup.peer_urls,
+        paths=setup.paths,
+        api_server=setup.api_server,
+    )
+
+
+def _add_silent_hosts(
+    draft: Draft, seen: Sequence[HostFacts], members: Sequence[Known], resolved: Mapping[str, Iterable[str]]
+) -> list[Known]:
+    """Add the silent hosts whose members are known, and warn of the others. Return the members without a host."""
+    silent = [host for host in seen if host.silent]
+    hostless = [member for member in members if not _held(member, draft.nodes)]
+    unlisted = [member for member in _remembered(seen, draft.source) if not _held(member, [*draft.nodes, *members])]
+    for host in list(silent):
+        places = {host.name, host.place.host, *resolved.get(host.name, ())}
+        if match := _find_member_at(places, [*hostless, *unlisted], seen):
+            _absent(draft, host, match, "" if match in hostless else f"; {UNLISTED}")
+            hostless = [member for member in hostless if member is not match]
+            silent.remove(host)
+        elif worker := _find_worker_at(places, seen):
+            draft.warn("workers", f"--host {host.name}, the worker {worker.name}, did not answer: {host.silent}")
+            silent.remove(host)
+    if len(silent) == 1 and len(hostless) == 1 and _may_be(silent[0], hostless[0], resolved):
+        guess = f"; runbook assumes that this host is {hostless[0].name}, because no other is left: please check"
+        _absent(draft, silent[0], hostless[0], guess)
+        return []
+    for host in silent:
+        why = f"--host {host.name} is not in this plan: {host.silent}; no other host knows which member runs there"
         draft.warn("nodes", f"{why}. Start the host and run init again, or add it to spec.nodes")
-    for m in left:
-        _stranger(draft, m)
-    names = {plan_node.name for plan_node in draft.nodes}
-    hosts = {host_of(u) for plan_node in draft.nodes for u in plan_node.peer_urls} | {
-        plan_node.host for plan_node in draft.nodes
-    }
-    hosts |= {name for s in seen if s.setup.unit for name in s.called}
-    missing = {m.name for m in left}
+    return hostless
+
+
+def _find_member_at(places: set[str], members: Sequence[Known], seen: Sequence[HostFacts]) -> Known | None:
+    return next((member for member in members if member.name and places & _places(member, seen)), None)
+
+
+def _find_worker_at(places: set[str], seen: Sequence[HostFacts]) -> kubernetes.KubeNode | None:
+    workers = (node for node in kube_nodes(seen) if not node.control_plane)
+    return next((worker for worker in workers if places & {worker.name, *worker.addresses}), None)
+
+
+def _names_and_addresses(nodes: Sequence[Node]) -> set[str]:
+    return {place for node in nodes for place in (node.name, node.host, *map(host_of, node.peer_urls))}
+
+
+def _warn_of_missing_control_planes(draft: Draft, seen: Sequence[HostFacts], hostless_members: Sequence[Known]) -> None:
+    covered = _names_and_addresses(draft.nodes)
+    covered |= {name for host in seen if host.setup.unit for name in host.called}
+    covered |= {member.name for member in hostless_members}
     for node in kube_nodes(seen):
-        if node.control_plane and not {node.name, *node.addresses} & (names | hosts | missing):
+        if node.control_plane and covered.isdisjoint((node.name, *node.addresses)):
             ready = "Ready" if node.ready else f"not Ready ({node.why})"
             who = f"control-plane node {node.name} ({listed(node.addresses)}), {ready}"
             draft.warn("nodes", f"{who}, is not given with --host: run init again with that node too")
-    # Use the plan's names: a learner that has not started yet has no name in the cluster.
-    learners = [plan_node.name for m in members if m.learner for plan_node in draft.nodes if _held(m, [plan_node])]
-    if learners:
-        draft.warn("nodes", f"learners become voting members in a restore: {listed(learners)}")
+
+
+def _warn_of_learners(draft: Draft, members: Sequence[Known]) -> None:
+    """Use the plan's names: a learner that has not started yet has no name in the cluster."""
+    learners = [member for member in members if member.learner]
+    if names := [node.name for learner in learners for node in draft.nodes if _held(learner, [node])]:
+        draft.warn("nodes", f"learners become voting members in a restore: {listed(names)}")
 
 
 def _places(member: Known, seen: Sequence[HostFacts]) -> set[str]:
@@ -311,39 +354,60 @@ def add_workers(
 
     ``known``: whether known_hosts has a key for a name or an address.
     """
-    for s in given:
-        draft.workers.append(Worker(s.place.host, s.place.ssh))
+    for host in given:
+        draft.workers.append(Worker(host.place.host, host.place.ssh))
         draft.warn(
             "workers",
-            f"--host {s.name} is not a control plane ({no_control_plane(s)}), so this plan lists it as a worker",
+            f"--host {host.name} is not a control plane ({no_control_plane(host)}), so this plan lists it as a worker",
         )
-    lists = [("", s.registered.nodes) for s in seen] + [
-        (f"; known from {at}", one) for at, one in reversed(stored.found.items())
-    ]
-    nodes: dict[str, tuple[kubernetes.KubeNode, str]] = {}
-    for by, found in lists:  # the newest first; a control plane that registers again has lost its label
-        nodes |= {node.name: (node, by) for node in found if node.name not in nodes or node.control_plane}
-    if not nodes:
-        reasons = grouped((s.setup.name or s.name, s.registered.said) for s in seen if s.registered.said)
-        why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
-        draft.note("workers", f"unknown: no API server answered ({why})")
-        draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
-    if stored.failures and not any(node.control_plane for node, _ in nodes.values()):
+    listed_nodes = _merge_node_lists(seen, stored)
+    if not listed_nodes:
+        _note_unknown_workers(draft, seen)
+    if stored.failures and not any(node.control_plane for node, _ in listed_nodes):
         why = "; ".join(map(printable, stored.failures))
         draft.warn("workers", f"the workers could not be read from the data ({why}): add them to spec.workers")
-    mine = {plan_node.name for plan_node in draft.nodes} | {plan_node.host for plan_node in draft.nodes}
-    mine |= {host_of(u) for plan_node in draft.nodes for u in plan_node.peer_urls} | {s.hostname for s in given}
-    mine |= {s.place.host for s in given} | {
-        place for plan_node in draft.api_hosts for place in (plan_node.name, plan_node.host)
-    }
-    for node, by in nodes.values():
-        if not node.control_plane and not {node.name, *node.addresses} & mine:
-            mine |= {node.internal} - {""}  # a machine may have had another name in older data
-            places = [*([] if host_fault(node.internal) else [node.internal]), node.name]
-            host = next((p for p in places if known.get(p)), places[0])
-            strange = "" if known.get(host) else "; add its SSH host key to known_hosts"
-            draft.workers.append(Worker(host, draft.ssh))
-            draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{by}{strange}")
+
+    covered = _names_and_addresses(draft.nodes)
+    covered |= {place for host in given for place in (host.hostname, host.place.host)}
+    covered |= {place for api_host in draft.api_hosts for place in (api_host.name, api_host.host)}
+    for node, origin in listed_nodes:
+        if not node.control_plane and covered.isdisjoint((node.name, *node.addresses)):
+            if node.internal:  # a machine may have had another name in older data
+                covered.add(node.internal)
+            _add_worker(draft, node, origin, known)
+
+
+class _ListedNode(NamedTuple):
+    """``origin`` ends the comment on it; "" if an API server has listed it."""
+
+    node: kubernetes.KubeNode
+    origin: str
+
+
+def _merge_node_lists(seen: Sequence[HostFacts], stored: StoredNodes) -> list[_ListedNode]:
+    """The newest list comes first. A control plane that registers again has lost its label."""
+    lists = [("", host.registered.nodes) for host in seen]
+    lists += [(f"; known from {place}", nodes) for place, nodes in reversed(stored.found.items())]
+    by_name: dict[str, _ListedNode] = {}
+    for origin, nodes in lists:
+        additions = [node for node in nodes if node.name not in by_name or node.control_plane]
+        by_name |= {node.name: _ListedNode(node, origin) for node in additions}
+    return list(by_name.values())
+
+
+def _note_unknown_workers(draft: Draft, seen: Sequence[HostFacts]) -> None:
+    reasons = grouped((host.setup.name or host.name, host.registered.said) for host in seen if host.registered.said)
+    why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
+    draft.note("workers", f"unknown: no API server answered ({why})")
+    draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
+
+
+def _add_worker(draft: Draft, node: kubernetes.KubeNode, origin: str, has_host_key: Mapping[str, bool]) -> None:
+    places = [node.name] if host_fault(node.internal) else [node.internal, node.name]
+    address = next((place for place in places if has_host_key.get(place)), places[0])
+    key_hint = "" if has_host_key.get(address) else "; add its SSH host key to known_hosts"
+    draft.workers.append(Worker(address, draft.ssh))
+    draft.note(f"worker {address}", f"{node.name}, {node.internal or 'no InternalIP'}{origin}{key_hint}")
 
 
 def etcd_file(host: HostFacts) -> str:
@@ -364,7 +428,8 @@ start an empty cluster."""
 
 def _put_aside(draft: Draft, s: HostFacts) -> None:
     """Warn of a misplaced etcd.yaml, with the command that puts it back if that is safe."""
-    stray, place = s.setup.config.moved_to, f"{s.setup.paths.manifests}/etcd.yaml"
+    stray = s.setup.config.moved_to
+    place = f"{s.setup.paths.manifests}/etcd.yaml"
     text = f"{place} is missing; this plan has the values from {stray}"
     if s.data.lacks(s.setup.paths.data_dir):
         text += (
@@ -382,7 +447,8 @@ def _put_aside(draft: Draft, s: HostFacts) -> None:
 
 def _api_like(other: Node, node: Node) -> ApiServer:
     """Guess where a silent node's API server listens: as on the other node, but on its own address."""
-    at, own = other.api_server, host_of("".join(node.peer_urls[:1]))
+    at = other.api_server
+    own = host_of("".join(node.peer_urls[:1]))
     if not at.bind_address or is_loopback(at.bind_address):
         return at
     return replace(at, bind_address=own if parse_ip_address(own) else "")
@@ -396,37 +462,35 @@ def common_login(nodes: Sequence[Node]) -> Ssh:
 
 def common(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
-    heard = {s.setup.name: s for s in seen if s.setup.member}
+    answering = {host.setup.name: host for host in seen if host.setup.member}
+    answering_nodes = [node for node in draft.nodes if node.name in answering]
     draft.ssh = common_login(draft.nodes)
-    draft.paths = Counter(node.paths for node in draft.nodes if node.name in heard).most_common(1)[0][0]
-    like = next(node for node in draft.nodes if node.name in heard)
+    draft.paths = Counter(node.paths for node in answering_nodes).most_common(1)[0][0]
     draft.nodes = [
-        node if node.name in heard else replace(node, paths=draft.paths, api_server=_api_like(like, node))
+        node
+        if node.name in answering
+        else replace(node, paths=draft.paths, api_server=_api_like(answering_nodes[0], node))
         for node in draft.nodes
     ]
-    for s in heard.values():
-        if s.setup.runs_as.control_plane == SYSTEMD:
-            pass  # the host needs no static pods
-        elif not s.setup.kubelet_config:
-            draft.note(
-                "manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", s.setup.name
-            )
-        if not s.setup.has_etcd_manifest and not s.setup.unit:
-            _put_aside(draft, s)
-        if not (s.setup.kubeconfig or s.setup.etcd_only):
+    for host in answering.values():
+        _comment_on_paths(draft, host)
+
+
+def _comment_on_paths(draft: Draft, host: HostFacts) -> None:
+    setup = host.setup
+    needs_static_pods = setup.runs_as.control_plane != SYSTEMD
+    if needs_static_pods and not setup.kubelet_config:
+        draft.note("manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", setup.name)
+    if not setup.has_etcd_manifest and not setup.unit:
+        _put_aside(draft, host)
+    if not (setup.kubeconfig or setup.etcd_only):
+        text = "no admin.conf was found that root can read, but the checks after the restore need one"
+        draft.warn("kubeconfig", text, setup.name)
+    directories = {"dataDir": setup.member.data_dir, "walDir": setup.member.wal_dir} if setup.member else {}
+    for key, host_path in directories.items():
+        if host_path is None:
             draft.warn(
-                "kubeconfig",
-                "no admin.conf was found that root can read, but the checks after the restore need one",
-                s.setup.name,
+                key, f"etcd's {key} is not on a hostPath volume: its data is lost with the container", setup.name
             )
-        for key, inside in (
-            ("dataDir", s.setup.member.data_dir if s.setup.member else ""),
-            ("walDir", s.setup.member.wal_dir if s.setup.member else ""),
-        ):
-            if inside is None:
-                text = f"etcd's {key} is not on a hostPath volume: its data is lost with the container"
-                draft.warn(key, text, s.setup.name)
-        if s.data.lacks(s.setup.paths.data_dir):
-            draft.warn(
-                "dataDir", f"{s.setup.paths.data_dir} does not exist: there is no old data to keep", s.setup.name
-            )
+    if host.data.lacks(setup.paths.data_dir):
+        draft.warn("dataDir", f"{setup.paths.data_dir} does not exist: there is no old data to keep", setup.name)

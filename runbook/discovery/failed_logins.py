@@ -32,9 +32,11 @@ def as_user(command: str) -> NextStep:
 
 def advice(s: HostFacts) -> Advice | None:
     """Return what to do about a failed login; None if the host was read, or is silent."""
-    if not ((trouble := s.setup.trouble) and is_failed_login(trouble)):
+    trouble = s.setup.trouble
+    if not (trouble and is_failed_login(trouble)):
         return None
-    id_, says = trouble.cause.reference, printable(trouble.text)
+    id_ = trouble.cause.reference
+    says = printable(trouble.text)
     if lacks_users_keys(s):
         return Advice(id_, says, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
     if trouble.cause is Cause.LOGIN_REFUSED:
@@ -48,10 +50,7 @@ def advice(s: HostFacts) -> Advice | None:
 def refusal(seen: Sequence[HostFacts], again: str) -> Refused:
     """Return the error. ``again`` is the command that was typed."""
     headline, cause = describe_unread_hosts(s.setup.trouble for s in seen)
-    said = (
-        (s.name, printable(s.setup.trouble.text) if s.setup.trouble and s.setup.trouble.compare else s.silent)
-        for s in seen
-    )
+    said = ((s.name, _describe_failure(s)) for s in seen)
     message = "\n  ".join([f"{headline}:", *(f"{listed(words)}: {why}" for words, why in grouped(said))])
     if cause is None:
         return Refused(
@@ -66,6 +65,11 @@ def refusal(seen: Sequence[HostFacts], again: str) -> Refused:
         means += "; for this machine itself, use --local instead of --host"
     steps = _steps([s for s in seen if s.setup.trouble and s.setup.trouble.cause is cause], cause, again)
     return Refused(message, reference=cause.reference, true=NO_PLAN, means=means, next=tuple(dict.fromkeys(steps)))
+
+
+def _describe_failure(host: HostFacts) -> str:
+    trouble = host.setup.trouble
+    return printable(trouble.text) if trouble and trouble.compare else host.silent
 
 
 def _steps(seen: Sequence[HostFacts], cause: Cause, again: str) -> Iterator[NextStep]:

@@ -50,7 +50,8 @@ class Backup:
 def read(url: str, again: str, cluster: str = "") -> Backup:
     """Download the snapshot and its bundle. ``again`` is the command to type again. Raises UsageError and Refused."""
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
-    source = source.base if source and source.recovery else source
+    if source and source.recovery:
+        source = source.base
     if not (source and source.store) or source.store.url.startswith("host://"):
         raise UsageError(
             "--fresh-hosts needs --snapshot with a backup on this machine, or a URL such as s3://BUCKET/PREFIX?latest",
@@ -76,13 +77,16 @@ def read(url: str, again: str, cluster: str = "") -> Backup:
             except Refused as error:
                 return replace(backup, unread=error.message)
     except (NotBolt, *UNAVAILABLE) as error:
-        key = NextStep(f"export {age_keys.IDENTITY}=FILE", "FILE has the private key of one of the backup's recipients")
+        steps = [NextStep(again, "after fixing the problem")]
+        if isinstance(error, Locked):
+            note = "FILE has the private key of one of the backup's recipients"
+            steps.insert(0, NextStep(f"export {age_keys.IDENTITY}=FILE", note))
         raise Refused(
             f"--snapshot {url}: {getattr(error, 'message', error)}",
             reference="bundle-unavailable",
             true=NO_PLAN,
             means="a plan for new machines is made from a snapshot and its bundle",
-            next=(*[key] * isinstance(error, Locked), NextStep(again, "after fixing the problem")),
+            next=tuple(steps),
         ) from error
 
 
@@ -95,7 +99,8 @@ def _keys_for(name: str) -> Sequence[Any]:
 def draft(backup: Backup, seen: Sequence[HostFacts], source: Source, again: str) -> Draft:
     """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
     _refuse(backup, seen, again)
-    plane, made = backup.plane, Draft(source=source, name=backup.cluster)
+    plane = backup.plane
+    made = Draft(source=source, name=backup.cluster)
     for s in seen:
         address, *others = _addresses(s, plane)
         node = plane.on(replace(s.node, name=s.hostname.lower()), address)
@@ -103,25 +108,32 @@ def draft(backup: Backup, seen: Sequence[HostFacts], source: Source, again: str)
         if others:
             which = f"the host also has {listed(others)}: check that the cluster should use {address}"
             made.warn(f"node {node.name}", which, node.name)
-    made.ssh, made.paths = common_login(made.nodes), made.nodes[0].paths
-    stored = StoredNodes({"the snapshot": backup.nodes}, [backup.unread] * bool(backup.unread))
+    made.ssh = common_login(made.nodes)
+    made.paths = made.nodes[0].paths
+    stored = StoredNodes({"the snapshot": backup.nodes}, [backup.unread] if backup.unread else [])
     drafting.add_workers(made, seen, (), worker_logins.known(seen, stored), stored)
     old = [node for node in backup.nodes if node.control_plane]
     lost = list(dict.fromkeys([plane.address, *(node.internal for node in old if parse_ip_address(node.internal))]))
     made.fresh = FreshHosts(
-        *(_endpoint(made, plane, old), plane.endpoint, plane.files, tuple(node.name for node in old)),
+        _endpoint(made, plane, old),
+        plane.endpoint,
+        plane.files,
+        tuple(node.name for node in old),
         old_servers=tuple(ApiServer(address, plane.listens.secure_port).socket for address in lost),
         taint=not old or any(node.tainted for node in old),
     )
-    if stale := plane.naming(sorted({*lost} - {host_of(node.peer_urls[0]) for node in made.nodes})):
+    new_addresses = {host_of(node.peer_urls[0]) for node in made.nodes}
+    if stale := plane.naming(sorted({*lost} - new_addresses)):
         made.warn("files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones")
     if lacks := needs.lacks(plane.bundle):
         made.warn("files", f"the bundle lacks {listed(lacks)}: put that on each new machine before the run")
     if (user := plane.member.user) is not None:
         made.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
     settings.bump(made, seen)
-    made.rbac = ["clusterrole/cluster-admin"] * ("RBAC" in plane.api.urls("authorization-mode"))
-    made.secrets = [name for name in [settings.oldest_secret(backup.secrets)] if name]
+    if "RBAC" in plane.api.urls("authorization-mode"):
+        made.rbac = ["clusterrole/cluster-admin"]
+    if secret := settings.oldest_secret(backup.secrets):
+        made.secrets = [secret]
     return made
 
 
@@ -148,8 +160,9 @@ def _refuse(backup: Backup, seen: Sequence[HostFacts], again: str) -> None:
 def _addresses(s: HostFacts, plane: ControlPlane) -> list[str]:
     """Return the typed address if the host has it, and else all that it has in the cluster's family."""
     family = getattr(parse_ip_address(plane.address), "version", 0)
-    own = [one for text in s.addresses if (one := parse_ip_address(text)) and one.version == family]
-    return [str(one) for one in [one for one in own if one == parse_ip_address(s.place.host)] or own]
+    in_family = [address for address in map(parse_ip_address, s.addresses) if address and address.version == family]
+    typed = [address for address in in_family if address == parse_ip_address(s.place.host)]
+    return [str(address) for address in typed or in_family]
 
 
 def _endpoint(made: Draft, plane: ControlPlane, old: Sequence[KubeNode]) -> str:

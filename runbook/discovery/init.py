@@ -70,7 +70,8 @@ class Made:
 
 def login(given: LoginOptions) -> Ssh:
     """Return the login of the command line. Raises UsageError for a file that cannot be read."""
-    identity_file, jump = given.identity_file, given.jump or ""
+    identity_file = given.identity_file
+    jump = given.jump or ""
     for option, path in (("--identity-file", identity_file), ("--known-hosts-file", given.known_hosts_file)):
         if path and path.expanduser() != Ssh().known_hosts_file.expanduser():  # that one has alternatives
             try:
@@ -154,20 +155,44 @@ class Request:
     for_plans: surveying.ForPlans = field(default_factory=surveying.ForPlans, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
+    @property
+    def restores(self) -> bool:
+        """Whether the plan is not a backup plan."""
+        return self.kind == "restore"
+
+    @property
+    def is_for_triage(self) -> bool:
+        """Triage goes on without a usable snapshot, and asks for what only a plan needs once it writes one."""
+        return self.verb == "triage"
+
+    @property
+    def is_for_undelete(self) -> bool:
+        """An undelete stops nothing, and must not wait for a login."""
+        return self.verb == "undelete"
+
+    @property
+    def is_restore_by_init(self) -> bool:
+        """Only then are the services' fitness and the workers looked up here."""
+        return self.verb == "init" and self.restores
+
     def typed(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
         options = {
-            "--kind": self.kind if self.kind != "restore" else "",
+            "--kind": "" if self.restores else self.kind,
             "--name": self.name,
             **as_options(LoginOptions.from_ssh(self.ssh).as_plan_values()),
             "--snapshot": self.snapshot,
             "--tools": self.tools,
             "-o": str(self.out or self.plans or ""),
         }
-        words = ["runbook", self.verb, *self.arguments, *["--fresh-hosts"] * self.fresh_hosts]
-        words += ["--start-kubelet"] if self.start_kubelet else []
+        words = ["runbook", self.verb, *self.arguments]
+        if self.fresh_hosts:
+            words.append("--fresh-hosts")
+        if self.start_kubelet:
+            words.append("--start-kubelet")
         words += host_options(self.hosts)
-        words += self.protection.options() if self.protection else []
+        if self.protection:
+            words += self.protection.options()
         return f"{command(words, options)}{' --force' if self.out else ''}"
 
     def to(self, hosts: Sequence[str]) -> str:
@@ -177,7 +202,10 @@ class Request:
 
 def make(asked: Request) -> Made:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
-    return _for_fresh_hosts(asked) if asked.fresh_hosts else plan_from(asked, *ask_hosts(asked))
+    if asked.fresh_hosts:
+        return _for_fresh_hosts(asked)
+    seen, found = ask_hosts(asked)
+    return plan_from(asked, seen, found)
 
 
 def _for_fresh_hosts(asked: Request) -> Made:
@@ -191,7 +219,8 @@ def _for_fresh_hosts(asked: Request) -> Made:
     backup = fresh_hosts.read(url, asked.typed(), asked.name)
     seen, found = ask_hosts(asked)
     draft = fresh_hosts.draft(backup, seen, found, asked.typed())
-    draft.workers, draft.upload = worker_logins.configured(draft.workers, seen, asked.hosts), asked.tools
+    draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
+    draft.upload = asked.tools
     draft.name = asked.name or draft.name
     return _read_back(draft, seen, asked)
 
@@ -199,57 +228,68 @@ def _for_fresh_hosts(asked: Request) -> Made:
 def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
-    def again(url: str) -> str:
+    def retype(url: str) -> str:
         return replace(asked, snapshot=url).typed()
 
-    ssh = asked.ssh
-    typed = _places(asked.hosts, ssh, asked.to)
-    places = list(typed.values())
-    for_triage, refused = asked.verb == "triage", None
+    nodes_by_argument = _places(asked.hosts, asked.ssh, asked.to)
+    rejected_snapshot = None
     try:
-        wanted = named(asked.snapshot, again, for_triage=for_triage)
+        argument = named(asked.snapshot, retype, for_triage=asked.is_for_triage)
     except UsageError as error:
-        if not for_triage:
+        if not asked.is_for_triage:
             raise
-        wanted, refused = Named(), unusable(error)
-    plan = Plan("init", tuple(places))
+        argument = Named()
+        rejected_snapshot = unusable(error)
+    plan = Plan("init", tuple(nodes_by_argument.values()))
     enter_lab(plan)
-    places = [_ported(p) for p in places]
+    nodes = [_ported(node) for node in nodes_by_argument.values()]
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
-    local = beside(lambda: source(wanted))
-    hosts = connect([Target(plan, RunInputs(run="init"), p) for p in places], READ_ONLY_CLAIM)
-    try:
-        with host_key_prompt.allow_prompts():
-            seen = surveying.survey(hosts, places)
-        seen = surveying.added(hosts, seen, *_needed(asked, wanted))
-        if (asked.verb, asked.kind) == ("init", "restore"):
-            seen = surveying.with_fitness(hosts, seen)
-        seen = tuple(own_addresses.preferred(host, hosts, connect) for host in seen)
-    finally:
-        hosts.close()
-    refuse_twins(seen, {place.name: word for word, place in typed.items()}, asked.to)
-    answering = (replace(s.node, name=s.setup.name or s.place.name, paths=s.setup.paths) for s in seen if not s.silent)
+    reading = beside(lambda: source(argument))
+    seen = _survey_hosts(asked, plan, nodes, argument)
+    refuse_twins(seen, {node.name: word for word, node in nodes_by_argument.items()}, asked.to)
+    answering = (
+        replace(host.node, name=host.setup.name or host.place.name, paths=host.setup.paths)
+        for host in seen
+        if not host.silent
+    )
     shared_copy.take_keys_from(Plan("init", tuple(answering)))
+    if rejected_snapshot:
+        return seen, rejected_snapshot
     try:
-        return seen, refused or settled(wanted.on_its_node(local.result(), seen, again), seen, for_triage=for_triage)
+        snapshot = argument.on_its_node(reading.result(), seen, retype)
+        return seen, settled(snapshot, seen, for_triage=asked.is_for_triage)
     except (Refused, UsageError) as error:
-        if for_triage:  # the hosts may need no snapshot at all
+        if asked.is_for_triage:  # the hosts may need no snapshot at all
             return seen, unusable(error)
         if not error.next:
-            error.true, error.means = NO_PLAN, "this backup cannot be restored"
-            error.next = (NextStep(again("DIRECTORY"), "takes the newest good backup in a directory"),)
+            error.true = NO_PLAN
+            error.means = "this backup cannot be restored"
+            error.next = (NextStep(retype("DIRECTORY"), "takes the newest good backup in a directory"),)
         raise
 
 
-def _needed(asked: Request, wanted: Named) -> Iterator[Collector]:
+def _survey_hosts(asked: Request, plan: Plan, nodes: Sequence[Node], argument: Named) -> tuple[HostFacts, ...]:
+    connections = connect([Target(plan, RunInputs(run="init"), node) for node in nodes], READ_ONLY_CLAIM)
+    try:
+        with host_key_prompt.allow_prompts():
+            seen = surveying.survey(connections, nodes)
+        seen = surveying.added(connections, seen, *_needed(asked, argument))
+        if asked.is_restore_by_init:
+            seen = surveying.with_fitness(connections, seen)
+        return tuple(own_addresses.preferred(host, connections, connect) for host in seen)
+    finally:
+        connections.close()
+
+
+def _needed(asked: Request, argument: Named) -> Iterator[Collector]:
     """Triage asks for the rest once it has a restore to plan."""
-    if asked.verb != "triage":
+    if not asked.is_for_triage:
         yield from surveying.FOR_A_PLAN
-    if wanted.url or wanted.node or asked.kind != "restore":
+    if argument.url or argument.node or not asked.restores:
         yield data.AUTHORITIES
-    if wanted.node and wanted.path:
-        yield data.named_file(wanted.node, wanted.path)
-    if asked.verb != "triage":
+    if argument.node and argument.path:
+        yield data.named_file(argument.node, argument.path)
+    if not asked.is_for_triage:
         yield data.BACKUPS
 
 
@@ -265,26 +305,27 @@ def hosts_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Draf
 
 def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
-    has_workers = (asked.verb, asked.kind) == ("init", "restore")
-    stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
-    logins, again = worker_logins.known(seen, stored), partial(_with_hosts, asked, seen[0].place.ssh.user)
-    draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.kind == "restore")
+    stored = asked.node_reader.read(seen, found.url) if asked.is_restore_by_init else StoredNodes()
+    logins = worker_logins.known(seen, stored)
+    again = partial(_with_hosts, asked, seen[0].place.ssh.user)
+    draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.restores)
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
     for problem in surveying.lasting_problems(seen):
         draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
     draft.move(asked.moved)
     draft.start_kubelet = asked.start_kubelet
     if is_salvage(found.url):
-        draft.rbac, draft.secrets = [], []
+        draft.rbac = []
+        draft.secrets = []
         draft.note("rbac", "a salvage may lack any object, so none is required")
     if asked.after_a_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
-    if asked.kind != "restore":
+    if not asked.restores:
         settings.name_backup(draft, asked.name, seen, asked.out)
         return _backup(draft, seen, asked)
     settings.name_restore(draft, asked.name)
-    if asked.verb != "undelete":  # that stops nothing, and must not wait for a login
+    if not asked.is_for_undelete:
         own_addresses.write_into(draft, seen)
     _mind_snapshot(draft, found, seen)
     return _read_back(draft, seen, asked)
@@ -325,7 +366,8 @@ def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
 
 def _backup(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
-    file, again = asked.out or Path("backup.yaml"), _complete(draft, asked)
+    file = asked.out or Path("backup.yaml")
+    again = _complete(draft, asked)
     name = shlex.quote(str(file))
     text = backup_writer.render(draft, seen, __version__, datetime.now(UTC), name, asked.protection)
     try:
@@ -351,7 +393,8 @@ def _backup(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
 
 def _read_back(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
-    name, again = shlex.quote(str(asked.out or "plan.yaml")), _complete(draft, asked)
+    name = shlex.quote(str(asked.out or "plan.yaml"))
+    again = _complete(draft, asked)
     draft.store = bucket.as_configured(StoreLocation(draft.source.url.partition("?")[0]))
     text = render(draft, seen, __version__, datetime.now(UTC), name)
     try:
@@ -378,7 +421,9 @@ def _with_missing(draft: Draft, again: str, steps: Sequence[NextStep]) -> tuple[
     adds = f"adds the missing {'hosts' if draft.api_hosts else 'members'}"
     if draft.lacks_living:
         return (NextStep(again, adds), *steps)
-    return (*steps, *[NextStep(again, f"{adds}, unless they are gone for good")] * bool(draft.missing))
+    if draft.missing:
+        return (*steps, NextStep(again, f"{adds}, unless they are gone for good"))
+    return tuple(steps)
 
 
 def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str]) -> dict[str, Node]:
@@ -388,7 +433,8 @@ def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str
     """
     found: dict[str, Node] = {}
     first: dict[tuple[str, int], str] = {}
-    for word, place in [(w, _place(w, words, ssh, again)) for w in words]:
+    parsed = [(word, _place(word, words, ssh, again)) for word in words]
+    for word, place in parsed:
         if fault := check_login(place.ssh.user):
             said = f"--host {word!r}: its user {place.ssh.user!r} {fault}; write the user as in NAME@DOMAIN@HOST"
             raise _bad_host(said, word, words, again)
@@ -397,12 +443,13 @@ def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str
         key = (normalize_host(place.host), 0 if place.ssh.is_local else place.ssh.port)
         if key in first:
             raise twice(first[key], word, "both have the same address and port", words, again)
-        first[key], found[word] = word, place
+        first[key] = word
+        found[word] = place
     names = [normalize_host(p.host) for p in found.values()]
-    return {
-        word: p if names.count(normalize_host(p.host)) == 1 else replace(p, name=with_port(p.host, p.ssh.port))
-        for word, p in found.items()
-    }
+    for word, place in found.items():
+        if names.count(normalize_host(place.host)) > 1:
+            found[word] = replace(place, name=with_port(place.host, place.ssh.port))
+    return found
 
 
 def _place(word: str, words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str]) -> Node:
@@ -420,14 +467,16 @@ def _bad_host(message: str, word: str, words: Sequence[str], again: Callable[[Se
     several = [part.strip() for part in word.split(",") if part.strip()] if "," in word else []
     user = several[0].rpartition("@")[0] if several else ""
     better = [part if "@" in part or not user else f"{user}@{part}" for part in several] or ["HOST"]
-    hosts = [h for w in words for h in (better if w == word else [w])]
+    corrected: list[str] = []
+    for typed_word in words:
+        corrected += better if typed_word == word else [typed_word]
     note = "" if several else "replace HOST with the right host"
     return UsageError(
         message,
         reference="host-invalid",
         true=NOTHING,
         means="each --host names one host: [user@]HOST[:PORT]",
-        next=(NextStep(again(hosts), note),),
+        next=(NextStep(again(corrected), note),),
     )
 
 
@@ -442,6 +491,7 @@ def _resolved(seen: Sequence[HostFacts]) -> dict[str, set[str]]:
     lookups = {s.name: beside(partial(login_addresses, s.place.host, s.place.ssh)) for s in seen if s.silent}
     for name, lookup in lookups.items():
         with contextlib.suppress(TimeoutError):
-            # A name that does not resolve comes back alone.
-            found[name] = places if any(map(parse_ip_address, places := lookup.result(LOOKUP))) else set()
+            places = lookup.result(LOOKUP)
+            if any(map(parse_ip_address, places)):  # a name that does not resolve comes back alone
+                found[name] = places
     return found

@@ -53,11 +53,9 @@ def hosts_in(path: Path, group: str | None, *, etcd_first: bool = False) -> list
 
 def worker_in(words: Sequence[str], host: str) -> HostArgument | None:
     """Return the entry for a worker's name or address, if an inventory has named these hosts and has a usable one."""
-    for path in {
-        Path(word.typed_option[1])
-        for word in words
-        if isinstance(word, HostArgument) and word.typed_option[0] == OPTION
-    }:
+    typed_options = [word.typed_option for word in words if isinstance(word, HostArgument)]
+    paths = {Path(option[1]) for option in typed_options if option[0] == OPTION}
+    for path in paths:
         with contextlib.suppress(Unusable):
             inventory = _read(path.expanduser().absolute())
             for name, own in inventory.hosts.items():
@@ -78,8 +76,10 @@ def _names(inventory: Inventory, given: str | None, etcd_first: bool) -> list[st
         control_planes = hosts_of(CONTROL_PLANE) if groups else everyone
     elif given == "all":
         control_planes = everyone
-    elif given not in inventory.groups or not (control_planes := list(inventory.members(given))):
-        raise Unusable(f"it has no host in the group {given!r}; its groups are {listed(groups or ['all'])}")
+    else:
+        control_planes = inventory.members(given) if given in inventory.groups else []
+        if not control_planes:
+            raise Unusable(f"it has no host in the group {given!r}; its groups are {listed(groups or ['all'])}")
     names = list(dict.fromkeys(hosts_of(ETCD) + control_planes if etcd_first else control_planes + hosts_of(ETCD)))
     if not names:
         others = f"; name the control planes' group with {GROUP_OPTION}: {listed(groups)}" if groups else ""
@@ -109,7 +109,8 @@ def _jump(arguments: str) -> str:
     if found := _JUMP.search(arguments):
         return found[1]
     proxy = _PROXY.search(arguments)
-    match [word for word in " ".join(proxy.groups() if proxy else ()).split() if word != "-q"]:
+    words = " ".join(proxy.groups()).split() if proxy else []
+    match [word for word in words if word != "-q"]:
         case [host]:
             return host
         case ["-p", port, host] | [host, "-p", port]:
@@ -125,7 +126,8 @@ def _variables(inventory: Inventory, name: str) -> Variables:
 def _destination(variables: Variables) -> str:
     name = variables["inventory_hostname"]
     host, user, port = (_value(variables, f"ansible_ssh_{key}", f"ansible_{key}") for key in ("host", "user", "port"))
-    if fault := host_fault(host := host or name):
+    host = host or name
+    if fault := host_fault(host):
         raise Unusable(f"{name}: the address {host!r} {fault}")
     if user and (fault := check_login(user)):
         raise Unusable(f"{name}: the user {user!r} {fault}")

@@ -54,11 +54,13 @@ class Context:
 
 def hosts_in(path: Path, tell: Callable[[str], object]) -> list[str]:
     """Return the addresses, and ``tell`` where they are from. Raises UsageError."""
-    context, why = _current(path.expanduser()), "no Node has that role"
+    context = _current(path.expanduser())
+    why = "no Node has that role"
     try:
         nodes = kubernetes.nodes(_listing(context))
     except (OSError, ValueError, ParseError, http.client.HTTPException, subprocess.TimeoutExpired) as error:
-        nodes, why = (), printable(str(error))
+        nodes = ()
+        why = printable(str(error))
     places = (node.internal or node.name for node in nodes if node.control_plane)
     if hosts := [host for host in places if not (host_fault(host) or this_machine.is_loopback(host))]:
         tell(f"The Nodes at {context.host} name these control planes: {listed(hosts)}.")
@@ -87,10 +89,9 @@ def _current(path: Path) -> Context:
         with path.open("rb") as file:
             text = decoded(file.read(LARGEST), "replace")
         document = yaml.safe_load(text)
-        contexts, clusters, users = (
-            {entry["name"]: dict(entry.get(kind) or {}) for entry in document.get(f"{kind}s") or ()}
-            for kind in ("context", "cluster", "user")
-        )
+        contexts = _entries_by_name(document, "context")
+        clusters = _entries_by_name(document, "cluster")
+        users = _entries_by_name(document, "user")
         name = document.get("current-context") or (next(iter(contexts)) if len(contexts) == 1 else "")
         if name not in contexts:
             raise _unusable(path, "it has no current context; choose one with `kubectl config use-context`")
@@ -109,6 +110,10 @@ def _current(path: Path) -> Context:
         raise _unusable(path, "this is not a kubeconfig whose context names a cluster with a server") from None
 
 
+def _entries_by_name(document: Any, kind: str) -> dict[Any, dict[str, Any]]:
+    return {entry["name"]: dict(entry.get(kind) or {}) for entry in document.get(f"{kind}s") or ()}
+
+
 def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
     """Say where it is. PyYAML's own words would quote the line."""
     if not (mark := error.problem_mark):
@@ -121,12 +126,15 @@ def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
 
 def _listing(context: Context) -> str:
     """Return the Nodes as JSON. A certificate or a token needs no kubectl."""
-    cluster, user, url = context.cluster, context.user, urlsplit(context.cluster["server"])
+    cluster = context.cluster
+    user = context.user
+    url = urlsplit(context.cluster["server"])
     port = url.port or 443
     through = _proxy(context, port)
     special = (user.get("exec"), user.get("auth-provider"), cluster.get("tls-server-name"))
     # http.client knows only plain proxies, and some versions send them an IPv6 address without its brackets.
-    if any(special) or url.scheme != "https" or (through and (through.scheme != "http" or ":" in context.host)):
+    is_proxy_unsupported = through and (through.scheme != "http" or ":" in context.host)
+    if any(special) or url.scheme != "https" or is_proxy_unsupported:
         return _from_kubectl(context.file)
     token = str(user.get("token") or context.content(user, "tokenFile").decode()).strip()
     if not token.isprintable():  # http.client would quote it
@@ -154,10 +162,12 @@ def _listing(context: Context) -> str:
 def _proxy(context: Context, port: int) -> SplitResult | None:
     """The kubeconfig's own proxy has no exemptions. No error quotes the URL, which may have a password."""
     own = context.cluster.get("proxy-url")
-    if not (text := str(own or proxy.from_environment(context.host, port, os.environ))):
+    text = str(own or proxy.from_environment(context.host, port, os.environ))
+    if not text:
         return None
     with contextlib.suppress(ValueError):
-        if (url := urlsplit(text)).hostname and url.port != 0:
+        url = urlsplit(text)
+        if url.hostname and url.port != 0:
             return url
     raise ValueError(f"{'its proxy-url' if own else 'HTTPS_PROXY'} is not a valid URL")
 
@@ -165,7 +175,8 @@ def _proxy(context: Context, port: int) -> SplitResult | None:
 def _tls(context: Context) -> ssl.SSLContext:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if context.cluster.get("insecure-skip-tls-verify") is True:
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        tls.check_hostname = False
+        tls.verify_mode = ssl.CERT_NONE
     elif authority := context.content(context.cluster, "certificate-authority"):
         tls.load_verify_locations(cadata=authority.decode("ascii", "ignore"))
     else:

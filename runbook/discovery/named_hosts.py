@@ -41,10 +41,11 @@ def resolved(
         enter_lab_of(login.to_ssh().known_hosts_file)
         user = next((word.rpartition("@")[0] for word in words if "@" in word), "")
         hosts = kubeconfig.hosts_in(named.kubeconfig, tell)
-        words += _new(
-            [local_host_argument() if this_machine.is_loopback(h) else format_destination(h, user) for h in hosts],
-            words,
-        )
+        destinations = [
+            local_host_argument() if this_machine.is_loopback(host) else format_destination(host, user)
+            for host in hosts
+        ]
+        words += _new(destinations, words)
     return tuple(words)
 
 

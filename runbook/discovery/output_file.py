@@ -33,12 +33,13 @@ def may_write(out: Path | None, force: bool, again: Again) -> None:
             next=(next_,),
         )
     if not place.is_dir():
-        what = f"{place} is not a directory" if os.path.lexists(place) else f"the directory {place} does not exist"
-        made = again(Path(out.name)) if os.path.lexists(place) else f"mkdir -p {shlex.quote(str(place))}"
-        after = "writes into the current directory" if os.path.lexists(place) else "then the same command again"
-        raise UsageError(
-            f"-o {out}: {what}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(NextStep(made, after),)
-        )
+        if os.path.lexists(place):
+            fault = f"{place} is not a directory"
+            step = NextStep(again(Path(out.name)), "writes into the current directory")
+        else:
+            fault = f"the directory {place} does not exist"
+            step = NextStep(f"mkdir -p {shlex.quote(str(place))}", "then the same command again")
+        raise UsageError(f"-o {out}: {fault}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(step,))
     if os.path.lexists(out) and not force:
         raise UsageError(
             f"-o {out}: the file exists, and is not overwritten",

@@ -186,9 +186,8 @@ def _said(s: HostFacts) -> str:
     said = s.member.said if s.member else "the host stopped answering"
     how = "could not be asked" if said == NO_TOOL else "does not answer"
     etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({said})"
-    return f"{s.setup.name}; {etcd}, {s.setup.member.unit or f'image {tag}'}" + (
-        "" if s.setup.etcd_only else f"; {api}"
-    )
+    description = f"{s.setup.name}; {etcd}, {s.setup.member.unit or f'image {tag}'}"
+    return description if s.setup.etcd_only else f"{description}; {api}"
 
 
 def reaching(store: StoreLocation | None) -> dict[str, str]:
@@ -206,13 +205,7 @@ def _snapshot(
             "REPLACE this name: no --snapshot was given. Use file:///path or a path relative to this file (on your "
             "machine), host://NODE/path (on that node's disk), or a store's URL",
             *above,
-            *(
-                f"seen: host://{s.label}{b.path}, {size(b.size)}, "
-                f"{datetime.fromtimestamp(b.at, UTC):%Y-%m-%d %H:%M} UTC"
-                for s in seen
-                for b in s.backups.backups()[:3]
-                if s.setup.name
-            ),
+            *_describe_backups(seen),
         ]
     unknown = (
         "from the snapshot's metadata file"
@@ -227,6 +220,15 @@ def _snapshot(
         **({"store": reaching(store)} if reaching(store) else {}),
         **({"newerCopies": _newer_copies(source.newer_copies)} if source.newer_copies else {}),
     }
+
+
+def _describe_backups(seen: Sequence[HostFacts]) -> Iterator[str]:
+    for host in seen:
+        if not host.setup.name:
+            continue
+        for backup in host.backups.backups()[:3]:
+            written = datetime.fromtimestamp(backup.at, UTC)
+            yield f"seen: host://{host.label}{backup.path}, {size(backup.size)}, {written:%Y-%m-%d %H:%M} UTC"
 
 
 def _newer_copies(copies: Sequence[NewerCopy]) -> Commented:
@@ -250,9 +252,7 @@ def _newer_copies(copies: Sequence[NewerCopy]) -> Commented:
 def _node(draft: Draft, node: Node, seen: Sequence[HostFacts]) -> Commented:
     own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
     own["apiServer"] = _differing(node.api_server, ApiServer())
-    host = next(
-        (s for s in seen if node.name in (s.name, s.setup.name) or (s.api_only and s.place.host == node.host)), None
-    )
+    host = next((host for host in seen if _is_host_of(host, node)), None)
     value = {
         "name": node.name,
         "host": node.host,
@@ -260,6 +260,10 @@ def _node(draft: Draft, node: Node, seen: Sequence[HostFacts]) -> Commented:
         **{key: settings for key, settings in own.items() if settings},
     }
     return Commented(value, [*draft.notes(f"node {node.name}"), *_flags(host)])
+
+
+def _is_host_of(host: HostFacts, node: Node) -> bool:
+    return node.name in (host.name, host.setup.name) or (host.api_only and host.place.host == node.host)
 
 
 def _flags(host: HostFacts | None) -> Iterator[str]:

@@ -80,7 +80,8 @@ def of(
     store: StoreLocation, key: Path | None, recipients: tuple[str, ...], metrics: Path | None, beside: Path
 ) -> Protection:
     """Check the options, and fill in their defaults, ``beside`` the plan. Nothing is written. Raises UsageError."""
-    key = _absolute(key or beside / KEY) if key or not recipients else None
+    if key or not recipients:
+        key = _absolute(key or beside / KEY)
     collector = next((Path(one) for one in _COLLECTORS if os.access(one, os.W_OK)), beside / "metrics")
     made = Protection(place(store), key, recipients, _absolute(metrics or collector))
     try:

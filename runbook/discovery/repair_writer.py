@@ -28,9 +28,8 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     ``nodes_down`` names a cause for which the repair should not wait for its Nodes.
     """
     first = {name for repair in repairs if not repair.changes_hosts for name in repair.required_hosts}
-    nodes, api_hosts = (
-        sorted(part, key=lambda node: node.name not in first) for part in (draft.nodes, draft.api_hosts)
-    )
+    nodes = sorted(draft.nodes, key=lambda node: node.name not in first)
+    api_hosts = sorted(draft.api_hosts, key=lambda node: node.name not in first)
     draft = replace(draft, nodes=nodes, api_hosts=api_hosts)
     layout = {} if stacked else {"etcd": plan_writer.etcd(draft), "controlPlane": plan_writer.control_plane(draft, ())}
     spec = {
@@ -61,10 +60,13 @@ def for_undelete(asked: Request, entries: Sequence[Undelete]) -> str:
     path, mark, query = asked.snapshot.partition("?")
     of_plan = "://" not in path and path.endswith((".yaml", ".yml"))
     if copy := KeptCopy.named_by(asked.snapshot):
-        path, mark, query = str(copy.path), "", ""
+        path = str(copy.path)
+        mark = ""
+        query = ""
     seen, found = ask_hosts(replace(asked, snapshot="") if of_plan or copy else asked)
     source = with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if of_plan or copy else found.url
-    draft, answered = plan_from(asked, seen, found).draft, [one.place.host for one in seen if not one.silent]
+    draft = plan_from(asked, seen, found).draft
+    answered = [one.place.host for one in seen if not one.silent]
 
     def read(nodes: list[Node]) -> list[Node]:
         return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes

@@ -48,9 +48,8 @@ def owner(draft: Draft, seen: Sequence[HostFacts]) -> None:
 
 def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Keep the default bump, or increase it if the last known revision requires that."""
-    revisions = [e.revision for s in seen for e in (*s.statuses, *s.roster.everyone)] + [
-        s.registered.revision for s in seen if s.registered.nodes
-    ]
+    revisions = [status.revision for s in seen for status in (*s.statuses, *s.roster.everyone)]
+    revisions += [s.registered.revision for s in seen if s.registered.nodes]
     living = max(revisions, default=None)
     dead = max((s.data.revision for s in seen if s.data.revision is not None), default=None)
     last = max((r for r in (living, dead) if r is not None), default=None)
@@ -78,34 +77,47 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
 
 def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
-    heard = [s for s in seen if s.setup.member]
+    member_hosts = [host for host in seen if host.setup.member]
     for tool in ETCD_TOOLS:
-        paths = dict.fromkeys(path for s in heard if (path := s.setup.tools.get(tool, "")))
-        if len(paths) == 1 and all(s.setup.tools.get(tool, "") for s in heard):
-            draft.tools[tool] = next(iter(paths))
-        elif len(paths) > 1:
-            draft.warn(
-                "tools",
-                f"{tool} has different paths on the hosts ({listed(paths)}): link it into PATH on every host",
-            )
+        _set_tool_path(draft, tool, member_hosts)
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
-    for s in (s for s in heard if s.inventory):
-        machine, version = s.setup.architecture, version_of(etcd_version(s))
-        if older([etcd_version(s)]):
-            draft.warn("tools", etcd_versions.too_old(etcd_version(s)), s.setup.name)
+    for host in member_hosts:
+        if not host.inventory:
             continue
-        if lack := lacks(s.inventory, uploads, version, machine, has_image=not draft.runs_as.etcd_unit):
-            draft.warn("upload", str(lack), s.setup.name)
-        etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
-        if etcdutl and etcdutl.version and "etcdutl" not in uploads:
-            origin = "" if etcdutl.origin == "host" else ", from etcd's image"
-            draft.note("tools", f"etcdutl {etcdutl.version}{origin}", s.setup.name)
-            if server and etcdutl.version.split(".")[:2] != server.split(".")[:2]:
-                do = "upload tools of etcd's version (spec.tools.upload)"
-                do += ", or remove the paths in spec.tools to use those of etcd's image" * (
-                    "/" in s.setup.tools.get("etcdutl", "")
-                )
-                draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.setup.name)
+        server_version = etcd_version(host)
+        version = version_of(server_version)
+        if older([server_version]):
+            draft.warn("tools", etcd_versions.too_old(server_version), host.setup.name)
+            continue
+        has_image = not draft.runs_as.etcd_unit
+        if lack := lacks(host.inventory, uploads, version, host.setup.architecture, has_image=has_image):
+            draft.warn("upload", str(lack), host.setup.name)
+        if "etcdutl" not in uploads:
+            _comment_on_etcdutl(draft, host)
+
+
+def _set_tool_path(draft: Draft, tool: str, member_hosts: Sequence[HostFacts]) -> None:
+    host_paths = [host.setup.tools.get(tool, "") for host in member_hosts]
+    paths = dict.fromkeys(filter(None, host_paths))
+    if len(paths) == 1 and all(host_paths):
+        draft.tools[tool] = host_paths[0]
+    elif len(paths) > 1:
+        text = f"{tool} has different paths on the hosts ({listed(paths)}): link it into PATH on every host"
+        draft.warn("tools", text)
+
+
+def _comment_on_etcdutl(draft: Draft, host: HostFacts) -> None:
+    etcdutl = found(host.inventory[-1]).get("etcdutl")
+    if not (etcdutl and etcdutl.version):
+        return
+    origin = "" if etcdutl.origin == "host" else ", from etcd's image"
+    draft.note("tools", f"etcdutl {etcdutl.version}{origin}", host.setup.name)
+    server_version = etcd_version(host)
+    if server_version and etcdutl.version.split(".")[:2] != server_version.split(".")[:2]:
+        do = "upload tools of etcd's version (spec.tools.upload)"
+        if "/" in host.setup.tools.get("etcdutl", ""):
+            do += ", or remove the paths in spec.tools to use those of etcd's image"
+        draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server_version}: {do}", host.setup.name)
 
 
 def etcd_version(s: HostFacts) -> str:

@@ -90,14 +90,12 @@ class Named:
         """Return the URL for a directory or a packed file, whatever its name; "" for a plain file."""
         if self.url:
             return f"{url.rstrip('/')}?{LATEST}" if url.endswith("/") else url
-        if (
-            (stat := there.named_file.stats.get(self.path))
-            and stat.kind == "directory"
-            and not check_snapshot_url(f"{url}/")
-        ):
+        stat = there.named_file.stats.get(self.path)
+        if stat and stat.kind == "directory" and not check_snapshot_url(f"{url}/"):
             return f"{url}?{LATEST}"
         place, _, name = url.rpartition("/")
-        return store_file_url(place, name) if (odd := there.named_file.other_kind) and odd.packed in READABLE else ""
+        odd = there.named_file.other_kind
+        return store_file_url(place, name) if odd and odd.packed in READABLE else ""
 
     def _lies_there(self, there: HostFacts, name: str, seen: Sequence[HostFacts], again: Callable[[str], str]) -> None:
         """Raises UsageError if the host reports that the file does not exist; a missing answer is ignored."""
@@ -122,7 +120,8 @@ class Named:
 
     def _is_one(self, there: HostFacts, name: str, again: Callable[[str], str]) -> None:
         """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
-        if (odd := there.named_file.other_kind) is None:
+        odd = there.named_file.other_kind
+        if odd is None:
             return
         next_ = [
             NextStep(ssh_command(there.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
@@ -144,9 +143,8 @@ class Named:
 def settled(found: Source, seen: Sequence[HostFacts], *, for_triage: bool) -> Source:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
     if found.shared:  # the store was asked before the hosts had answered
-        found = stored_snapshot.looked_up(
-            found.url, seen, with_log=bool(found.store and found.store.option == "latest")
-        )
+        with_log = bool(found.store and found.store.option == "latest")
+        found = stored_snapshot.looked_up(found.url, seen, with_log=with_log)
     if for_triage and found.absent:
         return Source(damage=found.damage, store=found.store)
     is_local = found.url.startswith("file://")
@@ -185,9 +183,30 @@ def named(word: str, again: Callable[[str], str], *, for_triage: bool = False) -
 
 
 def _parsed(word: str, again: Callable[[str], str], for_triage: bool) -> Named:
-    other = NextStep(again("FILE"), "replace FILE with the right path or URL")
+    retry_step = NextStep(again("FILE"), "replace FILE with the right path or URL")
     if for_triage and (word.startswith("member://") or "until=" in word.partition("?")[2]):
-        raise _usage(word, "has member:// or until=, which triage chooses itself", "name only a snapshot", other)
+        raise _usage(word, "has member:// or until=, which triage chooses itself", "name only a snapshot", retry_step)
+    word = _normalize(word, for_triage)
+    is_data_directory = word.startswith("file://") and word.endswith("/")
+    if is_store_reference(word) or word.startswith("member://") or is_data_directory:
+        if fault := check_snapshot_url(word):
+            raise _usage(word, fault, "that URL is not allowed in a plan", retry_step)
+        on_host = re.match(r"host://([^/]+)", word)
+        return Named(node=on_host[1] if on_host else "", url=word)
+    if on_host := re.fullmatch(r"host://([^/]+)(/.*)", word):
+        if fault := check_snapshot_url(word):
+            raise _usage(word, fault, "that name is not allowed in a plan", retry_step)
+        return Named(path=on_host[2], node=on_host[1])
+    path = unquote(word.removeprefix("file://")) if word.startswith("file://") else word
+    if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", path):
+        fault = check_snapshot_url(word) or "is not a local file"
+        means = "runbook reads snapshots on this machine, on a node's disk, and in stores"
+        raise _usage(word, fault, means, retry_step)
+    return _parse_local_path(word, os.path.abspath(os.path.expanduser(path)), for_triage)
+
+
+def _normalize(word: str, for_triage: bool) -> str:
+    """Write a store, a data directory and a relative time as a plan has them."""
     word = route_through_store(with_absolute_times(word, datetime.now(UTC)), Path.cwd())
     if for_triage and word.startswith("file:///") and not os.path.isdir(f"{unquote(word[7:])}/member"):
         word = word.rstrip("/")  # the slash would make it a data directory
@@ -195,34 +214,23 @@ def _parsed(word: str, again: Callable[[str], str], for_triage: bool) -> Named:
         word = f"{word.rstrip('/')}?{LATEST}"
     place, mark, query = word.partition("?")
     if "://" not in word and ("until=" in query or os.path.isdir(f"{place}/member")):
-        word = f"{Path(place).expanduser().resolve().as_uri()}{'/' if os.path.isdir(place) else ''}{mark}{query}"
-    word = with_absolute_times(word, datetime.now(UTC))
-    if is_store_reference(word) or word.startswith("member://") or (word.startswith("file://") and word.endswith("/")):
-        if fault := check_snapshot_url(word):
-            raise _usage(word, fault, "that URL is not allowed in a plan", other)
-        on = re.match(r"host://([^/]+)", word)
-        return Named(node=on[1] if on else "", url=word)
-    if on := re.fullmatch(r"host://([^/]+)(/.*)", word):
-        if fault := check_snapshot_url(word):
-            raise _usage(word, fault, "that name is not allowed in a plan", other)
-        return Named(on[2], on[1])
-    path = unquote(word.removeprefix("file://")) if word.startswith("file://") else word
-    if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", path):
-        fault = check_snapshot_url(word) or "is not a local file"
-        raise _usage(word, fault, "runbook reads snapshots on this machine, on a node's disk, and in stores", other)
-    full = os.path.abspath(os.path.expanduser(path))
-    if os.path.isdir(full) and for_triage:  # a store without a backup, which is a risk
-        return Named(url=f"{Path(full).as_uri()}?{LATEST}")
-    if os.path.isdir(full):
-        raise _usage(
-            word, "is a directory without backups", "name a snapshot, or the directory that has it", listing(full)
-        )
-    if not os.path.isfile(full):
+        slash = "/" if os.path.isdir(place) else ""
+        word = f"{Path(place).expanduser().resolve().as_uri()}{slash}{mark}{query}"
+    return with_absolute_times(word, datetime.now(UTC))
+
+
+def _parse_local_path(word: str, path: str, for_triage: bool) -> Named:
+    if os.path.isdir(path) and for_triage:  # a store without a backup, which is a risk
+        return Named(url=f"{Path(path).as_uri()}?{LATEST}")
+    if os.path.isdir(path):
+        means = "name a snapshot, or the directory that has it"
+        raise _usage(word, "is a directory without backups", means, listing(path))
+    if not os.path.isfile(path):
         means = "there is no such file on this machine; no host was searched for it"
-        raise _usage(word, "does not exist", means, listing(os.path.dirname(full)))
-    if fault := check_snapshot_url(f"file://{quote(full)}"):
-        raise _usage(word, fault, "that name is not allowed in a plan", listing(os.path.dirname(full)))
-    return Named(full)
+        raise _usage(word, "does not exist", means, listing(os.path.dirname(path)))
+    if fault := check_snapshot_url(f"file://{quote(path)}"):
+        raise _usage(word, fault, "that name is not allowed in a plan", listing(os.path.dirname(path)))
+    return Named(path)
 
 
 def listing(folder: str) -> str:

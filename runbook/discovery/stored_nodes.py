@@ -47,7 +47,8 @@ class NodeReader:
 
         The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
         """
-        result, deadline = StoredNodes(), time.monotonic() + WAITS.stored_nodes
+        result = StoredNodes()
+        deadline = time.monotonic() + WAITS.stored_nodes
 
         def take(place: str, read: _Read) -> _Nodes:
             if place not in self._begun:
@@ -59,7 +60,8 @@ class NodeReader:
             except _TROUBLE as error:
                 result.failures.append(f"{place}: {error.message if isinstance(error, RunbookError) else error}")
             else:
-                result.found |= {place: nodes} if nodes else {}
+                if nodes:
+                    result.found[place] = nodes
                 return nodes
             return ()
 
@@ -80,10 +82,15 @@ def _of_a_cluster(nodes: _Nodes) -> bool:
 
 def _members(seen: Sequence[HostFacts]) -> Iterator[tuple[str, _Read]]:
     """Yield the members' databases, the newest first."""
-    for s in sorted(seen, key=lambda s: -max([s.data.revision or 0, *(status.revision for status in s.statuses)])):
+    for s in sorted(seen, key=_newest_revision, reverse=True):
         path = f"{s.setup.paths.data_dir}/member/snap/db"
-        if (stat := s.data.stats.get(path)) and stat.kind == "regular file":
+        stat = s.data.stats.get(path)
+        if stat and stat.kind == "regular file":
             yield f"the data of {s.setup.name}", partial(_on_host, s, etcd_prefix(seen), path)
+
+
+def _newest_revision(host: HostFacts) -> int:
+    return max([host.data.revision or 0, *(status.revision for status in host.statuses)])
 
 
 def _source(seen: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
@@ -98,7 +105,8 @@ def _source(seen: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]
         return [], [
             (f"{directory} on {s.setup.name}", partial(_on_host, s, prefix, f"{directory}/snap/db")) for s in hosts
         ]
-    source = source.base if source and source.recovery else source
+    if source and source.recovery:
+        source = source.base
     if source is None:
         return [], []
     if source.store or held_copy.named(source.source):

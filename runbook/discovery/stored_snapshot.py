@@ -70,9 +70,9 @@ def _looked_up(url: str, seen: Sequence[HostFacts], with_log: bool) -> Source:
 
     def look() -> Source:
         with store_at(reference.store_url, seen) as store:
-            return (
-                _of_file(url, store, reference) if reference.name else _of_hosts(url, store, reference, seen, with_log)
-            )
+            if reference.name:
+                return _of_file(url, store, reference)
+            return _of_hosts(url, store, reference, seen, with_log)
 
     try:
         return beside(look).result(STORE_TIMEOUT)
@@ -103,13 +103,10 @@ def _of_store(
     url: str, store: Store, reference: SnapshotReference, listed: catalogue.Catalogue, with_log: bool
 ) -> Source:
     if not listed.newest() and only_others_count(shelf := Shelf.of(store), listed):
-        backups = shelf.at_home or shelf.backups
-        newest = max((names.taken(one.entry) for one in backups if one.entry.size), default=None)
-        failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
-        unread = Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
-        return _with_missing_disks(unread, store)
+        return _describe_foreign_backups(url, store, shelf)
     good = [item.sidecar for item in listed.items if item.good and item.sidecar]
-    times = [*(one.taken for one in good), *(entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:])]
+    times = [one.taken for one in good]
+    times += [entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:]]
     state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
     if with_log and any(one.name in listed.logs for one in good):
         url = f"{reference.store_url}?latest"
@@ -128,6 +125,14 @@ def _of_store(
         if isinstance(error, NoneFits) and reference.moment and Shelf.of(store).backups:
             found = Source(url, unread=True)
     return replace(_with_missing_disks(found, store) if good else found, store=state)
+
+
+def _describe_foreign_backups(url: str, store: Store, shelf: Shelf) -> Source:
+    backups = shelf.at_home or shelf.backups
+    newest = max((names.taken(backup.entry) for backup in backups if backup.entry.size), default=None)
+    failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
+    unread = Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
+    return _with_missing_disks(unread, store)
 
 
 def _with_missing_disks(source: Source, store: Store) -> Source:
@@ -196,9 +201,9 @@ def read(source: Source, seen: Sequence[HostFacts]) -> Source:
         return made
     skipped = found.chosen.reading.skipped(found.chosen.ranking) if found.chosen else ()
     failed = next((f"{one.backup.entry.name} ({one.copy.unusable})" for one in skipped if not one.unrelated), "")
-    state = (
-        replace(source.store, newest=found.taken, failed=failed) if source.store and reference.latest else source.store
-    )
+    state = source.store
+    if state and reference.latest:
+        state = replace(state, newest=found.taken, failed=failed)
     return replace(made, sha256="", hints=(f"currently this is {found.name}",), store=state, unread=True)
 
 

@@ -38,7 +38,8 @@ Pair = tuple[str, str]
 
 
 def _inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
-    return tuple((yield {str(at): one for at, one in enumerate(etcd_tools.inventory(visit.target))}).values())
+    answers = yield {str(index): command for index, command in enumerate(etcd_tools.inventory(visit.target))}
+    return tuple(answers.values())
 
 
 FOR_A_PLAN = (
@@ -151,8 +152,10 @@ def _client_pair(visit: Visit) -> Collecting[HostSetup]:
         if not etcd.DENIED.search(answer.err):
             return own
     tried = pairs(own.paths)
-    if own.api and all(of_api := (own.api.file("etcd-certfile"), own.api.file("etcd-keyfile"))):
-        tried = list(dict.fromkeys([*tried, of_api]))
+    if own.api:
+        api_pair = (own.api.file("etcd-certfile"), own.api.file("etcd-keyfile"))
+        if all(api_pair):
+            tried = list(dict.fromkeys([*tried, api_pair]))
     files = [Credential(role=ETCD_CLIENT, path=path, key=key, ca=own.paths.etcd_ca, needed=True) for path, key in tried]
     got = yield {"tls": handshakes(visit.target, tried), "files": certificates.question(files)}
     objections = {}
@@ -167,7 +170,8 @@ def _client_pair(visit: Visit) -> Collecting[HostSetup]:
     if good == tried[0]:
         return own
     if good:
-        own = replace(own, paths=replace(own.paths, etcd_cert=good[0], etcd_key=good[1]), has_other_pair=True)
+        certificate, key = good
+        own = replace(own, paths=replace(own.paths, etcd_cert=certificate, etcd_key=key), has_other_pair=True)
     return replace(own, rejection=objections.get(tried[0]) or refused)
 
 

@@ -54,19 +54,17 @@ def judge(
     ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has;
     ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
-    made, stored, others = Draft(source=source, upload=upload, restores=restores), stored or StoredNodes(), seen
+    made = Draft(source=source, upload=upload, restores=restores)
+    stored = stored or StoredNodes()
+    others = seen
     _locked([s for s in seen if s.setup.holder and _in_outage(s)], "that run has stopped the services there")
     if api_hosts.is_external(seen) or api_hosts.lacks_one(seen, stored):
         apis = api_hosts.among(seen)
         others = [s for s in seen if s not in apis]
-        bare = [s for s in others if not (s.silent or s.setup.member)]
-        if any(s.setup.holder for s in bare):
-            _nothing(bare, ())
-        _unusable_units([s for s in seen if not s.silent])
-        if not any(s.setup.member for s in seen) and any(map(_others, bare)):
-            _refuse(others, again)
+        _require_usable_external_etcd(seen, others, again)
         api_hosts.refuse_half(seen, stored, again, restores=restores)
-        others = api_hosts.add(made, seen, resolved or {}, stored) if restores else others
+        if restores:
+            others = api_hosts.add(made, seen, resolved or {}, stored)
     _refuse(others, again)
     given = [s for s in others if not s.silent and not s.setup.member]
     for s in seen:
@@ -94,14 +92,26 @@ def judge(
     return made
 
 
+def _require_usable_external_etcd(
+    seen: Sequence[HostFacts], without_api: Sequence[HostFacts], again: api_hosts.Again
+) -> None:
+    without_services = [host for host in without_api if not (host.silent or host.setup.member)]
+    if any(host.setup.holder for host in without_services):
+        _nothing(without_services, ())
+    _unusable_units([host for host in seen if not host.silent])
+    if not any(host.setup.member for host in seen) and any(map(_others, without_services)):
+        _refuse(without_api, again)
+
+
 def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Set the supervisors, and name any other etcd beside a member. Raises Refused if the hosts differ."""
     etcds = {s.name: s.setup.member.unit for s in seen if s.setup.member}
     apis = {s.name: s.setup.api.unit for s in seen if s.setup.api}
-    unit, as_units = next(iter(etcds.values())), any(apis.values())
+    unit = next(iter(etcds.values()))
+    as_units = any(apis.values())
     if len(set(etcds.values())) > 1 or len(set(apis.values())) > 1 or (as_units and not unit):
-        found = (("etcd", etcds), ("the API server", apis))
-        ways = [(word, f"{what} is {own or 'a static pod'}") for what, each in found for word, own in each.items()]
+        ways = [(name, f"etcd is {etcd_unit or 'a static pod'}") for name, etcd_unit in etcds.items()]
+        ways += [(name, f"the API server is {api_unit or 'a static pod'}") for name, api_unit in apis.items()]
         raise Refused(
             "the hosts run their services in different ways: "
             + "; ".join(f"{listed(words)}: {way}" for words, way in grouped(ways)),
@@ -111,11 +121,13 @@ def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
             next=(Prose("check that all hosts belong to one cluster, and that none has lost a manifest"),),
         )
     made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
-    for s in (s for s in seen if s.setup.unit):
-        for other in (one for one in units.members(s.setup.units) if one.unit != unit):
-            made.note(
-                "etcd", f"{other.unit} is another etcd, such as one for events; runbook leaves it alone", s.setup.name
-            )
+    for s in seen:
+        if not s.setup.unit:
+            continue
+        for other in units.members(s.setup.units):
+            if other.unit != unit:
+                text = f"{other.unit} is another etcd, such as one for events; runbook leaves it alone"
+                made.note("etcd", text, s.setup.name)
 
 
 def _refuse(seen: Sequence[HostFacts], again: api_hosts.Again) -> None:
@@ -131,7 +143,10 @@ def _refuse(seen: Sequence[HostFacts], again: api_hosts.Again) -> None:
     _unreachable([s for s in heard if s.setup.member])
     names: dict[str, str] = {}
     for s in heard:
-        if s.setup.member and (other := names.setdefault(s.setup.name, s.name)) != s.name:
+        if not s.setup.member:
+            continue
+        other = names.setdefault(s.setup.name, s.name)
+        if other != s.name:
             raise Refused(
                 f"{other} and {s.name} are two machines, but both {etcd_file(s)} files have --name={s.setup.name}",
                 reference="member-name-twice",
@@ -155,7 +170,9 @@ def _unreadable(heard: Sequence[HostFacts]) -> None:
         elif s.setup.not_etcd:
             unclear.append((s, s.setup.not_etcd))
     if unclear:
-        edit, name = _edit(unclear[0][0]), etcd_file(unclear[0][0])
+        first_host, _ = unclear[0]
+        edit = _edit(first_host)
+        name = etcd_file(first_host)
         raise Refused(
             f"{name} is ambiguous: " + "; ".join(f"{s.name}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
@@ -169,17 +186,17 @@ def _unusable_units(heard: Sequence[HostFacts]) -> None:
     """Refuse hosts on which a unit seems to run etcd, but not in a way that runbook can stop and read."""
     urls = [url for s in heard for url in (*s.setup.etcd_servers, *chain(*s.setup.initial_cluster.values()))]
     named = {host_of(url) for url in urls}
-    suspects = [
-        s for s in heard if not (s.setup.member or s.api_only) and (s.setup.api or not named or named & s.called)
-    ]
-    found = [(s, *one) for s in suspects for one in units.obstacles(s.setup.units).items()]
+    without_member = [s for s in heard if not (s.setup.member or s.api_only)]
+    suspects = [s for s in without_member if s.setup.api or not named or named & s.called]
+    found = [(s, unit, why) for s in suspects for unit, why in units.obstacles(s.setup.units).items()]
     if found:
+        first_host, first_unit, _ = found[0]
         raise Refused(
             "etcd's systemd service cannot be used: " + "; ".join(f"{s.name}: {why}" for s, _, why in found),
             reference="etcd-unit-unusable",
             true=NO_PLAN,
             means="runbook knows etcd as the process of a systemd service, and reads its settings from the unit files",
-            next=(ssh_command(found[0][0].place, "systemctl", "cat", "--", found[0][1]),),
+            next=(ssh_command(first_host.place, "systemctl", "cat", "--", first_unit),),
         )
 
 
@@ -202,7 +219,8 @@ def _unreachable(members: Sequence[HostFacts]) -> None:
             if it and s.setup.member and any(bad(url) for url in s.setup.member.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))
     if wrong:
-        edit = _edit(wrong[0][0])
+        first_host, _ = wrong[0]
+        edit = _edit(first_host)
         raise Refused(
             "members advertise addresses that other hosts cannot reach: "
             + "; ".join(f"{s.name}: {why}" for s, why in wrong),
@@ -312,44 +330,62 @@ def _clusters(made: Draft, seen: Sequence[HostFacts]) -> None:
 
 def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
-    asked = [s for s in seen if s.setup.member]
-    members = {name for s in asked for name in s.called}
+    member_hosts = [host for host in seen if host.setup.member]
+    member_addresses = {name for host in member_hosts for name in host.called}
     if made.runs_as.etcd_unit:
-        members |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
-    for s in asked:
-        member, file = s.setup.member, etcd_file(s)
-        if member and member.unit and member.forces_new_cluster:
-            file = listed(member.place_of(FORCE).files)
-        for text in member.dangers if member else ():
-            made.warn(f"node {s.setup.name}", f"{file}: {text}; `run` refuses that", s.setup.name)
-    if not any(s.roster.members for s in asked):
-        reasons = grouped((s.setup.name, s.roster.said or (s.member and s.member.said) or "not asked") for s in asked)
-        why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
-        say = made.warn if any(s.member and s.member.said == NO_TOOL for s in asked) else made.note
-        say("nodes", f"no etcd could list the cluster's members ({why}): check that this plan has all of them")
-    listed_ = {m.name: set(m.peer_urls) for s in asked for m in s.roster.members}
-    for s in asked:
-        if s.foreign:
-            text = f"kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}, not only the host's own member"
-            if all(host_of(url) in members for url in s.foreign):
-                if not s.setup.unit:
-                    made.note(f"node {s.setup.name}", text, s.setup.name)
-            else:
-                made.warn(
-                    f"node {s.setup.name}",
-                    f"{text}; `runbook run` accepts only this cluster's members, or their load balancer",
-                    s.setup.name,
-                )
-        if (
-            listed_
-            and s.setup.name not in listed_
-            and not any(set(s.setup.peer_urls) & urls for urls in listed_.values())
-        ):
-            made.warn(f"node {s.setup.name}", UNLISTED, s.setup.name)
-        if s.setup.name in listed_ and listed_[s.setup.name] != set(s.setup.peer_urls):
-            other = listed(sorted(listed_[s.setup.name]))
-            text = f"peer URLs: the cluster has {other}, but {etcd_file(s)} has {listed(s.setup.peer_urls)}"
-            made.warn(f"node {s.setup.name}", text, s.setup.name)
+        member_addresses |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
+    for host in member_hosts:
+        _warn_of_dangerous_settings(made, host)
+    if not any(host.roster.members for host in member_hosts):
+        _comment_on_missing_member_list(made, member_hosts)
+    listed_urls = {member.name: set(member.peer_urls) for host in member_hosts for member in host.roster.members}
+    for host in member_hosts:
+        if host.foreign:
+            _comment_on_etcd_servers(made, host, member_addresses)
+        if listed_urls:
+            _compare_with_member_list(made, host, listed_urls)
+
+
+def _warn_of_dangerous_settings(made: Draft, host: HostFacts) -> None:
+    member = host.setup.member
+    if not member:
+        return
+    file = listed(member.place_of(FORCE).files) if member.unit and member.forces_new_cluster else etcd_file(host)
+    for danger in member.dangers:
+        made.warn(f"node {host.setup.name}", f"{file}: {danger}; `run` refuses that", host.setup.name)
+
+
+def _comment_on_missing_member_list(made: Draft, member_hosts: Sequence[HostFacts]) -> None:
+    reasons = grouped(
+        (host.setup.name, host.roster.said or (host.member and host.member.said) or "not asked")
+        for host in member_hosts
+    )
+    why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
+    lacks_etcdctl = any(host.member and host.member.said == NO_TOOL for host in member_hosts)
+    comment = made.warn if lacks_etcdctl else made.note
+    comment("nodes", f"no etcd could list the cluster's members ({why}): check that this plan has all of them")
+
+
+def _comment_on_etcd_servers(made: Draft, host: HostFacts, member_addresses: set[str]) -> None:
+    name = host.setup.name
+    text = f"kube-apiserver has --etcd-servers={','.join(host.setup.etcd_servers)}, not only the host's own member"
+    if not all(host_of(url) in member_addresses for url in host.foreign):
+        text += "; `runbook run` accepts only this cluster's members, or their load balancer"
+        made.warn(f"node {name}", text, name)
+    elif not host.setup.unit:
+        made.note(f"node {name}", text, name)
+
+
+def _compare_with_member_list(made: Draft, host: HostFacts, listed_urls: Mapping[str, set[str]]) -> None:
+    name = host.setup.name
+    peer_urls = set(host.setup.peer_urls)
+    if name not in listed_urls:
+        if not any(peer_urls & urls for urls in listed_urls.values()):
+            made.warn(f"node {name}", UNLISTED, name)
+    elif listed_urls[name] != peer_urls:
+        in_cluster = listed(sorted(listed_urls[name]))
+        text = f"peer URLs: the cluster has {in_cluster}, but {etcd_file(host)} has {listed(host.setup.peer_urls)}"
+        made.warn(f"node {name}", text, name)
 
 
 def _name(made: Draft, seen: Sequence[HostFacts]) -> None:

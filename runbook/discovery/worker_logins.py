@@ -30,7 +30,8 @@ def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
     first = _hop(seen[0].place.host, seen[0].place.ssh) if seen and workers else None
     if first is None:
         return {}
-    ssh, found = seen[0].place.ssh, {}
+    ssh = seen[0].place.ssh
+    found = {}
     for number, (name, internal) in enumerate(workers):
         hops = {place: _hop(place, ssh) if number < MOST else None for place in (name, internal) if place}
         for place, hop in hops.items():
@@ -43,7 +44,8 @@ def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
 
 def configured(workers: Sequence[Worker], seen: Sequence[HostFacts], typed: Sequence[str]) -> list[Worker]:
     """Give the workers their own configured user and port. They have the control planes' otherwise."""
-    named, keep_user = {s.place.host for s in seen}, any("@" in word for word in typed)
+    named = {s.place.host for s in seen}
+    keep_user = any("@" in word for word in typed)
 
     def own(worker: Worker) -> Worker:
         if word := worker_in(typed, worker.host):
