@@ -113,7 +113,9 @@ def _private_files() -> Iterator[None]:
 
 def _furnish(cluster: Cluster, folder: Path, here: machine.Machine) -> None:
     """Write the hosts' files, and the desk's keys for etcd and the API."""
-    pki, home, tools = ClusterPki(), cluster.desk.home, cluster.programs
+    pki = ClusterPki()
+    home = cluster.desk.home
+    tools = cluster.programs
     stand_ins.write_library(folder / "lib")
     if here.user is not None:  # who may not be able to enter root's cache
         tools = {name: Path(shutil.copy(path, folder / name)) for name, path in tools.items()}
@@ -130,11 +132,14 @@ def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, ob
 
     That runs as the hosts' user if the user can reach runbook's own Python. If not, only its commands do.
     """
-    server_user, command_user = None, user
+    server_user = None
+    command_user = user
     if user is not None and machine.works_as(user, [sys.executable, "-c", f"import {SSH_SERVER}"]):
-        server_user, command_user = user, None
+        server_user = user
+        command_user = None
     private, public = new_key("demo")
-    settings, known = [], b""
+    settings = []
+    known = b""
     for host in cluster.hosts:
         host_key, shown = new_key(host.name)
         known += f"[{host.ip}]:{host.ports[SSH]} ".encode() + shown.strip() + b"\n"
@@ -151,7 +156,8 @@ def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, ob
 
 def _settle(cluster: Cluster, top: Path) -> None:
     """Wait until the hosts serve, then write a new cluster's objects."""
-    home, limit = cluster.desk.home, time.monotonic() + BOOT
+    home = cluster.desk.home
+    limit = time.monotonic() + BOOT
     api = Api(str(home / "admin.conf"), timeout=30)
     tls = client_context(str(home / "etcd-ca.crt"), str(home / "etcd.pem"), str(home / "etcd.pem"))
     etcd = Client(cluster.hosts[0].url(CLIENTS), tls, 30)
@@ -180,4 +186,5 @@ def _serves(everyone: Sequence[PlainHost], etcd: Client, api: Api) -> bool:
         nodes = [client.request("GET", "/api/v1/nodes")[1].get("items", []) for client in api.clients]
     except OSError:
         return False
-    return all(len(seen) == len(everyone) for seen in nodes) and all(answers(h.ip, h.ports[SSH]) for h in everyone)
+    are_all_registered = all(len(listing) == len(everyone) for listing in nodes)
+    return are_all_registered and all(answers(host.ip, host.ports[SSH]) for host in everyone)

@@ -47,7 +47,8 @@ class Desk:
     """Runs commands in ``home``. They inherit the descriptors in ``held``."""
 
     def __init__(self, home: Path, held: Sequence[int] = ()) -> None:
-        self.home, self._held = home, held
+        self.home = home
+        self._held = held
         (home / ".ssh").mkdir()
         (home / ".ssh/config").write_text(SSH_CONFIG)
         self._env = python_environment() | {"USER": "demo"} | dict.fromkeys(("HOME", "TMPDIR", "PATH"), str(home))

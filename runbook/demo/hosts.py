@@ -25,7 +25,11 @@ from runbook.lab.pki import ClusterPki
 from runbook.lab.toolchain import ETCD
 
 COUNT = 3
-SSH, CLIENTS, PEERS, METRICS, API = 22, 2379, 2380, 2381, 6443
+SSH = 22
+CLIENTS = 2379
+PEERS = 2380
+METRICS = 2381
+API = 6443
 OWN_PORTS = (CLIENTS, PEERS, METRICS, API, 10257, 10259)
 BLOCKS = range(20000, 30000, 20)
 """The first of each twenty ports that a demo may take. They are below those of NodePorts and of clients."""
@@ -84,7 +88,8 @@ def reserved(top: Path) -> Iterator[list[PlainHost]]:
                 continue
             hosts = []
             for index in range(COUNT):
-                name, ip = f"m{index + 1}", f"{network}.{10 + index}"
+                name = f"m{index + 1}"
+                ip = f"{network}.{10 + index}"
                 ports = {SSH: ssh} | {usual: free.pop(0) for usual in OWN_PORTS}
                 if _is_free(ip, METRICS):  # the engine watches this port to start the next member sooner
                     ports[METRICS] = METRICS

@@ -58,7 +58,8 @@ def examine() -> Machine:
     _require_programs()
     if os.path.lexists(HOST_LOCK_PATH):
         raise Missing(f"a real run has locked this machine ({HOST_LOCK_PATH}). Run the demo on another machine.")
-    parent, python = _parent(), os.path.realpath(sys.executable)
+    parent = _parent()
+    python = os.path.realpath(sys.executable)
     if os.geteuid() != 0:
         return Machine(parent, python, None)
     # Root must still be able to end the other user's processes, and to remove their files.
@@ -114,5 +115,6 @@ def _signs_of_a_node() -> Iterator[str]:
     yield from filter(os.path.lexists, OF_A_NODE)
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if (name := (process / "comm").read_bytes().strip()) in (b"kubelet", b"etcd"):
+            name = (process / "comm").read_bytes().strip()
+            if name in (b"kubelet", b"etcd"):
                 yield f"a running {name.decode()}"

@@ -11,7 +11,8 @@ from typing import TextIO
 
 from runbook.base.text import clipped
 
-WIDTH, WIDEST = 80, 120
+WIDTH = 80
+WIDEST = 120
 
 
 class Narrator:

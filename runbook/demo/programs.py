@@ -73,7 +73,8 @@ def provide(spare: Path) -> dict[str, Path]:
 def _usable_cache() -> Path | None:
     """Return the cache if it can hold programs. A container's user often has no home."""
     try:
-        with locked(cache := cache_dir()):
+        cache = cache_dir()
+        with locked(cache):
             return None if os.statvfs(cache).f_flag & getattr(os, "ST_NOEXEC", 0) else cache
     except (Missing, RuntimeError):
         return None

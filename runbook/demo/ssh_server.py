@@ -102,7 +102,8 @@ def _serve(settings: Settings) -> None:
 def main(file: str) -> None:
     """Serve until killed."""
     logging.getLogger("paramiko").addHandler(logging.NullHandler())
-    for thread in [_in_thread(_serve, Settings(**one)) for one in json.loads(Path(file).read_text())]:
+    threads = [_in_thread(_serve, Settings(**values)) for values in json.loads(Path(file).read_text())]
+    for thread in threads:
         thread.join()
 
 

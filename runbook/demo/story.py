@@ -87,11 +87,14 @@ class Story:
     """Types the commands, and asks etcd what they did."""
 
     def __init__(self, cluster: Cluster, narrator: Narrator) -> None:
-        self._cluster, self._desk, self._narrator = cluster, cluster.desk, narrator
+        self._cluster = cluster
+        self._desk = cluster.desk
+        self._narrator = narrator
 
     def tell(self) -> list[Proof]:
         """Return the members' answers after the resume and after the rollback. Raises Failed."""
-        narrator, first = self._narrator, self._cluster.hosts[0]
+        narrator = self._narrator
+        first = self._cluster.hosts[0]
         self._take_snapshot()
         saved = self.content(first)
         narrator.heading("2. The accident, and one write after it")
@@ -138,7 +141,8 @@ class Story:
         self._cluster.kubectl(*words)
 
     def _take_snapshot(self) -> None:
-        cluster, narrator = self._cluster, self._narrator
+        cluster = self._cluster
+        narrator = self._narrator
         narrator.say(
             f"The three hosts are plain processes on this machine's loopback. etcd {cluster.etcd_version}, its tools, "
             "SSH and runbook are real. The kubelet, systemd, the container runtime, the API server and the "
@@ -149,7 +153,8 @@ class Story:
         open_shop(cluster)
 
     def _show_plan(self) -> None:
-        narrator, text = self._narrator, plan_text(self._cluster.hosts)
+        narrator = self._narrator
+        text = plan_text(self._cluster.hosts)
         (self._desk.home / "plan.yaml").write_text(text)
         narrator.heading("3. The plan. With kubeadm's defaults, a node needs only its first three lines")
         narrator.types("cat", "plan.yaml")

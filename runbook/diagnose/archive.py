@@ -29,7 +29,8 @@ class Archive:
     """
 
     def __init__(self, path: Path, name: str) -> None:
-        self.path, self.name = path, name
+        self.path = path
+        self.name = name
         self.count = 0
         self._part = path.parent / f".{path.name}.{secrets.token_hex(4)}.part"
         self._when = int(time.time())
@@ -58,7 +59,9 @@ class Archive:
         """Add a text file and return its size in bytes. Raises RunbookError if the disk is full."""
         data = text.encode("utf-8", "replace")
         info = tarfile.TarInfo(f"{self.name}/{place}")
-        info.size, info.mode, info.mtime = len(data), 0o600, self._when
+        info.size = len(data)
+        info.mode = 0o600
+        info.mtime = self._when
         try:
             self._tar.addfile(info, io.BytesIO(data))
         except OSError as error:

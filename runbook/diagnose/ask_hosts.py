@@ -86,15 +86,19 @@ def _host(
     """Ask one host its questions, a few per round trip."""
     try:
         why = ""
-        left, heard, silences = list(topics), False, 0
+        left = list(topics)
+        heard = False
+        silences = 0
         while left and not stop.is_set():
             batch = _batch(left)
-            for topic, result in zip(batch, hosts.ask({name: [t.command for t in batch]})[name], strict=True):
+            results = hosts.ask({name: [topic.command for topic in batch]})[name]
+            for topic, result in zip(batch, results, strict=True):
                 refused = not heard and not result.ok and not result.out.strip()  # no output: no shell, or no sudo
                 arrived.put(Answer(name, topic, Result(None, err=result.tail()) if refused else result))
                 left.remove(topic)
                 if not result.unknown and not refused:
-                    heard, silences = True, 0
+                    heard = True
+                    silences = 0
                     continue
                 silences += 1
                 if not heard or silences > 1:
@@ -110,7 +114,8 @@ def _host(
 
 def _batch(topics: Sequence[Topic]) -> list[Topic]:
     """Return as many topics as fit into one round trip, at least one."""
-    batch, seconds = [topics[0]], topics[0].command.timeout
+    batch = [topics[0]]
+    seconds = topics[0].command.timeout
     for topic in topics[1:]:
         seconds += topic.command.timeout
         if seconds > BATCH:

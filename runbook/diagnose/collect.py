@@ -124,13 +124,15 @@ def _take(heard: Told, subject: Subject, archive: Archive, contents: Contents, s
             archive.add(f"hosts/{_safe(heard.host)}/no-answer.txt", masked(heard.why)[0] + "\n")
         say(f"{heard.host}: {plural(len(mine), 'answer')}" if not heard.why else of(heard.host, heard.why))
         return
-    topic, result = heard.topic, heard.result
+    topic = heard.topic
+    result = heard.result
     entry = Entry(f"hosts/{_safe(heard.host)}/{topic.name}.txt", heard.host, topic.about, topic.shown)
     contents.entries.append(entry)
     if result.unknown:
         entry.why = masked(result.tail(1))[0] or "no answer"
         return
-    entry.exit_code, entry.seconds = result.code, round(result.seconds, 3)
+    entry.exit_code = result.code
+    entry.seconds = round(result.seconds, 3)
     entry.cut = f"\n{CUT}" in result.out
     text = result.out.strip("\n") + "\n"
     if result.err.strip():
@@ -220,17 +222,14 @@ def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -
         for target in heard
     ]
     facts = collect(hosts, visits, collectors())
-    cluster, plan = cluster_of(facts, analyze(facts, analyzers()).problems), targets[0].plan
+    cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
+    plan = targets[0].plan
+    silent_members = [Member(node, why=silent[node.name]) for node in plan.members if node.name in silent]
+    silent_clients = [Member(node, why=silent[node.name]) for node in plan.api_only_hosts if node.name in silent]
     cluster = replace(
         cluster,
-        members=(
-            *cluster.members,
-            *(Member(node, why=silent[node.name]) for node in plan.members if node.name in silent),
-        ),
-        clients=(
-            *cluster.clients,
-            *(Member(node, why=silent[node.name]) for node in plan.api_only_hosts if node.name in silent),
-        ),
+        members=(*cluster.members, *silent_members),
+        clients=(*cluster.clients, *silent_clients),
         voters=len(plan.members),
     )
     gap = NotChecked("data", "", "the members' data, which `diagnose` reads only with --host")

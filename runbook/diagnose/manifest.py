@@ -96,9 +96,8 @@ class Contents:
 
     def readme(self) -> str:
         """Return README.txt."""
-        return (
-            "\n".join([*self._head(), *_reading(self.plan), *self._missing(), *self._masked(), *self._files()]) + "\n"
-        )
+        lines = [*self._head(), *_reading(self.plan), *self._missing(), *self._masked(), *self._files()]
+        return "\n".join(lines) + "\n"
 
     def _head(self) -> list[str]:
         cluster = [f"{key + ':':18}{value}" for key, value in _cluster(self.plan).items()]
@@ -136,12 +135,13 @@ class Contents:
     def _files(self) -> list[str]:
         rows = []
         for e in self.entries:
-            marks = [size(e.bytes) if e.bytes else "", "cut" if e.cut else ""]
-            marks += [
+            marks = [
+                size(e.bytes) if e.bytes else "",
+                "cut" if e.cut else "",
                 f"exit code {e.exit_code}" if e.exit_code else "",
                 f"MISSING: {printable(e.why)}" if e.why else "",
             ]
-            rows.append(f"  {e.file}: {e.about} ({', '.join(m for m in marks if m)})")
+            rows.append(f"  {e.file}: {e.about} ({', '.join(filter(None, marks))})")
         return ["ALL FILES", *rows]
 
     def summary(self, path: str, octets: int) -> str:

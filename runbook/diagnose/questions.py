@@ -42,17 +42,23 @@ class Topic:
 
 def topics(target: Target) -> tuple[Topic, ...]:
     """Return all questions to one host; the first shows whether it answers at all."""
-    pods = target.plan.pod_services(target.host) if isinstance(target.host, Node) else ()
-    return (
-        *_host(target),
-        *(_node(target) if isinstance(target.host, Node) else ()),
-        *_runtime(),
-        *([_log(target, "etcd-log", ETCD)] if ETCD in pods else ()),
-        *([_log(target, "apiserver-log", API_SERVER)] if API_SERVER in pods else ()),
-        *(_units(target) if isinstance(target.host, Node) else ()),
-        *(_cluster(target) if target.runs_service(ETCD) else ()),
-        *([_kubernetes(target)] if target.runs_service(API_SERVER) else ()),
-    )
+    is_node = isinstance(target.host, Node)
+    pods = target.plan.pod_services(target.node) if is_node else ()
+    chosen = list(_host(target))
+    if is_node:
+        chosen += _node(target)
+    chosen += _runtime()
+    if ETCD in pods:
+        chosen.append(_log(target, "etcd-log", ETCD))
+    if API_SERVER in pods:
+        chosen.append(_log(target, "apiserver-log", API_SERVER))
+    if is_node:
+        chosen += _units(target)
+    if target.runs_service(ETCD):
+        chosen += _cluster(target)
+    if target.runs_service(API_SERVER):
+        chosen.append(_kubernetes(target))
+    return tuple(chosen)
 
 
 def _topic(
@@ -71,11 +77,8 @@ def _run(target: Target) -> str:
 def _host(target: Target) -> Sequence[Topic]:
     restore = (target.host.paths.workspace, HOST_LOCK_PATH, _run(target))
     dirs: tuple[str, ...] = (target.node.paths.data_dir, target.node.paths.wal_dir) if target.runs_service(ETCD) else ()
-    dirs += (
-        (data_directories.restored_data_dir(target),)
-        if dirs and target.plan.uses_new_directory and _run(target)
-        else ()
-    )
+    if dirs and target.plan.uses_new_directory and _run(target):
+        dirs += (data_directories.restored_data_dir(target),)
     tools = ("kubelet", "kubeadm", "kubectl", "crictl", "containerd", "crio")
     mine = (staged(target, "etcdctl"), staged(target, "etcdutl")) if target.runs_service(ETCD) else ()
     run = f"the run {_run(target)}" if _run(target) else "the newest runs"
@@ -108,10 +111,11 @@ def _host(target: Target) -> Sequence[Topic]:
 
 
 def _node(target: Target) -> Sequence[Topic]:
-    paths, pki = target.node.paths, "/etc/kubernetes/pki"
+    paths = target.node.paths
+    pki = "/etc/kubernetes/pki"
     copies = f"{target.run_dir}/manifests" if _run(target) else ""
     certificates = (paths.etcd_ca, paths.etcd_cert, f"{pki}/ca.crt", f"{pki}/apiserver.crt")
-    directories = (paths.manifests, *([copies] if copies else []))
+    directories = [paths.manifests, copies] if copies else [paths.manifests]
     providers = (paths.manifests, copies)
     about = "kinds and names of the encryption providers, never their keys"
     return (
@@ -151,7 +155,8 @@ def _runtime() -> Sequence[Topic]:
 
 
 def _cluster(target: Target) -> Sequence[Topic]:
-    own, all_ = target.node.client_urls, [url for node in target.plan.members for url in node.client_urls]
+    own = target.node.client_urls
+    all_ = [url for node in target.plan.members for url in node.client_urls]
     who = "members of the etcd cluster, according to this host's etcd"
     return (
         _etcd(
@@ -198,14 +203,22 @@ def _log(target: Target, name: str, of: str) -> Topic:
 
 def _etcd(target: Target, name: str, about: str, urls: Sequence[str], *args: str) -> Topic:
     """Ask etcd at the planned URLs. ``--cluster`` asks the members for their list, which needs a quorum."""
-    paths, limit = target.node.paths, max(1000, min(3000, int((ANSWER + 2) * 1000 / max(1, len(urls)))))
+    paths = target.node.paths
+    milliseconds_per_url = int((ANSWER + 2) * 1000 / max(1, len(urls)))
+    limit = max(1000, min(3000, milliseconds_per_url))
     flags = (
-        *(f"--endpoints={','.join(urls)}", f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}"),
-        *(f"--key={paths.etcd_key}", f"--dial-timeout={min(2000, limit)}ms", f"--command-timeout={limit}ms"),
+        f"--endpoints={','.join(urls)}",
+        f"--cacert={paths.etcd_ca}",
+        f"--cert={paths.etcd_cert}",
+        f"--key={paths.etcd_key}",
+        f"--dial-timeout={min(2000, limit)}ms",
+        f"--command-timeout={limit}ms",
     )
     words = (f"{directory(target)}/etcdctl", target.plan.tools.etcdctl, paths.manifests, *flags, *args)
-    text, commands = scripts.ETCDCTL, 1
+    text = scripts.ETCDCTL
+    commands = 1
     if args[:2] == ("member", "list") and target.node.peer_urls:
-        text, commands = scripts.MEMBERS, 2
+        text = scripts.MEMBERS
+        commands = 2
         words = (target.node.peer_urls[0], paths.etcd_ca, paths.etcd_cert, paths.etcd_key, *words)
     return _topic(name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, each=ANSWER + 3, commands=commands)

@@ -67,7 +67,9 @@ class Piece:
 
 def find(what: str | None) -> Subject:
     """Find the named plan or run, or choose a run. Raises UsageError, or PlanErrors for an invalid plan."""
-    return _of_plan(Path(what)) if what and is_plan_file(what) else _of_run(run_selection.select_run(what, "diagnose"))
+    if what and is_plan_file(what):
+        return _of_plan(Path(what))
+    return _of_run(run_selection.select_run(what, "diagnose"))
 
 
 def of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
@@ -75,7 +77,8 @@ def of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
     places = [host.place for host in facts.hosts]
     services = (one for host in facts.hosts if host.services for one in host.services.services)
     units = {one.name: one.origin for one in services if one.is_unit}
-    of_etcd, of_api = (SYSTEMD if name in units else STATIC_POD for name in (ETCD, API_SERVER))
+    of_etcd = SYSTEMD if ETCD in units else STATIC_POD
+    of_api = SYSTEMD if API_SERVER in units else STATIC_POD
     plan = Plan(
         "cluster",
         tuple(place for place in places if isinstance(place, Node)),
@@ -92,7 +95,8 @@ def _of_plan(file: Path) -> Subject:
     subject = Subject(plan.name, plan)
     if mine:
         chosen = next((k for k in mine if k.is_unfinished), mine[0])
-        subject.run, subject.history = chosen.run, chosen.history
+        subject.run = chosen.run
+        subject.history = chosen.history
         subject.inputs = RunInputs(chosen.run.id)
         others = [k.run.id for k in mine if k is not chosen]
         if others:
@@ -138,7 +142,8 @@ def pieces(subject: Subject) -> Iterator[Piece]:
     run = subject.run
     if run is None:
         return
-    plan, engine = subject.plan, run.find_engine_process()
+    plan = subject.plan
+    engine = run.find_engine_process()
     yield _derived(
         subject,
         "run/report.md",

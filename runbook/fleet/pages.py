@@ -29,15 +29,16 @@ class Page:
     @property
     def head(self) -> list[str]:
         """The headings of the columns that are not empty."""
-        return [name for first in self.rows[:1] for name in first if any(row[name] for row in self.rows)]
+        if not self.rows:
+            return []
+        return [name for name in self.rows[0] if any(row[name] for row in self.rows)]
 
     def text(self) -> str:
         """Return the table with the summary below, where a terminal still shows it after 500 rows."""
         head = self.head
-        cells = [
-            [name.upper() for name in head],
-            *([printable(row[name]) or "-" for name in head] for row in self.rows),
-        ]
+        cells = [[name.upper() for name in head]]
+        for row in self.rows:
+            cells.append([printable(row[name]) or "-" for name in head])
         return "\n".join([*columns(cells), "", self.title, *map(printable, self.notes)]).lstrip()
 
     def html(self) -> str:
@@ -73,7 +74,8 @@ def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
 
 def of_report(report: Json) -> Page:
     """Return the page of `fleet report`. A report without any cluster is not good."""
-    rows, proven = [_row(one) for one in report["clusters"]], report["counts"]["proven"]
+    rows = [_row(one) for one in report["clusters"]]
+    proven = report["counts"]["proven"]
     others = ", ".join(f"{count} {state}" for state, count in report["counts"].items() if count and state != "proven")
     notes = [f"Not proven: {others}."] if others else []
     if not report["signatures_checked"]:

@@ -34,7 +34,8 @@ def selected(inventory: Inventory, labels: Sequence[str], index: int | None) -> 
     if index is not None and not 0 <= index < len(clusters):
         said = f"--index: found {index}; allowed for {inventory.file}: 0 to {len(clusters) - 1}"
         raise UsageError(said, reference="fleet-no-cluster")
-    kept = tuple(one for one in clusters if index in (None, one.index) and set(labels) <= set(pages.pairs(one.labels)))
+    with_index = [cluster for cluster in clusters if index in (None, cluster.index)]
+    kept = tuple(cluster for cluster in with_index if set(labels) <= set(pages.pairs(cluster.labels)))
     if not kept:
         said = f"--selector: no cluster matches {' and '.join(labels)}; allowed: KEY=VALUE from {inventory.file}"
         raise UsageError(said, reference="fleet-no-cluster")
@@ -43,7 +44,8 @@ def selected(inventory: Inventory, labels: Sequence[str], index: int | None) -> 
 
 def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None]) -> list[Json]:
     """Do ``verb``, drill or verify, for ``jobs`` clusters at a time. Return the results in the inventory's order."""
-    stop, pool = threading.Event(), ThreadPoolExecutor(jobs)
+    stop = threading.Event()
+    pool = ThreadPoolExecutor(jobs)
 
     def one(cluster: FleetCluster) -> Json:
         try:
@@ -88,7 +90,8 @@ def _in_a_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event)
 
 def failure(results: Sequence[Json]) -> RunbookError | None:
     """Return the error with the lowest exit code. So 8, "retry", never hides a bad backup."""
-    if not (bad := [one for one in results if one["exit_code"]]):
+    bad = [one for one in results if one["exit_code"]]
+    if not bad:
         return None
     worst = min(bad, key=lambda one: one["exit_code"])
     count = f"{len(bad)} of {len(results)} clusters did not pass; " if len(results) > 1 else ""

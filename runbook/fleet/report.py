@@ -32,7 +32,8 @@ READERS = 16
 
 def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
     """Judge the inventory's clusters, or else all in the store. ``overdue`` is in seconds. Raises Unavailable."""
-    now, policy = datetime.now(UTC), Policy(signers)
+    now = datetime.now(UTC)
+    policy = Policy(signers)
     listed = {one.drill.name: one for one in inventory.clusters} if inventory else {}
 
     def row(cluster: str) -> Json:
@@ -73,8 +74,12 @@ def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | N
 
 def _statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
     """Return each cluster's file names, the newest first, and the names that no drill has given."""
-    found, ignored, names = [], [], defaultdict(list)
-    for entry in (entry for entry in store.entries() if entry.name.endswith(SUFFIX)):
+    found = []
+    ignored = []
+    names = defaultdict(list)
+    for entry in store.entries():
+        if not entry.name.endswith(SUFFIX):
+            continue
         if match := NAME.fullmatch(entry.name):
             found.append((match["time"], entry.at, match["cluster"], entry.name))
         else:
@@ -116,6 +121,12 @@ def _trend(store: Store, names: Sequence[str], policy: Policy, last: Json) -> Js
     for name in (*reversed(week), *older[len(week) :]):
         one = stored(store, name, policy).document()
         if one["proven"] and one["level"] == last["level"]:  # the recovery times of two levels are not comparable
-            change = {key: None if None in (last[key], one[key]) else round(last[key] - one[key], 3) for key in FIGURES}
+            change = {key: _difference(last[key], one[key]) for key in FIGURES}
             return {"since": one["finished"], **change}
     return None
+
+
+def _difference(later: float | None, earlier: float | None) -> float | None:
+    if later is None or earlier is None:
+        return None
+    return round(later - earlier, 3)

@@ -23,8 +23,11 @@ def render(inventory: Inventory, verb: str) -> str:
     """Return the manifests for ``verb``, drill or verify. Raises UsageError with all faults."""
     if faults := list(_faults(inventory, verb)):
         raise UsageError("\n".join(f"{inventory.file}: {fault}" for fault in faults), reference="schedule-invalid")
-    schedule, count = inventory.schedule, len(inventory.clusters)
-    stores = [one.drill.store for one in inventory.clusters] + ([inventory.evidence] if verb == "drill" else [])
+    schedule = inventory.schedule
+    count = len(inventory.clusters)
+    stores = [one.drill.store for one in inventory.clusters]
+    if verb == "drill":
+        stores.append(inventory.evidence)
     name = f"{verb}-{inventory.name}"  # short: with the Job's time and the index, it must fit into a host name
     values = asdict(schedule) | {
         "version": __version__,
@@ -60,11 +63,13 @@ def _faults(inventory: Inventory, verb: str) -> Iterator[str]:
         for fault in _of_cluster(cluster.drill, verb, inventory.schedule.keys):
             names.setdefault(fault, []).append(cluster.drill.name)
     for fault, (first, *others) in names.items():
-        yield f"{fault} (for {first}{f' and {len(others)} more' if others else ''})"
+        more = f" and {len(others)} more" if others else ""
+        yield f"{fault} (for {first}{more})"
 
 
 def _of_cluster(drill: Drill, verb: str, keys: str) -> Iterator[str]:
-    urls, files = {"store.url": drill.store.url}, {"snapshot.identityFile": drill.identity_file}
+    urls = {"store.url": drill.store.url}
+    files = {"snapshot.identityFile": drill.identity_file}
     if verb == "drill":
         urls["spec.evidence.url"] = drill.evidence
         files |= {"spec.evidence.sign": drill.sign or Path(), "verify.encryptionConfig": drill.encryption_config}

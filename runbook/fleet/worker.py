@@ -43,7 +43,8 @@ def _drill(drill: Drill, tell: Callable[[str], None]) -> Json:
 
 
 def _verify(drill: Drill, tell: Callable[[str], None]) -> Json:
-    record, keys = Record(lambda _: None, drill.name), snapshot.identities(drill)
+    record = Record(lambda _: None, drill.name)
+    keys = snapshot.identities(drill)
 
     def read() -> None:
         with sandbox() as box:

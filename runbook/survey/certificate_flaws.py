@@ -81,7 +81,8 @@ def of_names(file: Credential, hosts: Sequence[str]) -> Iterator[Flaw]:
     if not file.not_after:
         return
     if uncovered := [host for host in hosts if not covers(file.names, host)]:
-        description = f"is not valid for {listed(uncovered)}: that certificate is for {listed(file.names[:8]) or 'no name at all'}"
+        covered = listed(file.names[:8]) or "no name at all"
+        description = f"is not valid for {listed(uncovered)}: that certificate is for {covered}"
         yield Flaw(causes.WRONG_NAMES, file, file.path, description)
 
 

@@ -145,7 +145,8 @@ def doubts(facts: Facts) -> Iterator[Problem]:
         evidence = f"the members' hashes differ at revision {cluster.compared}, and no majority agrees: {hashes}"
         yield causes.HASHES_DIFFER.seen("", evidence)
     if cluster.last_history:
-        evidence = f"the disks have several histories, and only that of {listed(cluster.last_history.hosts)} has a usable database"
+        hosts = listed(cluster.last_history.hosts)
+        evidence = f"the disks have several histories, and only that of {hosts} has a usable database"
         yield causes.OTHER_HISTORIES_LOST.seen("", evidence)
     elif cluster.dispute:
         rivals = " or that of ".join(listed(history) for history in cluster.histories)

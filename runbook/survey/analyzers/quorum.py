@@ -115,7 +115,8 @@ def quorum(facts: Facts) -> Iterator[Problem]:
         yield causes.NOT_NAMED.seen("", "; ".join(unnamed.says for unnamed in cluster.runs_elsewhere))
     if cluster.awaits_removed and not cluster.viable:
         survivors = names([member for member in cluster.voting if not member.broken])
-        evidence = f"{survivors} stopped before the removal of a member was on record, so a quorum needs {cluster.majority} votes"
+        votes = cluster.majority
+        evidence = f"{survivors} stopped before the removal of a member was on record, so a quorum needs {votes} votes"
         yield causes.REMOVAL_UNRECORDED.seen("", evidence)
     has_read_all = cluster.roster and not (
         cluster.runs_elsewhere or any(member.silent and member.started for member in cluster.voting)

@@ -142,7 +142,8 @@ def services(facts: Facts) -> Iterator[Problem]:
                 continue
             if cause not in _NETWORK_CAUSES and _has_flaw(host, route.service):
                 continue
-            evidence = f"{route.service} on {host.name} cannot use {route.server}, which {route.path} names: {_describe_error(route)}"
+            error = _describe_error(route)
+            evidence = f"{route.service} on {host.name} cannot use {route.server}, which {route.path} names: {error}"
             problem = _report_service(
                 facts, host, route, causes.SERVER_UNREACHABLE if cause in _NETWORK_CAUSES else cause, evidence
             )
