@@ -27,9 +27,9 @@ def edit_file(
 ) -> list[Action]:
     """Return the actions that replace the file's text with ``change(text)``, atomically. They can be repeated.
 
-    ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``description`` stands for it in
-    the preview and its digest, so it names the values: "with the server https://…". A missing or empty file is left
-    alone. Owner, mode and a symbolic link stay. If the text changes, its first version is saved as ``keep``.
+    ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``description`` stands
+    for it in the preview and its digest, so it names the values: "with the server https://…". A missing or empty file
+    is left alone. Owner, mode and a symbolic link stay. If the text changes, its first version is saved as ``keep``.
     ``only_if`` are arguments of ``test``, which the host asks first. An undo passes the same ``keep``, so that a
     partial copy is removed.
     """

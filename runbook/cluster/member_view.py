@@ -170,7 +170,8 @@ def hashes(target: Target, member_hashes: Sequence[etcd.HashKV], where: str) -> 
     cluster, nodes = present(target)
     if {member_hash.member_id for member_hash in member_hashes} != set(nodes):
         ids = ", ".join(f"{member_hash.member_id:x}" for member_hash in member_hashes)
-        return f"the data hashes come from {plural(len(member_hashes), 'member')} ({ids}), not from the {len(nodes)} in the plan"
+        members = plural(len(member_hashes), "member")
+        return f"the data hashes come from {members} ({ids}), not from the {len(nodes)} in the plan"
     if {member_hash.cluster_id for member_hash in member_hashes} != {cluster}:
         return "a data hash comes from a member of another cluster"
     if len({(member_hash.hash, member_hash.compact_revision) for member_hash in member_hashes}) > 1:

@@ -48,7 +48,8 @@ def compiler(series: str) -> Path:
     if go is None:
         raise Missing(
             f"etcd {series} is built from its Go modules, but go is not on PATH: install Go "
-            f"(go.mod requires {_required_go_version(series)}), or use a directory that has the programs of etcd {series}."
+            f"(go.mod requires {_required_go_version(series)}), "
+            f"or use a directory that has the programs of etcd {series}."
         )
     return go
 

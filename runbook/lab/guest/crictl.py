@@ -221,7 +221,8 @@ def each(options: dict[str, str], arguments: list[str], verb: str) -> int:
         matches = [container for container in containers() if container["id"].startswith(id_prefix)]
         if len(matches) != 1:
             code = fail(
-                f"rpc error: code = NotFound desc = an error occurred when try to find container {id_prefix!r}: not found"
+                "rpc error: code = NotFound desc = "
+                f"an error occurred when try to find container {id_prefix!r}: not found"
             )
             continue
         stop = {"op": "stop", "id": matches[0]["id"], "grace": float(options.get("timeout", "0")), "wait": True}

@@ -173,9 +173,8 @@ class Kubelet:
             if uid_of(container) in self.pods:
                 continue
             if not self.ready:
-                say(
-                    f"skipping delete of {container['labels']['io.kubernetes.pod.name']} because sources aren't ready yet"
-                )
+                pod_name = container["labels"]["io.kubernetes.pod.name"]
+                say(f"skipping delete of {pod_name} because sources aren't ready yet")
                 self.due = min(self.due, 2.0)
             elif container["state"] == RUNNING:
                 grace = float(container["annotations"]["io.kubernetes.pod.terminationGracePeriod"])

@@ -40,7 +40,8 @@ def _describe_unresolved(name: str, setting: Setting) -> str:
     if not setting.filled:
         return ""
     if setting.variable:
-        return f"--{name} is set by the variable {setting.by}, and only the kubelet knows its value ({setting.value or setting.filled})"
+        value = setting.value or setting.filled
+        return f"--{name} is set by the variable {setting.by}, and only the kubelet knows its value ({value})"
     return f"{setting.by} is {setting.value}, a reference that only the kubelet can resolve"
 
 

@@ -359,7 +359,7 @@ def _parse_container(container: Untrusted, referenced: Elsewhere) -> Container:
 
 
 def _parse_variables(container: Untrusted, kubelet_values: Mapping[str, str]) -> dict[str, Word]:
-    """Return the container's own variables; each may refer to earlier ones. ``kubelet_values``: the kubelet's values."""
+    """Return the container's own variables; each may refer to earlier ones."""
     variables: dict[str, Word] = {}
     for variable in container.children("env"):
         name = variable.text("name")

@@ -107,7 +107,7 @@ class StaticPods(Mover):
         return self.stop_into(self._directories, services)
 
     def stop_into(self, directories: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
-        """As :meth:`stop`. ``directories`` are the kubelet's directory, and the one in the run's that has the copies."""
+        """As :meth:`stop`. ``directories`` are the kubelet's, and the one in the run's that has the copies."""
         services = self._on_this_host(services)
         if not services:
             return []
