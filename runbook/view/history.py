@@ -41,8 +41,8 @@ class Selection:
     def concerns(self, event: Event) -> bool:
         """Return True if the event is about a wanted object."""
         if not self.name:
-            lasting = self.everything or not event.key.startswith(RESTLESS)
-            return lasting and (not self.namespace or in_namespace(self.namespace.encode(), event.key))
+            is_wanted_kind = self.everything or not event.key.startswith(RESTLESS)
+            return is_wanted_kind and (not self.namespace or in_namespace(self.namespace.encode(), event.key))
         key = self.name.key.encode()
         return matches(self.name, event.key) or (bool(key) and in_range(key, event.key, event.end))
 
@@ -57,9 +57,9 @@ class Search:
         if not name:
             name = ObjectName(namespace_option=wanted.namespace) if wanted.namespace else None
         self._similar = Similar(name) if name else None
-        self._restless = wanted.everything or bool(name and name.built_in_kind in ("leases", "events"))
+        self._includes_routine_keys = wanted.everything or bool(name and name.built_in_kind in ("leases", "events"))
         self.left_out = 0
-        self._last = 0
+        self._last_left_out_at = 0
 
     def __call__(self, event: Event) -> bool:
         """Return True if the event is wanted."""
@@ -69,8 +69,13 @@ class Search:
             self._found = True
         elif concerns:
             self.left_out += 1
-            self._last = event.time
-        elif passes and self._similar and not self._found and (self._restless or not event.key.startswith(RESTLESS)):
+            self._last_left_out_at = event.time
+        elif (
+            passes
+            and self._similar
+            and not self._found
+            and (self._includes_routine_keys or not event.key.startswith(RESTLESS))
+        ):
             self._similar.add(event.key)
         return concerns and passes
 
@@ -85,30 +90,32 @@ class Search:
         if self.left_out:
             given = (("--since", self._wanted.since), ("--deleted", self._wanted.deleted))
             options = " and ".join(option for option, value in given if value)
-            last = f", up to {rfc3339(self._last)}" if self._last else ""
+            last = f", up to {rfc3339(self._last_left_out_at)}" if self._last_left_out_at else ""
             yield f"Without {options}, the log has {plural(self.left_out, 'change')}{last}."
-        if near := self.nearest():
-            yield visible(f"The nearest names with such changes: {listed(near)}.")
+        if nearest := self.nearest():
+            yield visible(f"The nearest names with such changes: {listed(nearest)}.")
 
 
 def text(events: Iterable[Event], search: Search, *, folded: bool = False) -> Iterator[str]:
     """Yield a table. ``folded``: the objects that were deleted with their namespace share a line."""
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
     event = None
-    emptied: dict[bytes, Counter[str]] = {}
+    terminating: dict[bytes, Counter[str]] = {}
     for event in events:
         namespace = namespace_of(event.key)
-        if folded and namespace in emptied and event.verb in DELETIONS and not event.end:
-            emptied[namespace][kind_of(event.key)] += event.verb != "terminate"
+        if folded and namespace in terminating and event.verb in DELETIONS and not event.end:
+            terminating[namespace][kind_of(event.key)] += event.verb != "terminate"
             continue
-        own = name_of(event.key).removeprefix(b"namespaces/") if kind_of(event.key) == "namespaces" else b""
-        if own and event.verb == "terminate":
-            emptied.setdefault(own, Counter())
+        namespace_object = (
+            name_of(event.key).removeprefix(b"namespaces/") if kind_of(event.key) == "namespaces" else b""
+        )
+        if namespace_object and event.verb == "terminate":
+            terminating.setdefault(namespace_object, Counter())
         yield _row(event)
-        if own in emptied and event.verb == "delete":
-            yield from _contents(own, emptied.pop(own))
-    for namespace, kinds in emptied.items():
-        yield from _contents(namespace, kinds)
+        if namespace_object in terminating and event.verb == "delete":
+            yield from _format_namespace_contents(namespace_object, terminating.pop(namespace_object))
+    for namespace, kinds in terminating.items():
+        yield from _format_namespace_contents(namespace, kinds)
     if event is None:
         hints = list(search.hints()) or ["Without options, `runbook history` shows all names and times in the log."]
         yield from Screen.current().wrapped(" ".join(["No change matches.", *hints]))
@@ -121,7 +128,7 @@ def _row(event: Event) -> str:
     return _ROW.format(rfc3339(event.time) or "?", revision, event.verb, size(event.size) if event.size else "", name)
 
 
-def _contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
+def _format_namespace_contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
     if not kinds.total():
         return []
     counts = listed(f"{kind} {count}" for kind, count in kinds.most_common() if count > 0)

@@ -14,8 +14,8 @@ from itertools import product
 
 from runbook.planfile.writer import one_line
 
-_PLACE = re.compile(r"\$\{(\w+)\}")
-_TEXT = re.compile(r"[:-] [|>]-?$")
+_PLACEHOLDER = re.compile(r"\$\{(\w+)\}")
+_BLOCK_SCALAR = re.compile(r"[:-] [|>]-?$")
 """The end of a line of YAML that begins a text of several lines."""
 Quote = Callable[[object, str], str]
 """Returns a value as it is written on a given line of the template."""
@@ -25,26 +25,26 @@ def fill(package: str, template: str, values: Mapping[str, object], quote: Quote
     """Fill a template of that package. ``quote`` is for values; comments and texts are only made printable."""
     lines: list[str] = []
     comments: list[str] = []
-    text = sys.maxsize  # the indentation of the key with the current text
+    block_indent = sys.maxsize  # the indentation of the key with the current text
     for line in resources.files(package).joinpath("templates", template).read_text("utf-8").splitlines():
         indent = len(line) - len(line.lstrip())
-        if indent <= text:
-            text = indent if _TEXT.search(line) else sys.maxsize
-        comment = line.lstrip().startswith("#")
-        made = _filled(line, values, _in_text if comment or indent > text else quote)
-        if comment:
-            comments += made
+        if indent <= block_indent:
+            block_indent = indent if _BLOCK_SCALAR.search(line) else sys.maxsize
+        is_comment = line.lstrip().startswith("#")
+        filled = _fill_line(line, values, _make_printable if is_comment or indent > block_indent else quote)
+        if is_comment:
+            comments += filled
         else:
-            if made:
-                lines += [*comments, *made]
+            if filled:
+                lines += [*comments, *filled]
             comments = []
     return "\n".join([*lines, ""])
 
 
-def _filled(line: str, values: Mapping[str, object], quote: Quote) -> list[str]:
+def _fill_line(line: str, values: Mapping[str, object], quote: Quote) -> list[str]:
     """Return the line once for each combination of its values."""
     choices = []
-    for index, part in enumerate(_PLACE.split(line)):
+    for index, part in enumerate(_PLACEHOLDER.split(line)):
         is_name = index % 2 == 1
         choices.append([quote(item, line) for item in _as_list(values[part])] if is_name else [part])
     return ["".join(parts) for parts in product(*choices)]
@@ -56,5 +56,5 @@ def _as_list(value: object) -> list[object]:
     return [] if value is None else [value]
 
 
-def _in_text(value: object, _line: str) -> str:
+def _make_printable(value: object, _line: str) -> str:
     return one_line(str(value))

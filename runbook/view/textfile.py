@@ -28,17 +28,17 @@ class Textfile:
             text = path.read_text("utf-8")
         except (OSError, UnicodeDecodeError):
             return {}
-        found = {}
+        values = {}
         for name, value in re.findall(rf'(?m)^{self.prefix}(\w+){{cluster="[a-z0-9-]+"}} (\S+)$', text):
             with contextlib.suppress(ValueError):
-                found[name] = float(value)
-        return {name: value for name, value in found.items() if name in self.known}
+                values[name] = float(value)
+        return {name: value for name, value in values.items() if name in self.known}
 
     def write(self, path: Path, cluster: str, values: Mapping[str, float]) -> None:
         """Replace the file atomically. It is readable for all: node_exporter runs as another user. Raises OSError."""
         lines = []
-        for name, help_ in self.known.items():
+        for name, help_text in self.known.items():
             if name in values:
-                lines += [f"# HELP {self.prefix}{name} {help_}", f"# TYPE {self.prefix}{name} gauge"]
+                lines += [f"# HELP {self.prefix}{name} {help_text}", f"# TYPE {self.prefix}{name} gauge"]
                 lines.append(f'{self.prefix}{name}{{cluster="{cluster}"}} {values[name]:.17g}')
         replace_file(path, "\n".join([*lines, ""]).encode(), 0o644)

@@ -18,9 +18,9 @@ def calendar(cron: Cron) -> list[str]:
 
     A systemd line with both requires both, while cron accepts either. A timer combines all its lines.
     """
-    time = f"{_listed(cron.hours, 24)}:{_listed(cron.minutes, 60)}:00 UTC"
-    months = _listed(cron.months, 12)
-    days = _listed(cron.days, 31)
+    time = f"{_format_field(cron.hours, 24)}:{_format_field(cron.minutes, 60)}:00 UTC"
+    months = _format_field(cron.months, 12)
+    days = _format_field(cron.days, 31)
     names = ",".join(WEEKDAYS[number].capitalize() for number in cron.weekdays)
     weekdays = "" if len(cron.weekdays) == 7 else f"{names} "
     if cron.matches_day_or_weekday:
@@ -28,8 +28,8 @@ def calendar(cron: Cron) -> list[str]:
     return [f"{weekdays}*-{months}-{days} {time}"]
 
 
-def _listed(numbers: Sequence[int], all_: int) -> str:
-    return "*" if len(numbers) == all_ else ",".join(f"{n:02}" for n in numbers)
+def _format_field(numbers: Sequence[int], total: int) -> str:
+    return "*" if len(numbers) == total else ",".join(f"{number:02}" for number in numbers)
 
 
 def quote(value: object, line: str) -> str:
@@ -58,7 +58,7 @@ _NAMES_A_PLAN = re.compile(r"^# Written by runbook \S+ from (.+); change that pl
 def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = None) -> None:
     """Raise Refused if another plan has one of these services, installed or in ``directory``."""
     for place in filter(None, (SYSTEM, directory)):
-        others = {place / name: other for name in services if (other := _other_plan(place / name, plan))}
+        others = {place / name: other for name in services if (other := _find_other_plan(place / name, plan))}
         if not others:
             continue
         unit, other = next(iter(others.items()))
@@ -69,35 +69,37 @@ def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = 
             means=f"the units of {plan} would replace it, and that plan would no longer run",
             next=(
                 NextStep(f"$EDITOR {shlex.quote(str(plan))}", "for another cluster: change metadata.name"),
-                NextStep(_removal(list(others), place), "only if this plan replaces that one; then schedule it again"),
+                NextStep(
+                    _removal_command(list(others), place), "only if this plan replaces that one; then schedule it again"
+                ),
             ),
         )
 
 
-def _removal(services: Sequence[Path], place: Path) -> str:
+def _removal_command(services: Sequence[Path], place: Path) -> str:
     timers = [service.with_suffix(".timer") for service in services]
     timers = [timer for timer in timers if timer.exists()]
     remove = shlex.join(["rm", "--", *map(str, (*timers, *services))])
     if place != SYSTEM:
         return remove
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in os.environ else "sudo "
-    return f"{sudo}systemctl disable --now {' '.join(one.name for one in (*timers, *services))}; {sudo}{remove}"
+    return f"{sudo}systemctl disable --now {' '.join(unit.name for unit in (*timers, *services))}; {sudo}{remove}"
 
 
-def _other_plan(service: Path, plan: Path) -> str:
+def _find_other_plan(service: Path, plan: Path) -> str:
     """Return the plan that a service runs; "" if it is this one, or if there is no such service."""
     try:
         text = service.read_text(errors="replace")
     except OSError as error:
         return f"or cannot be read: {error.strerror}" if os.path.isfile(service) else ""
-    lines = [[head] if head else _words(start) for head, start in _NAMES_A_PLAN.findall(text.replace("\0", ""))]
+    lines = [[head] if head else _split_command(start) for head, start in _NAMES_A_PLAN.findall(text.replace("\0", ""))]
     paths = (word for words in lines for word in words if word.startswith("/"))
     if not lines or any(os.path.realpath(path) == os.path.realpath(plan) for path in paths):
         return ""
     return lines[0][-1]
 
 
-def _words(line: str) -> list[str]:
+def _split_command(line: str) -> list[str]:
     with contextlib.suppress(ValueError):
         return shlex.split(line.replace("%%", "%").replace("$$", "$")) or [line]
     return [line]

@@ -99,35 +99,35 @@ class Events:
         self._plan = plan
         self._run = run
         self._lines: list[Line] = []
-        self._past = RunHistory(effects, lines=self._lines)
+        self._history = RunHistory(effects, lines=self._lines)
         self._seen: set[tuple[str, int, datetime | None]] = set()
         for line in earlier_lines:
             self.take(line)
 
     def take(self, line: Line) -> Notification | None:
         """Add one line of the journal. Return the notification for a new event."""
-        earlier_pause = self._past.pause
+        earlier_pause = self._history.pause
         self._lines.append(line)
-        apply_line(self._past, line)
+        apply_line(self._history, line)
         entry = entry_of(line)
-        pause = self._past.pause
+        pause = self._history.pause
         if pause != earlier_pause:
-            return self._notification(PAUSED if pause else PAUSE_ENDED, entry, pause or earlier_pause)
-        event = self._event(entry)
-        key = (event, len(self._past.outages), self._past.outage_start)
+            return self._make_notification(PAUSED if pause else PAUSE_ENDED, entry, pause or earlier_pause)
+        event = self._find_event(entry)
+        key = (event, len(self._history.outages), self._history.outage_start)
         if not event or (key in self._seen and event != "halted"):  # each halt needs a new decision
             return None
         self._seen.add(key)
-        return self._notification(event, entry)
+        return self._make_notification(event, entry)
 
-    def _event(self, entry: Entry) -> str:
-        history = self._past
+    def _find_event(self, entry: Entry) -> str:
+        history = self._history
         if isinstance(entry, StateChange):  # a run that a check refused has changed nothing
             return "" if history.was_refused else BY_STATE.get(history.status, "")
         return OUTAGE if history.in_outage else ""
 
-    def _notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
-        history = self._past
+    def _make_notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
+        history = self._history
         seconds = history.outage_seconds(entry.time)
         summary = _describe_event(event, history)
         if seconds:

@@ -51,8 +51,8 @@ class Delivery:
 class Mailbox:
     """One webhook, ``place`` is its key in the plan."""
 
-    def __init__(self, place: str, webhook: Webhook) -> None:
-        self.place = place
+    def __init__(self, plan_key: str, webhook: Webhook) -> None:
+        self.place = plan_key
         self.webhook = webhook
         self.deliveries: list[Delivery] = []
         self._waiting: SimpleQueue[Delivery | None] = SimpleQueue()
@@ -126,22 +126,22 @@ class Notifier:
         """
         if not self._mailboxes:
             return
-        for work in (self._settle, lambda: self._record(journal)):
+        for work in (self._wait_for_deliveries, lambda: self._record_failures(journal)):
             with contextlib.suppress(KeyboardInterrupt, Exception), interrupt_on_signals():
                 work()
 
-    def _settle(self) -> None:
+    def _wait_for_deliveries(self) -> None:
         until = time.monotonic() + WAITS.last_posts
         while time.monotonic() < until and any(not delivery.settled for _, delivery in self._deliveries()):
             time.sleep(0.01)
 
-    def _record(self, journal: Journal) -> None:
+    def _record_failures(self, journal: Journal) -> None:
         for mailbox in self._mailboxes:
             mailbox.close()
-        for place, delivery in self._deliveries():
+        for plan_key, delivery in self._deliveries():
             fault, status, _ = delivery.answer
             if fault:
-                fields = {"webhook": place, "about": delivery.notification.event, "reason": str(fault)}
+                fields = {"webhook": plan_key, "about": delivery.notification.event, "reason": str(fault)}
                 journal.append(Event.UNDELIVERED, {**fields, "status": status, "tries": delivery.tries})
 
     def _deliveries(self) -> list[tuple[str, Delivery]]:

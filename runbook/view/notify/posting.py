@@ -50,8 +50,8 @@ class Answer(NamedTuple):
 
 def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Answer:
     """Post the body; ``headers`` replace ours. Return after ``WAITS.post`` at the latest."""
-    sent = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
-    return _answer_in_time(lambda: _posted(url, body, sent))
+    all_headers = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
+    return _answer_in_time(lambda: _send_request(url, body, all_headers))
 
 
 def try_connection(url: str) -> Answer:
@@ -88,14 +88,16 @@ def _answer_in_time(ask: Callable[[], Answer]) -> Answer:
         return Answer(Fault.SILENT)
 
 
-def _posted(url: str, body: bytes, headers: dict[str, str]) -> Answer:
+def _send_request(url: str, body: bytes, headers: dict[str, str]) -> Answer:
     try:
         request = Request(url, body, headers)  # noqa: S310 - https, or http to this machine (planfile.webhooks)
-        with _opener(request.type == "https").open(request, timeout=WAITS.post):  # the body of the answer is not read
+        with _make_opener(request.type == "https").open(
+            request, timeout=WAITS.post
+        ):  # the body of the answer is not read
             return Answer(None)
     except HTTPError as error:
         error.close()
-        return Answer(Fault.REFUSED, error.code, _seconds(error.headers.get("Retry-After", "")))
+        return Answer(Fault.REFUSED, error.code, _parse_retry_after(error.headers.get("Retry-After", "")))
     except Exception as error:
         reason = error.reason if isinstance(error, URLError) else error
         if isinstance(reason, ssl.SSLCertVerificationError):
@@ -103,7 +105,7 @@ def _posted(url: str, body: bytes, headers: dict[str, str]) -> Answer:
         return Answer(Fault.SILENT if isinstance(reason, TimeoutError) else Fault.UNREACHABLE)
 
 
-def _seconds(retry_after: str) -> float:
+def _parse_retry_after(retry_after: str) -> float:
     """Parse the header Retry-After: seconds, or a date."""
     seconds = whole(retry_after.strip())
     if seconds is not None:
@@ -114,7 +116,7 @@ def _seconds(retry_after: str) -> float:
         return 0.0
 
 
-def _opener(secure: bool) -> OpenerDirector:
+def _make_opener(secure: bool) -> OpenerDirector:
     """Return an opener that follows no redirect. Only https goes through a proxy, which then sees only the host."""
     proxies = {scheme: proxy for scheme, proxy in getproxies().items() if secure and scheme == "https"}
     opener = OpenerDirector()

@@ -11,8 +11,8 @@ from runbook.supervisors.kubeadm import addresses
 def rows(plan: Plan) -> list[tuple[str, str]]:
     """Return the moves and the endpoint, each with its label."""
     moves = (
-        f"{one.node} from {one.old_address or 'the one in its settings'} to {plan.node(one.node).address}"
-        for one in plan.readdress
+        f"{move.node} from {move.old_address or 'the one in its settings'} to {plan.node(move.node).address}"
+        for move in plan.readdress
     )
     return [(label, text) for label, text in (("address", listed(moves)), ("endpoint", plan.endpoint)) if text]
 

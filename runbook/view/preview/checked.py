@@ -23,51 +23,51 @@ PAGE = 46
 
 def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Checked, estimate: str = "") -> str:
     """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
-    whole = collect.gather(plan, inputs, procedure)
+    outline = collect.gather(plan, inputs, procedure)
     screen = Screen.current()
     start = [
         *checked.opening_lines(include_passed=False),
-        *screen.wrapped(title(whole, checked)),
-        *_steps(whole),
-        *([] if plan.repair else labelled(screen, _facts(whole, checked, estimate))),
+        *screen.wrapped(title(outline, checked)),
+        *_format_steps(outline),
+        *([] if plan.repair else labelled(screen, _list_extra_rows(outline, checked, estimate))),
         *screen.wrapped("To see the checks that passed, use `preview --check --explain`."),
         "",
     ]
-    digest = f"digest: {collect.digest(whole)}"
+    digest = f"digest: {collect.digest(outline)}"
     lines = [*start, *checked.closing_lines(), digest]
     if screen.rows(lines) > PAGE:
         lines = [*start, *checked.closing_lines(max_kinds=1), digest]
     return visible("\n".join(lines))
 
 
-def _steps(whole: RunOutline) -> list[str]:
+def _format_steps(outline: RunOutline) -> list[str]:
     rows = []
-    before = None
-    for number, part in enumerate(whole.steps, start=1):
+    previous_phase = None
+    for number, part in enumerate(outline.steps, start=1):
         step = part.step
-        phase = "" if step.phase is before else step.phase.name
-        hosts = where(whole, part) + (", NO UNDO" if step.remains_after_rollback else "")
+        phase = "" if step.phase is previous_phase else step.phase.name
+        hosts = where(outline, part) + (", NO UNDO" if step.remains_after_rollback else "")
         rows.append((phase, f"{number:2}", step.name(), hosts))
-        before = step.phase
+        previous_phase = step.phase
     return [line for row in Screen.current().table(rows, "  ") for line in row]
 
 
-def _facts(whole: RunOutline, checked: Checked, estimate: str) -> Iterator[Row]:
+def _list_extra_rows(outline: RunOutline, checked: Checked, estimate: str) -> Iterator[Row]:
     """Yield what only some restores have."""
-    plan = whole.plan
+    plan = outline.plan
     rows = addresses.rows(plan)
     if plan.fresh_hosts:
         rows += fresh_hosts.rows(plan)
     for label, text in rows:
         yield Row(label.capitalize(), text)
     if checked.snapshot_sha256:
-        yield Row("sha256", checksum(whole, checked))
+        yield Row("sha256", checksum(outline, checked))
     yield Row("Time", estimate)
-    yield from (Row("Disks", found.saw) for found in checked.findings if _is_doubt(found))
+    yield from (Row("Disks", finding.saw) for finding in checked.findings if _is_doubt(finding))
 
 
-def _is_doubt(found: Finding) -> bool:
+def _is_doubt(finding: Finding) -> bool:
     """Return True for a note, which is no warning, about a disk that is unusable or that no other one confirms."""
-    if found.check != WhatIsLost.id() or found.severity != "ok":
+    if finding.check != WhatIsLost.id() or finding.severity != "ok":
         return False
-    return found.data.get("usable") is False or found.data.get("confirmed_by") == []
+    return finding.data.get("usable") is False or finding.data.get("confirmed_by") == []

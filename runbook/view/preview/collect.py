@@ -81,14 +81,14 @@ def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
     inputs = placeholders(plan, inputs)
     plan = plan.as_written()
     nodes = [Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent]
-    workers = [Target(plan, inputs, w) for w in plan.workers]
+    workers = [Target(plan, inputs, worker) for worker in plan.workers]
     steps = []
     for step in procedure.steps:
         if isinstance(step, PlanStep) and not step.listed.is_in_plan:
             continue  # --pause-at changes no command, so it changes no digest
-        asked = step.select_targets(nodes, workers)
-        checks = _checks(step.checks, plan, inputs, asked) if isinstance(step, CheckStep) else ()
-        steps.append(StepPart(step, {target.name: _part(step, target) for target in asked}, checks))
+        targets = step.select_targets(nodes, workers)
+        checks = _outline_checks(step.checks, plan, inputs, targets) if isinstance(step, CheckStep) else ()
+        steps.append(StepPart(step, {target.name: _outline_host(step, target) for target in targets}, checks))
     lock = procedure.lock_step
     return RunOutline(
         plan,
@@ -101,7 +101,7 @@ def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
     )
 
 
-def _part(step: Step, target: Target) -> Part:
+def _outline_host(step: Step, target: Target) -> Part:
     return Part(
         step.ready(target),
         tuple(step.do(target)),
@@ -113,7 +113,9 @@ def _part(step: Step, target: Target) -> Part:
     )
 
 
-def _checks(checks: CheckList, plan: Plan, inputs: RunInputs, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
+def _outline_checks(
+    checks: CheckList, plan: Plan, inputs: RunInputs, targets: Sequence[Target]
+) -> tuple[CheckPart, ...]:
     outlines = []
     for check in checks:
         if not check.applies(plan):
@@ -141,40 +143,40 @@ def questions(outline: RunOutline) -> list[tuple[str, str, Command]]:
 
 # The digest.
 
-_OWN_DIGITS = 56
+_CONTENT_DIGITS = 56
 
 
-def digest(outlook: RunOutline) -> str:
+def digest(outline: RunOutline) -> str:
     """Return 64 hex digits that stand for the run: its plan, its source's content, all commands, and scripts in full.
 
     The plan's comments and layout do not count, nor do paths on the responder's machine. Secrets are masked. With
     content that a connection has shown, the digest still ends like the offline one. So `run` can refuse another plan
     before it downloads anything, and can say which of the two has changed.
     """
-    inputs = outlook.inputs
+    inputs = outline.inputs
     plain = {
         "version": __version__,
-        "plan": plan_digest(make_portable(outlook.plan, content_known=inputs.is_sha256_known)),
+        "plan": plan_digest(make_portable(outline.plan, content_known=inputs.is_sha256_known)),
         "snapshot": inputs.sha256,
-        "bump_may_grow": isinstance(outlook.plan, RestorePlan) and outlook.plan.cluster.bump_may_grow,
+        "bump_may_grow": isinstance(outline.plan, RestorePlan) and outline.plan.cluster.bump_may_grow,
         "stored": inputs.stored_sha256,
     }
     if inputs.ignored_checks:
         plain["ignored_checks"] = inputs.ignored_checks
-    return extend_digest(_sha256(plain | _steps(outlook)), inputs.content_sha256, inputs.missing_at_preview)
+    return extend_digest(_sha256(plain | _plain_steps(outline)), inputs.content_sha256, inputs.missing_at_preview)
 
 
 def extend_digest(offline: str, content_sha256: str, seen_lacking: tuple[str, ...]) -> str:
     """Return the digest that also covers what a connection has shown."""
     if not (content_sha256 or seen_lacking):
         return offline
-    whole = _sha256({"offline": offline, "content": content_sha256, "lacking": list(seen_lacking)})
-    return whole[:_OWN_DIGITS] + offline[_OWN_DIGITS:]
+    extended = _sha256({"offline": offline, "content": content_sha256, "lacking": list(seen_lacking)})
+    return extended[:_CONTENT_DIGITS] + offline[_CONTENT_DIGITS:]
 
 
 def adds_content(other: str, offline: str) -> bool:
     """Return True if the other digest is of the same plan and steps as the offline one, with some content."""
-    return other != offline and other[_OWN_DIGITS:] == offline[_OWN_DIGITS:]
+    return other != offline and other[_CONTENT_DIGITS:] == offline[_CONTENT_DIGITS:]
 
 
 def steps_digest(plan: Plan, procedure: Procedure) -> str:
@@ -182,8 +184,8 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
 
     It is the same on every responder's machine, so it leaves out the paths of files there.
     """
-    whole = gather(plan, RunInputs(), procedure)
-    plain = _steps(whole)
+    outline = gather(plan, RunInputs(), procedure)
+    plain = _plain_steps(outline)
     for step in plain["steps"]:
         for check in step["checks"]:
             check["asks"].pop("", None)
@@ -193,12 +195,12 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
     return _sha256(plain)
 
 
-def _steps(outlook: RunOutline) -> dict[str, Any]:
+def _plain_steps(outline: RunOutline) -> dict[str, Any]:
     return {
-        "steps": [_step(s, outlook.plan) for s in outlook.steps],
-        "unlock": _by_host(outlook.unlock, lambda actions: [_action(a, outlook.plan) for a in actions]),
-        "may_roll_back": _by_host(outlook.may_roll_back, _probe),
-        "sweep": _by_host(outlook.sweep, lambda commands: [_command(c) for c in commands]),
+        "steps": [_plain_step(step, outline.plan) for step in outline.steps],
+        "unlock": _by_host(outline.unlock, lambda actions: [_plain_action(action, outline.plan) for action in actions]),
+        "may_roll_back": _by_host(outline.may_roll_back, _plain_probe),
+        "sweep": _by_host(outline.sweep, lambda commands: [_plain_command(command) for command in commands]),
     }
 
 
@@ -207,31 +209,31 @@ def _sha256(plain: dict[str, Any]) -> str:
     return hashlib.sha256(raw.encode()).hexdigest()
 
 
-def _by_host(hosts: dict[str, Any], plain: Callable[[Any], object]) -> dict[str, object]:
-    return {host: plain(value) for host, value in hosts.items()}
+def _by_host(hosts: dict[str, Any], to_plain: Callable[[Any], object]) -> dict[str, object]:
+    return {host: to_plain(value) for host, value in hosts.items()}
 
 
-def _step(s: StepPart, plan: Plan) -> dict[str, Any]:
+def _plain_step(step_outline: StepPart, plan: Plan) -> dict[str, Any]:
     return {
-        "id": s.step.id(),
-        "phase": s.step.phase,
-        "on": s.step.on,
-        "consent": Effect.EXPOSES_DATA in s.step.effects,
-        "group": s.step.checks.name if isinstance(s.step, CheckStep) else "",
+        "id": step_outline.step.id(),
+        "phase": step_outline.step.phase,
+        "on": step_outline.step.on,
+        "consent": Effect.EXPOSES_DATA in step_outline.step.effects,
+        "group": step_outline.step.checks.name if isinstance(step_outline.step, CheckStep) else "",
         "checks": [
             {
-                "id": c.check.id(),
-                "within": c.check.retry_seconds(plan),
-                "asks": _asks(c, plan),
+                "id": check_outline.check.id(),
+                "within": check_outline.check.retry_seconds(plan),
+                "asks": _plain_check_commands(check_outline, plan),
             }
-            for c in s.checks
+            for check_outline in step_outline.checks
         ],
-        "hosts": _by_host(s.hosts, lambda part: _plain_part(part, plan)),
+        "hosts": _by_host(step_outline.hosts, lambda part: _plain_part(part, plan)),
     }
 
 
-def _asks(part: CheckPart, plan: Plan) -> dict[str, Any]:
-    asks: dict[str, Any] = _by_host(part.asks, lambda commands: [_command(command) for command in commands])
+def _plain_check_commands(part: CheckPart, plan: Plan) -> dict[str, Any]:
+    asks: dict[str, Any] = _by_host(part.asks, lambda commands: [_plain_command(command) for command in commands])
     for command in asks.get("", ()):
         if plan.tools.upload:  # the uploads' checksums stand for these programs
             command["argv"][0] = command["argv"][0].removeprefix(f"{plan.tools.upload}/")
@@ -240,46 +242,51 @@ def _asks(part: CheckPart, plan: Plan) -> dict[str, Any]:
 
 def _plain_part(part: Part, plan: Plan) -> dict[str, Any]:
     return {
-        "ready": _probe(part.ready),
-        "do": [_action(a, plan) for a in part.do],
-        "done": _probe(part.done),
-        "mend": [_action(a, plan) for a in part.mend],
-        "clue": _probe(part.clue),
-        "undo": [_action(a, plan) for a in part.undo],
-        "undone": _probe(part.undone),
+        "ready": _plain_probe(part.ready),
+        "do": [_plain_action(action, plan) for action in part.do],
+        "done": _plain_probe(part.done),
+        "mend": [_plain_action(action, plan) for action in part.mend],
+        "clue": _plain_probe(part.clue),
+        "undo": [_plain_action(action, plan) for action in part.undo],
+        "undone": _plain_probe(part.undone),
     }
 
 
-def _probe(p: Probe) -> dict[str, Any]:
-    return {"wait": p.wait, "questions": [{"says": q.claim, "ask": _command(q.command)} for q in p.questions]}
-
-
-def _action(action: Action, plan: Plan) -> dict[str, Any]:
-    if isinstance(action, Command):
-        return _command(action)
-    return _upload(action, plan)
-
-
-def _command(c: Command) -> dict[str, Any]:
+def _plain_probe(probe: Probe) -> dict[str, Any]:
     return {
-        "argv": [str(w) for w in c.argv],
-        "timeout": c.timeout,
-        "changes": c.changes,
-        "bare": c.skips_wrapper,
-        "optional": c.optional,
+        "wait": probe.wait,
+        "questions": [
+            {"says": question.claim, "ask": _plain_command(question.command)} for question in probe.questions
+        ],
     }
 
 
-def _upload(u: Upload, plan: Plan) -> dict[str, Any]:
-    sha256 = u.sha256
-    if u.content is not None and u.content == plan.text:
+def _plain_action(action: Action, plan: Plan) -> dict[str, Any]:
+    if isinstance(action, Command):
+        return _plain_command(action)
+    return _plain_upload(action, plan)
+
+
+def _plain_command(command: Command) -> dict[str, Any]:
+    return {
+        "argv": [str(word) for word in command.argv],
+        "timeout": command.timeout,
+        "changes": command.changes,
+        "bare": command.skips_wrapper,
+        "optional": command.optional,
+    }
+
+
+def _plain_upload(upload: Upload, plan: Plan) -> dict[str, Any]:
+    sha256 = upload.sha256
+    if upload.content is not None and upload.content == plan.text:
         sha256 = "$PLAN"  # the plan's digest covers the text, so that a comment does not count
     return {
-        "dest": u.dest,
+        "dest": upload.dest,
         "sha256": sha256,
-        "source": u.source if u.source_node else "",
-        "node": u.source_node,
-        "mode": u.mode,
-        "timeout": u.timeout,
-        **({"printed_by": _command(u.source_command)} if u.source_command else {}),
+        "source": upload.source if upload.source_node else "",
+        "node": upload.source_node,
+        "mode": upload.mode,
+        "timeout": upload.timeout,
+        **({"printed_by": _plain_command(upload.source_command)} if upload.source_command else {}),
     }

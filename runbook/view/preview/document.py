@@ -16,8 +16,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import fence_of, hold_of
-from runbook.view.preview import collect as outlook
-from runbook.view.preview import fresh_hosts, repair
+from runbook.view.preview import collect, fresh_hosts, repair
 from runbook.view.preview.collect import Part, RunOutline, StepPart
 from runbook.view.preview.follow_up import follow_up
 from runbook.view.preview.never_restored import never_restored
@@ -36,26 +35,26 @@ def digest(plan: Plan, inputs: RunInputs, procedure: Procedure) -> str:
 
     It is the same before and during a run, because the run ID and its holder are placeholders.
     """
-    return outlook.digest(outlook.gather(plan, inputs, procedure))
+    return collect.digest(collect.gather(plan, inputs, procedure))
 
 
 def holding(plan: Plan) -> list[str]:
     """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd, unless it fences a host."""
     services = (ETCD,) if plan.repair else COMPONENTS
-    held = [hold_of(unit) for name in services if (unit := plan.runs_as.unit_of(name))]
+    drop_ins = [hold_of(unit) for name in services if (unit := plan.runs_as.unit_of(name))]
     if any(repair.fences_host for repair in plan.repair):
-        held += [fence_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
-    return held
+        drop_ins += [fence_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
+    return drop_ins
 
 
 def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, Any]:
     """Return the preview for programs. Long scripts appear as ``<NAME>``, with their texts in ``scripts``."""
-    whole = outlook.gather(plan, inputs, procedure)
+    outline = collect.gather(plan, inputs, procedure)
     scripts = Scripts()
-    steps = [_step(s, scripts) for s in whole.steps]
-    unlock = {host: _actions(actions, scripts) for host, actions in whole.unlock.items()}
-    rollback = {host: _probe(p, scripts) for host, p in whole.may_roll_back.items()}
-    finish = {host: _actions(commands, scripts) for host, commands in whole.sweep.items()}
+    steps = [_step_document(step_outline, scripts) for step_outline in outline.steps]
+    unlock = {host: _actions_document(actions, scripts) for host, actions in outline.unlock.items()}
+    rollback = {host: _probe_document(probe, scripts) for host, probe in outline.may_roll_back.items()}
+    finish = {host: _actions_document(commands, scripts) for host, commands in outline.sweep.items()}
     if plan.repair:
         covers = repair.service(plan)
     elif plan.fresh_hosts:
@@ -64,29 +63,29 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         covers = list(OUTAGE_COVERS)
     return {
         "program": f"runbook {__version__}",
-        "plan": _plan(whole),
-        "absent": list(whole.inputs.absent),
+        "plan": _plan_document(outline),
+        "absent": list(outline.inputs.absent),
         "ignored_checks": [asdict(entry) for entry in list_ignored_checks(plan, inputs)],
         "steps": steps,
         "outage": {
-            "from": whole.effects.get(Effect.BEGINS_OUTAGE, ""),
-            "to": whole.effects.get(Effect.ENDS_OUTAGE, ""),
+            "from": outline.effects.get(Effect.BEGINS_OUTAGE, ""),
+            "to": outline.effects.get(Effect.ENDS_OUTAGE, ""),
             "covers": covers,
         },
         "unlock": unlock,
         "before_rollback": rollback,
         "finish": finish,
-        "follow_up": follow_up(plan, whole.inputs),
+        "follow_up": follow_up(plan, outline.inputs),
         "scripts": scripts.used,
         "never_restored": [] if plan.repair else list(never_restored(fresh=bool(plan.fresh_hosts))),
-        "digest": outlook.digest(whole),
+        "digest": collect.digest(outline),
     }
 
 
 # Parts of the document.
 
 
-def _restore(plan: RestorePlan, inputs: RunInputs) -> dict[str, Any]:
+def _restore_document(plan: RestorePlan, inputs: RunInputs) -> dict[str, Any]:
     is_sha256_known = inputs.sha256 and "$" not in inputs.sha256
     return {
         "snapshot": {"from": plan.snapshot.source, "sha256": inputs.sha256 if is_sha256_known else None},
@@ -98,15 +97,19 @@ def _restore(plan: RestorePlan, inputs: RunInputs) -> dict[str, Any]:
     }
 
 
-def _plan(whole: RunOutline) -> dict[str, Any]:
-    plan = whole.plan
+def _plan_document(outline: RunOutline) -> dict[str, Any]:
+    plan = outline.plan
     described: dict[str, Any] = {
         "name": plan.name,
         "file": str(plan.file),
         "ticket": plan.ticket,
         "digest": plan_digest(plan),
-        **(_restore(plan, whole.inputs) if isinstance(plan, RestorePlan) else {"snapshot": None, "cluster": None}),
-        "repair": [{one.verb: one.target} for one in plan.repair],
+        **(
+            _restore_document(plan, outline.inputs)
+            if isinstance(plan, RestorePlan)
+            else {"snapshot": None, "cluster": None}
+        ),
+        "repair": [{repair_entry.verb: repair_entry.target} for repair_entry in plan.repair],
         "nodes": [
             {
                 "name": node.name,
@@ -129,8 +132,8 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
     return described
 
 
-def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
-    step = s.step
+def _step_document(step_outline: StepPart, scripts: Scripts) -> dict[str, Any]:
+    step = step_outline.step
     return {
         "id": step.id(),
         "title": step.title(),
@@ -141,53 +144,60 @@ def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
         "no_undo": step.remains_after_rollback,
         "checks": [
             {
-                "id": c.check.id(),
-                "title": c.check.title(),
-                "asks": {host or "local": [scripts.argv(x) for x in asks] for host, asks in c.asks.items()},
+                "id": check_outline.check.id(),
+                "title": check_outline.check.title(),
+                "asks": {
+                    host or "local": [scripts.argv(command) for command in asks]
+                    for host, asks in check_outline.asks.items()
+                },
             }
-            for c in s.checks
+            for check_outline in step_outline.checks
         ],
-        "hosts": {host: _part(part, scripts) for host, part in s.hosts.items()},
+        "hosts": {host: _host_document(part, scripts) for host, part in step_outline.hosts.items()},
     }
 
 
-def _part(part: Part, scripts: Scripts) -> dict[str, Any]:
-    do = _actions(part.do, scripts)
+def _host_document(part: Part, scripts: Scripts) -> dict[str, Any]:
+    do = _actions_document(part.do, scripts)
     return {
-        "ready": _probe(part.ready, scripts),
+        "ready": _probe_document(part.ready, scripts),
         "commands": do["commands"],
         "uploads": do["uploads"],
-        "done": _probe(part.done, scripts),
-        "mend": _actions(part.mend, scripts)["commands"],
-        "clue": _probe(part.clue, scripts),
-        "undo": _actions(part.undo, scripts)["commands"],
-        "undone": _probe(part.undone, scripts),
+        "done": _probe_document(part.done, scripts),
+        "mend": _actions_document(part.mend, scripts)["commands"],
+        "clue": _probe_document(part.clue, scripts),
+        "undo": _actions_document(part.undo, scripts)["commands"],
+        "undone": _probe_document(part.undone, scripts),
     }
 
 
-def _actions(actions: tuple[Action, ...] | tuple[Command, ...], scripts: Scripts) -> dict[str, list[Any]]:
+def _actions_document(actions: tuple[Action, ...] | tuple[Command, ...], scripts: Scripts) -> dict[str, list[Any]]:
     """Return the commands in order, and the uploads, each with the number of commands before it."""
     commands: list[list[str]] = []
     uploads: list[dict[str, Any]] = []
     for action in actions:
         if isinstance(action, Upload):
             printed = {"printed_by": scripts.argv(action.source_command)} if action.source_command else {}
-            uploads.append(_upload(action, len(commands)) | printed)
+            uploads.append(_upload_document(action, len(commands)) | printed)
         else:
             commands.append(scripts.argv(action))
     return {"commands": commands, "uploads": uploads}
 
 
-def _upload(u: Upload, after: int) -> dict[str, Any]:
-    source = "plan" if u.content is not None else u.source
+def _upload_document(upload: Upload, commands_before: int) -> dict[str, Any]:
+    source = "plan" if upload.content is not None else upload.source
     return {
-        "from": f"{u.source_node}:{source}" if u.source_node else source,
-        "to": u.dest,
-        "sha256": u.sha256,
-        "mode": f"{u.mode:04o}",
-        "after_commands": after,
+        "from": f"{upload.source_node}:{source}" if upload.source_node else source,
+        "to": upload.dest,
+        "sha256": upload.sha256,
+        "mode": f"{upload.mode:04o}",
+        "after_commands": commands_before,
     }
 
 
-def _probe(p: Probe, scripts: Scripts) -> dict[str, Any]:
-    return {"says": p.claims, "wait": p.wait, "asks": [scripts.argv(q.command) for q in p.questions]}
+def _probe_document(probe: Probe, scripts: Scripts) -> dict[str, Any]:
+    return {
+        "says": probe.claims,
+        "wait": probe.wait,
+        "asks": [scripts.argv(question.command) for question in probe.questions],
+    }

@@ -43,9 +43,9 @@ class Measured:
     outage_seconds: float
     controllers_stopped_seconds: float | None = None
 
-    def seconds_for(self, octets: int | None) -> float | None:
+    def seconds_for(self, size_in_bytes: int | None) -> float | None:
         """Return the time to prepare a snapshot of this size; None if the size is unknown or too different."""
-        factor = (octets or 0) / self.snapshot_bytes
+        factor = (size_in_bytes or 0) / self.snapshot_bytes
         return self.prepare_seconds * factor if 1 / SIMILAR <= factor <= SIMILAR else None
 
 
@@ -60,61 +60,69 @@ def snapshot_bytes(findings: Sequence[Finding]) -> int | None:
 
 def measured(plan: Plan) -> Measured | None:
     """Return the figures of the newest run with this plan's name and nodes that got through its outage in one go."""
-    same = (plan.name, [node.name for node in plan.nodes])
+    name_and_nodes = (plan.name, [node.name for node in plan.nodes])
     with suppress(RunbookError, OSError):
         known = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
         runs_of_plan = [run for run in known if run.id.startswith(f"{plan.name}-")]
         for run in runs_of_plan[:RUNS]:
             with suppress(RunbookError, OSError):
                 history = replay_run(run)
-                is_same_cluster = (history.header.get("plan"), history.header.get("nodes")) == same
-                if is_same_cluster and (found := _figures(history)):
-                    return found
+                is_same_cluster = (history.header.get("plan"), history.header.get("nodes")) == name_and_nodes
+                if is_same_cluster and (timings := _read_timings(history)):
+                    return timings
     return None
 
 
-def _figures(history: RunHistory) -> Measured | None:
+def _read_timings(history: RunHistory) -> Measured | None:
     """Only the first engine's lines count: the time of a halt is no measurement."""
-    first = next((engine.epoch for engine in history.entries(EngineStart)), None)
+    first_epoch = next((engine.epoch for engine in history.entries(EngineStart)), None)
     times = {
-        (one.step, one.to): one.time for one in history.entries(StepChange) if one.epoch == first and not one.joining
+        (change.step, change.to): change.time
+        for change in history.entries(StepChange)
+        if change.epoch == first_epoch and not change.joining
     }
-    octets = snapshot_bytes([result.finding for result in history.entries(CheckResult) if result.epoch == first])
+    size_in_bytes = snapshot_bytes(
+        [result.finding for result in history.entries(CheckResult) if result.epoch == first_epoch]
+    )
     began = times.get((history.step_with_effect(Effect.STAGES_SNAPSHOT), StepState.ACTING))
     ended = times.get((history.step_with_effect(Effect.RESTORES_DATA), StepState.DONE))
     served = (history.step_with_effect(Effect.ENDS_OUTAGE), StepState.DONE) in times
-    down, up = history.outages[0] if history.outages and served else (None, None)
-    if not (began and ended and down and up and began < ended):
+    outage_start, outage_end = history.outages[0] if history.outages and served else (None, None)
+    if not (began and ended and outage_start and outage_end and began < ended):
         return None
-    if not (isinstance(octets, int) and 0 < octets < 2**63):
+    if not (isinstance(size_in_bytes, int) and 0 < size_in_bytes < 2**63):
         return None
     controllers_back = times.get((history.step_with_effect(Effect.STARTS_CONTROLLERS), StepState.DONE))
-    controllers_stopped = between(down, controllers_back) if controllers_back else None
-    return Measured(history.run_id, octets, between(began, ended), between(down, up), controllers_stopped)
+    controllers_stopped = between(outage_start, controllers_back) if controllers_back else None
+    return Measured(
+        history.run_id, size_in_bytes, between(began, ended), between(outage_start, outage_end), controllers_stopped
+    )
 
 
-def packed_rate(plan: Plan, findings: Sequence[Finding], line: float | None) -> float | None:
+def packed_rate(plan: Plan, findings: Sequence[Finding], link_rate: float | None) -> float | None:
     """Return how many bytes of the snapshot reach a host each second, if the line takes so many compressed ones."""
     source = plan.restore.snapshot
     path = held_copy.path_of(snapshot_sha256_from(findings)) if source.node else Path(source.upload_source)
-    return line / compression.estimate_ratio(path) if line and path else line
+    return link_rate / compression.estimate_ratio(path) if link_rate and path else link_rate
 
 
-def words(earlier: Measured | None, octets: int | None, rate_now: float | None = None) -> str:
+def words(earlier: Measured | None, size_in_bytes: int | None, rate_now: float | None = None) -> str:
     """Return the estimate for a snapshot of this size, or else what was measured. ``rate_now``: bytes per second."""
-    if rate_now and octets and octets / rate_now > progress.SLOW:
-        return f"{FASTER_NEARBY_HINT}: from here, the copy takes roughly {duration(math.ceil(octets / rate_now))}"
-    if rate_now and octets and not (earlier and earlier.seconds_for(octets)):
-        copy = f"roughly {duration(math.ceil(octets / rate_now))} to copy"
+    if rate_now and size_in_bytes and size_in_bytes / rate_now > progress.SLOW:
+        return (
+            f"{FASTER_NEARBY_HINT}: from here, the copy takes roughly {duration(math.ceil(size_in_bytes / rate_now))}"
+        )
+    if rate_now and size_in_bytes and not (earlier and earlier.seconds_for(size_in_bytes)):
+        copy = f"roughly {duration(math.ceil(size_in_bytes / rate_now))} to copy"
         return f"{copy}, at the {size(round(rate_now))}/s measured just now; then each host restores its copy"
     if not earlier:
         return UNKNOWN
     outage = f"its outage took {duration(earlier.outage_seconds)}"
     if earlier.controllers_stopped_seconds is not None:
         outage += f" (controllers stopped {duration(earlier.controllers_stopped_seconds)})"
-    seconds = earlier.seconds_for(octets)
+    seconds = earlier.seconds_for(size_in_bytes)
     if seconds is None:
         took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
-        return f"{'no estimate for this size: ' if octets else ''}an earlier run copied and restored {took}; {outage}"
+        return f"{'no estimate for this size: ' if size_in_bytes else ''}an earlier run copied and restored {took}; {outage}"
     rate = size(round(earlier.snapshot_bytes / earlier.prepare_seconds))
     return f"about {duration(seconds)} to copy and restore, at the {rate}/s of an earlier run; {outage}"

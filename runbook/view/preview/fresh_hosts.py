@@ -21,11 +21,17 @@ KEPT = "A file that is in the way is kept until `runbook finish`."
 
 def rows(plan: Plan) -> list[tuple[str, str]]:
     """Return what the run does to the cluster besides the restore, with labels."""
-    how = plan.required_fresh_hosts
-    endpoint = f"{how.endpoint} stays: it must lead to the new machines"
-    if how.changes_endpoint:
-        endpoint = f"{how.endpoint} replaces {how.old_endpoint}, in 3 ConfigMaps and on the plan's workers"
-    nodes = f"{listed(how.remove_nodes)} are deleted, with their pods" if how.remove_nodes else "none is deleted"
+    fresh_hosts = plan.required_fresh_hosts
+    endpoint = f"{fresh_hosts.endpoint} stays: it must lead to the new machines"
+    if fresh_hosts.changes_endpoint:
+        endpoint = (
+            f"{fresh_hosts.endpoint} replaces {fresh_hosts.old_endpoint}, in 3 ConfigMaps and on the plan's workers"
+        )
+    nodes = (
+        f"{listed(fresh_hosts.remove_nodes)} are deleted, with their pods"
+        if fresh_hosts.remove_nodes
+        else "none is deleted"
+    )
     return [("endpoint", endpoint), ("old Nodes", nodes)]
 
 

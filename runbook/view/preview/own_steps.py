@@ -17,14 +17,14 @@ def in_brief(plan: Plan) -> list[str]:
     lines = []
     for step in list_own_steps(plan.steps):
         entry = step.find_definition(plan.steps)
-        undo = f"  (undo: {_beginning(entry.undo)})" if entry.undo else ""
-        text = f"$ {_beginning(entry.run)}{undo}" if entry.run else f"a pause: {_beginning(entry.pause)}"
+        undo = f"  (undo: {_shorten(entry.undo)})" if entry.undo else ""
+        text = f"$ {_shorten(entry.run)}{undo}" if entry.run else f"a pause: {_shorten(entry.pause)}"
         lines.append(f"  {entry.name}, {entry.at}: {text}")
     heading = "The plan's own steps are shell commands or pauses; --commands shows their whole texts:"
     return ["", heading, *lines] if lines else []
 
 
-def _beginning(text: str) -> str:
+def _shorten(text: str) -> str:
     return clipped(printable(" / ".join(text.strip().splitlines())), BRIEF)
 
 

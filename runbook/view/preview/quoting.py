@@ -44,14 +44,14 @@ class Scripts:
 
     def argv(self, command: Command) -> list[str]:
         """Return the command's words for programs: scripts as ``<NAME>``, secrets masked."""
-        return [f"<{self.name(w)}>" if _long(w) else str(w) for w in command.argv]
+        return [f"<{self.name(word)}>" if _is_script(word) else str(word) for word in command.argv]
 
     def line(self, command: Command) -> str:
         """Return the command as a line for a shell, with scripts as ``<NAME>``."""
-        return " ".join(f"<{self.name(w)}>" if _long(w) else quote(w) for w in command.argv)
+        return " ".join(f"<{self.name(word)}>" if _is_script(word) else quote(word) for word in command.argv)
 
 
-def _long(word: str | Secret) -> TypeGuard[str]:
+def _is_script(word: str | Secret) -> TypeGuard[str]:
     return isinstance(word, str) and "\n" in word
 
 
@@ -70,24 +70,24 @@ def action_line(action: Action, scripts: Scripts) -> str:
         printed = f"{action.source}, made of what {host} prints with {scripts.line(action.source_command)}"
         return f"upload {printed} → {quote(action.dest)} (mode {action.mode:04o})"
     if isinstance(action, Upload):
-        sum_ = action.sha256 or "unknown"
+        sha256 = action.sha256 or "unknown"
         mode = f"{action.mode:04o}"
-        return f"upload {upload_source(action)} → {quote(action.dest)} (sha256 {sum_}, mode {mode})"
+        return f"upload {upload_source(action)} → {quote(action.dest)} (sha256 {sha256}, mode {mode})"
     return scripts.line(action)
 
 
 def grouped(lines: Iterable[tuple[str, str]]) -> list[tuple[tuple[str, ...], str]]:
     """Merge equal lines of several hosts into (hosts, line), in the order of their first appearance."""
-    found: dict[str, list[str]] = {}
+    hosts_by_line: dict[str, list[str]] = {}
     for host, line in lines:
-        found.setdefault(line, []).append(host)
-    return [(tuple(hosts), line) for line, hosts in found.items()]
+        hosts_by_line.setdefault(line, []).append(host)
+    return [(tuple(hosts), line) for line, hosts in hosts_by_line.items()]
 
 
 def in_order(by_host: Mapping[str, Sequence[str]]) -> list[tuple[tuple[str, ...], str]]:
     """Return every host's lines in order. Equal lines at the same position are merged."""
     longest = max((len(lines) for lines in by_host.values()), default=0)
-    found = []
-    for i in range(longest):
-        found += grouped((host, lines[i]) for host, lines in by_host.items() if i < len(lines))
-    return found
+    merged = []
+    for index in range(longest):
+        merged += grouped((host, lines[index]) for host, lines in by_host.items() if index < len(lines))
+    return merged

@@ -82,14 +82,14 @@ def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: S
     if newer_warnings:
         newer_row = newer_data(newer_warnings, map(_newer, newer_warnings))
     else:
-        newer_row = Row("Newer data", _newer_in_cluster(at_stake.loss, data, advice))
+        newer_row = Row("Newer data", _describe_newer_in_cluster(at_stake.loss, data, advice))
     summary = [
         cluster(plan, inputs),
         Row("Source", plan.restore.snapshot.display_name),
-        Row("Age", _age(data, _revision(loss_findings))),
+        Row("Age", _describe_age(data, _find_revision(loss_findings))),
         Row("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
         newer_row,
-        Row("Rollback", _rollback(plan, at_stake)),
+        Row("Rollback", _describe_rollback(plan, at_stake)),
     ]
     data_warnings = [warning for warning in other_warnings if warning.check in OF_DATA]
     general_warnings = [warning for warning in other_warnings if warning.check not in OF_DATA]
@@ -100,14 +100,14 @@ def _format_objects(
     screen: Screen, plan: Plan, loss_findings: Sequence[Finding], data: Mapping[str, Any], max_kinds: int, advice: str
 ) -> list[str]:
     """Return the lines about the objects that the restore changes, and what to do about them first."""
-    table = list(_table(screen, data, max_kinds)) if "kinds" in data else []
+    table = list(_format_kind_table(screen, data, max_kinds)) if "kinds" in data else []
     lines = [OBJECTS_HEADING, *table] if table else []
     is_fully_counted = "kinds" in data and not data.get("at_least")
-    lines += labelled(screen, _named(loss_findings, counted=is_fully_counted), LABEL)
+    lines += labelled(screen, _list_named_objects(loss_findings, counted=is_fully_counted), LABEL)
     lines += labelled(screen, [Row("Not counted", _uncounted(data))], LABEL)
-    lines += labelled(screen, [Row("Do first", text) for text in _do_first(loss_findings, advice)], LABEL)
+    lines += labelled(screen, [Row("Do first", text) for text in _list_urgent_advice(loss_findings, advice)], LABEL)
     if any(data.get(verb) for verb in VERBS):
-        lines += _listing(screen, plan, loss_findings)
+        lines += _format_diff_command(screen, plan, loss_findings)
     return lines
 
 
@@ -115,7 +115,7 @@ def _describe_whole_loss(at_stake: Stakes, data: Mapping[str, Any], newer_warnin
     """Return the lost objects, together with the writes of separate clusters and those still to come."""
     separate_hosts = list(data.get("foreign", ()))
     separate_hosts += [warning.data["beside"] for warning in newer_warnings if "beside" in warning.data]
-    loss = _loss(at_stake.loss, data)
+    loss = _describe_loss(at_stake.loss, data)
     if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
         loss += "; also all writes up to the outage"
     if hosts := listed(separate_hosts):
@@ -123,7 +123,7 @@ def _describe_whole_loss(at_stake: Stakes, data: Mapping[str, Any], newer_warnin
     return loss
 
 
-def _newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advice: str) -> str:
+def _describe_newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advice: str) -> str:
     """Say whether there is newer data than the source's, if no warning names a newer copy."""
     if loss is None and advice:
         return f"unknown; {advice}"
@@ -140,41 +140,45 @@ def _uncounted(data: Mapping[str, Any]) -> str:
     return f"runbook cannot count what you lose: {why}" if why and "created" not in data else why
 
 
-def _newer(found: Finding) -> str:
+def _newer(finding: Finding) -> str:
     """Return where the newer data is that a warning is about; "" for any other warning."""
-    if found.check == FollowedLogEnd.id():
+    if finding.check == FollowedLogEnd.id():
         return "on the members' disks"
-    if "newer_copies" in found.data:
-        return f"in {newer_copies.places(found.data['newer_copies'])}"
-    if "beside" in found.data:
-        return f"in the running etcd on {found.data['beside']}"
-    if found.data.get("empty"):
+    if "newer_copies" in finding.data:
+        return f"in {newer_copies.places(finding.data['newer_copies'])}"
+    if "beside" in finding.data:
+        return f"in the running etcd on {finding.data['beside']}"
+    if finding.data.get("empty"):
         return ""
-    return NEWER.get(found.data.get("id") or found.data.get("note", ""), "")
+    return NEWER.get(finding.data.get("id") or finding.data.get("note", ""), "")
 
 
-def _do_first(lost: Sequence[Finding], advice: str) -> list[str]:
+def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[str]:
     """Return the advice on the loss that comes too late after the run."""
     urgent = {"volumes-gone": "volumes", "jobs": "Jobs"}
-    named = [f"{urgent[f.data['about']]}: {f.do}" for f in lost if f.data.get("about") in urgent]
+    named = [
+        f"{urgent[finding.data['about']]}: {finding.do}"
+        for finding in loss_findings
+        if finding.data.get("about") in urgent
+    ]
     return [*named, advice]
 
 
-def _revision(lost: Sequence[Finding]) -> int | None:
+def _find_revision(loss_findings: Sequence[Finding]) -> int | None:
     """Return the revision of a snapshot that was built from a log."""
-    return next((f.data["revision"] for f in lost if f.data.get("note") == "moment"), None)
+    return next((finding.data["revision"] for finding in loss_findings if finding.data.get("note") == "moment"), None)
 
 
-def _age(data: Mapping[str, Any], revision: int | None) -> str:
-    at = f", at revision {revision}" if revision else ""
+def _describe_age(data: Mapping[str, Any], revision: int | None) -> str:
+    at_revision = f", at revision {revision}" if revision else ""
     if not data.get("taken"):
-        return f"unknown{at}"
+        return f"unknown{at_revision}"
     taken = datetime.fromisoformat(data["taken"])
     age = duration(max(0, round((datetime.now(UTC) - taken).total_seconds())))
-    return f"{age} ({utc(taken)}{', by the date of the file' if data.get('dated') else ''}){at}"
+    return f"{age} ({utc(taken)}{', by the date of the file' if data.get('dated') else ''}){at_revision}"
 
 
-def _loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
+def _describe_loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
     if data.get("salvaged"):
         return "what the warnings above name, and perhaps more"
     everything = "every change that is newer than the source"
@@ -191,7 +195,7 @@ def _loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
     return text
 
 
-def _rollback(plan: Plan, at_stake: Stakes) -> str:
+def _describe_rollback(plan: Plan, at_stake: Stakes) -> str:
     if plan.fresh_hosts:
         return "only empties the new machines, because they have no old data"
     if at_stake.is_final:
@@ -209,7 +213,7 @@ class _KindCount(NamedTuple):
     sample: Mapping[str, Any]
 
 
-def _table(screen: Screen, data: Mapping[str, Any], max_kinds: int) -> Iterator[str]:
+def _format_kind_table(screen: Screen, data: Mapping[str, Any], max_kinds: int) -> Iterator[str]:
     """Yield a row for each effect and kind, with the count and the first names that fit."""
     rows = []
     for verb in VERBS:
@@ -221,7 +225,7 @@ def _table(screen: Screen, data: Mapping[str, Any], max_kinds: int) -> Iterator[
     width = min(24, max((len(kind.noun) for _, kind in rows), default=0))
     for label, kind in rows:
         start = f"{label:{LABEL}}{kind.objects:{digits}} {kind.noun:{width}}  "
-        yield (start + _fitting(kind.sample, (screen.columns or 100) - len(start))).rstrip()
+        yield (start + _fit_names(kind.sample, (screen.columns or 100) - len(start))).rstrip()
 
 
 def _count_by_kind(total: int, kinds: Sequence[Mapping[str, Any]], max_kinds: int) -> list[_KindCount]:
@@ -237,40 +241,40 @@ def _count_by_kind(total: int, kinds: Sequence[Mapping[str, Any]], max_kinds: in
     return counts
 
 
-def _fitting(found: Mapping[str, Any], room: int) -> str:
+def _fit_names(sample: Mapping[str, Any], room: int) -> str:
     """Return as many names as fit. The first one is cut if it must be."""
-    names = found["names"]
+    names = sample["names"]
     for count in range(len(names), 0, -1):
-        ellipsis = ["…"] if count < found["count"] else []
+        ellipsis = ["…"] if count < sample["count"] else []
         text = listed([*names[:count], *ellipsis])
         if len(text) <= room:
             return text
     return f"{names[0][: room - 1]}…" if names and room > 1 else ""
 
 
-def _named(lost: Sequence[Finding], *, counted: bool) -> list[Row]:
-    found = {f.data["about"]: f.data for f in lost if "about" in f.data}
+def _list_named_objects(loss_findings: Sequence[Finding], *, counted: bool) -> list[Row]:
+    by_subject = {finding.data["about"]: finding.data for finding in loss_findings if "about" in finding.data}
     rows = []
-    for subject, data in found.items():
+    for subject, data in by_subject.items():
         label, template = NAMED[subject]
         rows.append(Row(label, template.format(changes.some(data, NAMES))))
-    if not counted and "access-back" not in found:
+    if not counted and "access-back" not in by_subject:
         rows.append(Row("Valid again", UNNAMED))
     return rows
 
 
-def _listing(screen: Screen, plan: Plan, lost: Sequence[Finding]) -> list[str]:
+def _format_diff_command(screen: Screen, plan: Plan, loss_findings: Sequence[Finding]) -> list[str]:
     """Return the command that lists every object. A moment is given by its revision, because the log goes on."""
     source = plan.restore.snapshot
     file = str(plan.file)
-    word = source.display_name if source.needs_supply or source.node else str(source.path)
+    source_argument = source.display_name if source.needs_supply or source.node else str(source.path)
     if source.recovery:
-        revision = _revision(lost)
+        revision = _find_revision(loss_findings)
         place, _, query = source.source.partition("?")
         options = [pair for pair in query.split("&") if pair and not pair.startswith(("until=", "force="))]
         options.append(f"until={revision}")
-        word = f"{place}?{'&'.join(options)}" if revision else source.source
-    words = ["runbook", "snapshot", "diff", word, file]
-    if "://" in word:
+        source_argument = f"{place}?{'&'.join(options)}" if revision else source.source
+    words = ["runbook", "snapshot", "diff", source_argument, file]
+    if "://" in source_argument:
         words += ["--plan", file]
     return screen.commands([NextStep(shlex.join(words), "lists every object")])

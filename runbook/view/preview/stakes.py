@@ -45,29 +45,31 @@ class Summary:
 
     def lines(self, screen: Screen) -> list[str]:
         """Return all parts. Nothing is left out to fit the screen."""
-        summary, moved = self._fitted(screen)
+        summary, moved = self._fit_summary(screen)
         above = [
-            *_warnings(screen, sorted(self.warnings, key=lambda found: not found.has_mark(ADVICE_FOR_LATER))),
+            *_format_warnings(
+                screen, sorted(self.warnings, key=lambda finding: not finding.has_mark(ADVICE_FOR_LATER))
+            ),
             *self.objects,
-            *_warnings(screen, [*self.of_data, *moved]),
+            *_format_warnings(screen, [*self.of_data, *moved]),
         ]
         return [*above, "", *labelled(screen, summary)] if above else labelled(screen, summary)
 
     def reminder(self, screen: Screen) -> str:
         """Return the sentence that points to the warnings above the summary; "" if there are none."""
-        _, moved = self._fitted(screen)
+        _, moved = self._fit_summary(screen)
         count = len(finding_text.group_problems([*self.warnings, *self.of_data, *moved]))
         if count == 1:
             return "Read the warning above."
         return f"Read the {count} warnings above." if count else ""
 
-    def _fitted(self, screen: Screen) -> tuple[list[Row], list[Finding]]:
+    def _fit_summary(self, screen: Screen) -> tuple[list[Row], list[Finding]]:
         """Shorten one row after the other until the summary fits. Return it, and the warnings that it has lost."""
         rows = list(self.summary)
         moved: list[Finding] = []
-        for at, row in enumerate(rows):
+        for index, row in enumerate(rows):
             if row.short and screen.rows(labelled(screen, rows)) > ROWS:
-                rows[at] = Row(row.label, row.short)
+                rows[index] = Row(row.label, row.short)
                 moved += row.tells
         return rows, moved
 
@@ -75,33 +77,33 @@ class Summary:
 def labelled(screen: Screen, rows: Iterable[Row], width: int = LABEL) -> list[str]:
     """Return the wrapped texts. A label is left out if it is that of the row before."""
     lines = []
-    before = ""
+    previous_label = ""
     for row in rows:
-        lines += screen.labelled(row.label if row.label != before else "", printable(row.text), width)
-        before = row.label
+        lines += screen.labelled(row.label if row.label != previous_label else "", printable(row.text), width)
+        previous_label = row.label
     return lines
 
 
 def cluster(plan: Plan, inputs: RunInputs) -> Row:
     """Return the row with the cluster's name and its hosts."""
-    there = [node for node in plan.nodes if node.name not in inputs.absent]
+    present = [node for node in plan.nodes if node.name not in inputs.absent]
     absent = f"; without {listed(inputs.absent)}" if inputs.absent else ""
-    whole = listed(node.host if node.host == node.name else f"{node.name} ({node.host})" for node in there)
+    full_text = listed(node.host if node.host == node.name else f"{node.name} ({node.host})" for node in present)
     return Row(
         "Cluster",
-        f"{plan.name}: {whole}{absent}",
-        f"{plan.name}: {listed(plan_node.host for plan_node in there)}{absent}",
+        f"{plan.name}: {full_text}{absent}",
+        f"{plan.name}: {listed(plan_node.host for plan_node in present)}{absent}",
     )
 
 
 def newer_data(warnings: Sequence[Finding], places: Iterable[str]) -> Row:
     """Return the row for warnings about newer data. ``places`` say in a few words where that data is."""
-    whole = "; ".join(
+    full_text = "; ".join(
         text for group in finding_text.group_problems(warnings) for text in (group.text, group.remedy) if text
     )
-    return Row("Newer data", whole, f"{listed(dict.fromkeys(places))}: see the warning above", warnings)
+    return Row("Newer data", full_text, f"{listed(dict.fromkeys(places))}: see the warning above", warnings)
 
 
-def _warnings(screen: Screen, findings: Sequence[Finding]) -> list[str]:
+def _format_warnings(screen: Screen, findings: Sequence[Finding]) -> list[str]:
     lines = finding_text.format_groups(finding_text.group_problems(findings))
     return [row for line in lines for row in screen.wrapped(line.removeprefix("  "))]

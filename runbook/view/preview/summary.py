@@ -42,7 +42,7 @@ def render(
     estimate: str = UNKNOWN,
 ) -> str:
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
-    whole = collect.gather(plan, inputs, procedure)
+    outline = collect.gather(plan, inputs, procedure)
     verdict = checked.opening_lines() if checked else []
     screen = Screen.current()
     notes = [
@@ -54,15 +54,15 @@ def render(
     ]
     lines = [
         *verdict,
-        *head(whole, note, checked),
+        *head(outline, note, checked),
         "",
-        *(row for line in _hosts(whole) for row in screen.wrapped(line)),
-        *_steps(whole, screen),
-        *_own_steps(plan, screen),
+        *(row for line in _format_hosts(outline) for row in screen.wrapped(line)),
+        *_format_steps(outline, screen),
+        *_format_own_steps(plan, screen),
         "",
         *(row for line in notes for row in screen.wrapped(line)),
         *(checked.closing_lines() if checked else []),
-        f"digest: {collect.digest(whole)}",
+        f"digest: {collect.digest(outline)}",
     ]
     if len(lines) > PAGE and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
         lines = [line for line in lines if line]
@@ -86,12 +86,12 @@ def _describe_kept(plan: Plan) -> str:
     return fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
 
 
-def _own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
+def _format_own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
     for line in own_steps.in_brief(plan):
         yield from screen.wrapped(line)
 
 
-def _hosts(outline: RunOutline) -> list[str]:
+def _format_hosts(outline: RunOutline) -> list[str]:
     plan = outline.plan
     rows = [
         (node.name, f"{effective_login(node).user}@{node.host}", " ".join(node.peer_urls) or "API server")
@@ -121,11 +121,11 @@ def _remark_on_hosts(outline: RunOutline) -> Iterator[str]:
         yield from (f"  writes {line}" for line in fresh_hosts.files(plan))
 
 
-def _steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
+def _format_steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
     rows = []
     for number, part in enumerate(outline.steps, start=1):
         changes = part.step.describe_changes() if part.hosts else "nothing"
-        rows.append((f"{number:2}", part.step.name(), where(outline, part), changes, _undo(part)))
+        rows.append((f"{number:2}", part.step.name(), where(outline, part), changes, _describe_undo(part)))
     heading, *row_lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
     previous_phase: Phase | None = None
     for part, lines in zip(outline.steps, row_lines, strict=True):
@@ -142,18 +142,18 @@ def _steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
         previous_phase = part.step.phase
 
 
-def where(whole: RunOutline, s: StepPart) -> str:
+def where(outline: RunOutline, step_outline: StepPart) -> str:
     """Return the hosts of a step in a few words."""
-    names: Sequence[str] = tuple(s.hosts)
-    everyone = [node.name for node in whole.plan.nodes if node.name not in whole.inputs.absent]
+    names: Sequence[str] = tuple(step_outline.hosts)
+    everyone = [node.name for node in outline.plan.nodes if node.name not in outline.inputs.absent]
     if not names:
         return "no host"
     return "all nodes" if list(names) == everyone and len(names) > 1 else listed(names)
 
 
-def _undo(s: StepPart) -> str:
-    if s.step.on is Scope.PLAN and any(part.do for part in s.hosts.values()):
-        return "your undo command" if any(part.undo for part in s.hosts.values()) else "NO UNDO"
-    if s.step.remains_after_rollback:
+def _describe_undo(step_outline: StepPart) -> str:
+    if step_outline.step.on is Scope.PLAN and any(part.do for part in step_outline.hosts.values()):
+        return "your undo command" if any(part.undo for part in step_outline.hosts.values()) else "NO UNDO"
+    if step_outline.step.remains_after_rollback:
         return "NO UNDO"
-    return s.step.undo_short or NO_UNDO
+    return step_outline.step.undo_short or NO_UNDO

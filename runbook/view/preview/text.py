@@ -18,9 +18,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs, Scope
 from runbook.model.webhook import EVENTS, Webhook
-from runbook.view.preview import addresses, fresh_hosts, own_steps, repair
-from runbook.view.preview import collect as outlook
-from runbook.view.preview import document as preview
+from runbook.view.preview import addresses, collect, document, fresh_hosts, own_steps, repair
 from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
 from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.never_restored import never_restored
@@ -84,54 +82,54 @@ def render(
     ``note`` is shown after the snapshot. ``checked`` is the result of the checks, if the hosts were asked. The
     ``appendix`` has all read-only commands and scripts.
     """
-    whole = outlook.gather(plan, inputs, procedure)
+    outline = collect.gather(plan, inputs, procedure)
     scripts = Scripts()
     lines = [
         *(checked.opening_lines() if checked else []),
-        *head(whole, note, checked),
+        *head(outline, note, checked),
         "",
         f"  {NAMES}",
-        *_hosts(whole.plan, whole.inputs.absent),
-        *_covers(plan),
-        *_steps(whole, scripts),
+        *_format_hosts(outline.plan, outline.inputs.absent),
+        *_format_impact(plan),
+        *_format_steps(outline, scripts),
         *own_steps.definitions(plan),
-        *_ends(whole, scripts),
+        *_format_ending(outline, scripts),
     ]
     if appendix:
-        lines += [*_read_only(whole, scripts), *_scripts(scripts)]
+        lines += [*_format_read_only(outline, scripts), *_format_scripts(scripts)]
     lines.append("")
     if checked:
         lines += checked.closing_lines()
-    lines.append(f"digest: {outlook.digest(whole)}")
+    lines.append(f"digest: {collect.digest(outline)}")
     return visible("\n".join(lines))
 
 
-def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
+def head(outline: RunOutline, note: str, checked: Checked | None) -> list[str]:
     """Return what is restored where, and whether the hosts were asked."""
-    plan = whole.plan
+    plan = outline.plan
     rows = [
         ("plan", f"{plan.name} ({plan.file})"),
         *([("ticket", printable(plan.ticket))] if plan.ticket else []),
-        *(repair.rows(plan) or _restore_rows(whole, note, checked)),
-        *(("webhook", _webhook(webhook)) for webhook in plan.notify),
-        *(("ignores", printable(str(entry))) for entry in list_ignored_checks(plan, whole.inputs)),
+        *(repair.rows(plan) or _restore_rows(outline, note, checked)),
+        *(("webhook", _describe_webhook(webhook)) for webhook in plan.notify),
+        *(("ignores", printable(str(entry))) for entry in list_ignored_checks(plan, outline.inputs)),
         *addresses.rows(plan),
         *addresses.files(plan),
         ("program", f"runbook {__version__}"),
     ]
     screen = Screen.current()
     return [
-        *screen.wrapped(title(whole, checked)),
+        *screen.wrapped(title(outline, checked)),
         "",
-        *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
+        *(line for label, text in rows for line in screen.labelled(f"  {label}", text, 12)),
     ]
 
 
-def title(whole: RunOutline, checked: Checked | None) -> str:
+def title(outline: RunOutline, checked: Checked | None) -> str:
     """Return the preview's first sentences."""
-    plan = whole.plan
+    plan = outline.plan
     count = plural(len(plan.nodes), "host")
-    absent = whole.inputs.absent
+    absent = outline.inputs.absent
     if absent:
         count = f"{len(plan.nodes) - len(absent)} of {count}, without {', '.join(absent)}"
     if plan.fresh_hosts:
@@ -152,16 +150,16 @@ def phases(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
     return fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 
-def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
-    plan = whole.plan.restore
-    cluster = whole.plan.restore.cluster
-    seen = checked.snapshot_sha256 if checked else ""
+def _restore_rows(outline: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
+    plan = outline.plan.restore
+    cluster = outline.plan.restore.cluster
+    checked_sha256 = checked.snapshot_sha256 if checked else ""
     bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
     if cluster.bump_may_grow:
         bump += " or more"
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
-    rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", checksum(whole, checked))]
-    if note and not seen:
+    rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", checksum(outline, checked))]
+    if note and not checked_sha256:
         rows.append(("", printable(note)))
     if plan.snapshot.node or plan.snapshot.needs_supply:
         rows.append(("", fetches(plan)))
@@ -171,7 +169,7 @@ def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list
     return rows
 
 
-def _webhook(webhook: Webhook) -> str:
+def _describe_webhook(webhook: Webhook) -> str:
     """Return which events are posted, and where the URL is."""
     events = "all events" if webhook.on == EVENTS else ", ".join(webhook.on)
     more = (("headers", webhook.headers_from), ("routing key", webhook.routing_key_from))
@@ -179,18 +177,18 @@ def _webhook(webhook: Webhook) -> str:
     return printable(f"gets {events}; its URL is in {webhook.url_from.description}{places}")
 
 
-def checksum(whole: RunOutline, checked: Checked | None) -> str:
+def checksum(outline: RunOutline, checked: Checked | None) -> str:
     """Return the snapshot's SHA-256 as the checks have seen it, else the one in the digest."""
-    bound = "$" not in whole.inputs.sha256
+    is_sha256_known = "$" not in outline.inputs.sha256
     if checked and checked.snapshot_sha256:
-        seen = checked.snapshot_sha256
+        sha256 = checked.snapshot_sha256
         place = checked.snapshot_location
-        built = whole.plan.restore.snapshot.recovery
-        return f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
-    if whole.inputs.stored_sha256 and not whole.plan.restore.snapshot.recovery:
+        built = outline.plan.restore.snapshot.recovery
+        return f"{sha256}, of the file built from the data {place}" if built else f"{sha256}, as found {place} just now"
+    if outline.inputs.stored_sha256 and not outline.plan.restore.snapshot.recovery:
         return "not known before the file is unpacked; the digest covers the file as it is stored"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"
-    return whole.inputs.sha256 if bound else unknown
+    return outline.inputs.sha256 if is_sha256_known else unknown
 
 
 def fetches(plan: RestorePlan) -> str:
@@ -201,17 +199,17 @@ def fetches(plan: RestorePlan) -> str:
         return "built on this machine from a write-ahead log, in unnamed temporary files, then sent to the hosts"
     if plan.snapshot.store:
         return "downloaded, decrypted and checked on this machine, in an unnamed temporary file, then sent to the hosts"
-    there = printable(f"cat {shlex.quote(str(plan.snapshot.path))}")
-    return f"read from {plan.snapshot.node} with `{there}`, and checked on this machine in an unnamed temporary file"
+    command = printable(f"cat {shlex.quote(str(plan.snapshot.path))}")
+    return f"read from {plan.snapshot.node} with `{command}`, and checked on this machine in an unnamed temporary file"
 
 
-def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
+def _format_hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
     rows = [("member", "host", "peer URLs", "client URLs", "data", "WAL")]
     for node in plan.members:
         ssh = f"{node.ssh.user}@{with_port(node.host, node.ssh.port)}"
         wal = node.paths.wal_dir or "in the data directory"
         rows.append((node.name, ssh, " ".join(node.peer_urls), " ".join(node.client_urls), node.paths.data_dir, wal))
-    workers = [f"{w.ssh.user}@{with_port(w.host, w.ssh.port)}" for w in plan.workers]
+    workers = [f"{worker.ssh.user}@{with_port(worker.host, worker.ssh.port)}" for worker in plan.workers]
     pending = "no step runs there"
     if not plan.repair:
         pending += " until a later `runbook resume`, and the digest does not cover these steps"
@@ -226,14 +224,14 @@ def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
     return lines
 
 
-def _covers(plan: Plan) -> list[str]:
+def _format_impact(plan: Plan) -> list[str]:
     if plan.repair:
         return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.service(plan))]
     fresh = bool(plan.fresh_hosts)
     return [
         "",
         "FILES THAT EACH NODE GETS" if fresh else "DURING THE OUTAGE",
-        *(f"  - {line}" for line in (fresh_hosts.files(plan) if fresh else preview.OUTAGE_COVERS)),
+        *(f"  - {line}" for line in (fresh_hosts.files(plan) if fresh else document.OUTAGE_COVERS)),
         "",
         "WHAT A SNAPSHOT NEVER RESTORES",
         *(f"  - {line}" for line in never_restored(fresh=fresh)),
@@ -243,69 +241,74 @@ def _covers(plan: Plan) -> list[str]:
 # The steps.
 
 
-def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
+def _format_steps(outline: RunOutline, scripts: Scripts) -> list[str]:
     lines = ["", "STEPS, in this order"]
-    before: Phase | None = None
-    for number, s in enumerate(whole.steps, start=1):
-        phase = s.step.phase
-        if before is not None and (phase is not before or phase is Phase.OUTAGE):
+    previous_phase: Phase | None = None
+    for number, step_outline in enumerate(outline.steps, start=1):
+        phase = step_outline.step.phase
+        if previous_phase is not None and (phase is not previous_phase or phase is Phase.OUTAGE):
             lines += ["", BARRIER]
-        if phase is not before:
-            lines += ["", f"── {phases(whole.plan, PHASES)[phase]} ──"]
-        if Effect.BEGINS_OUTAGE in s.step.effects:
+        if phase is not previous_phase:
+            lines += ["", f"── {phases(outline.plan, PHASES)[phase]} ──"]
+        if Effect.BEGINS_OUTAGE in step_outline.step.effects:
             parks = "removes the first manifest from a kubelet's directory"
-            does = "stops the first unit" if whole.plan.runs_as.unit_of(API_SERVER) else parks
+            does = "stops the first unit" if outline.plan.runs_as.unit_of(API_SERVER) else parks
             lines += ["", f"▼▼▼ OUTAGE BEGINS when this step {does}"]
-        lines += ["", *_step(number, s, scripts)]
-        if Effect.ENDS_OUTAGE in s.step.effects:
+        lines += ["", *_format_step(number, step_outline, scripts)]
+        if Effect.ENDS_OUTAGE in step_outline.step.effects:
             lines += ["", "▲▲▲ OUTAGE ENDS when the last API server is ready"]
-        before = phase
+        previous_phase = phase
     return lines
 
 
-def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
-    is_own = s.step.on is Scope.PLAN
-    hosts = ", ".join(s.hosts) or f"no host: {'its node is absent' if is_own else 'the plan names no workers'}"
-    lines = [f"{number:2}. {s.step.title()}", f"{PAD}[{s.step.id()} · {s.step.phase} · on {hosts}]"]
-    if not s.hosts:
+def _format_step(number: int, step_outline: StepPart, scripts: Scripts) -> list[str]:
+    is_own = step_outline.step.on is Scope.PLAN
+    hosts = (
+        ", ".join(step_outline.hosts) or f"no host: {'its node is absent' if is_own else 'the plan names no workers'}"
+    )
+    lines = [
+        f"{number:2}. {step_outline.step.title()}",
+        f"{PAD}[{step_outline.step.id()} · {step_outline.step.phase} · on {hosts}]",
+    ]
+    if not step_outline.hosts:
         return lines
-    lines += _says("may start when", [p.ready for p in s.hosts.values()])
-    if Effect.EXPOSES_DATA in s.step.effects:
+    lines += _format_claims("may start when", [part.ready for part in step_outline.hosts.values()])
+    if Effect.EXPOSES_DATA in step_outline.step.effects:
         lines.append(f"{PAD}{CONSENT}")
-    lines += _listed("does", {host: p.do for host, p in s.hosts.items()}, scripts)
-    lines += _checks(s.checks)
-    lines += _says("done when", [p.done for p in s.hosts.values()])
-    lines += _listed("only if needed", {host: p.mend for host, p in s.hosts.items()}, scripts)
-    lines += _says("if not done, shows", [p.clue for p in s.hosts.values()])
-    undos = {host: p.undo for host, p in s.hosts.items()}
-    if s.step.remains_after_rollback:
-        lines.append(f"{PAD}no undo: {s.step.remains_after_rollback}")
-    undo = _listed("undone by", undos, scripts)
-    if not (undo or s.step.remains_after_rollback):
+    lines += _format_actions("does", {host: part.do for host, part in step_outline.hosts.items()}, scripts)
+    lines += _checks(step_outline.checks)
+    lines += _format_claims("done when", [part.done for part in step_outline.hosts.values()])
+    lines += _format_actions("only if needed", {host: part.mend for host, part in step_outline.hosts.items()}, scripts)
+    lines += _format_claims("if not done, shows", [part.clue for part in step_outline.hosts.values()])
+    undos = {host: part.undo for host, part in step_outline.hosts.items()}
+    if step_outline.step.remains_after_rollback:
+        lines.append(f"{PAD}no undo: {step_outline.step.remains_after_rollback}")
+    undo = _format_actions("undone by", undos, scripts)
+    if not (undo or step_outline.step.remains_after_rollback):
         undo = [f"{PAD}undo: {'the plan has none' if is_own else 'nothing to undo'}"]
-    return [*lines, *undo, *_says("undone when", [p.undone for p in s.hosts.values()])]
+    return [*lines, *undo, *_format_claims("undone when", [part.undone for part in step_outline.hosts.values()])]
 
 
-def _says(label: str, probes: Sequence[Probe]) -> list[str]:
+def _format_claims(label: str, probes: Sequence[Probe]) -> list[str]:
     """Return the claims of the probes, without duplicates: all hosts have the same text."""
-    found = []
-    for claims, seconds in dict.fromkeys((p.claims, p.wait) for p in probes if p.questions):
+    lines = []
+    for claims, seconds in dict.fromkeys((probe.claims, probe.wait) for probe in probes if probe.questions):
         wait = f" (waits for up to {duration(seconds)})" if seconds else ""
-        found.append(f"{PAD}{label}: {claims}{wait}")
-    return found
+        lines.append(f"{PAD}{label}: {claims}{wait}")
+    return lines
 
 
-def _listed(label: str, actions: Mapping[str, Sequence[Action]], scripts: Scripts) -> list[str]:
+def _format_actions(label: str, actions: Mapping[str, Sequence[Action]], scripts: Scripts) -> list[str]:
     """Return every action once, with the hosts that share it."""
-    shown = {host: [_with_remark(a, scripts) for a in todo] for host, todo in actions.items()}
+    shown = {host: [_with_remark(action, scripts) for action in host_actions] for host, host_actions in actions.items()}
     lines = []
     heading = ""
     for hosts, line in in_order(shown):
         remark, _, command = line.partition("\0")
-        mine = f"on {', '.join(hosts)}{remark}:"
-        if mine != heading:
-            lines.append(f"{PAD}  {mine}")
-            heading = mine
+        hosts_heading = f"on {', '.join(hosts)}{remark}:"
+        if hosts_heading != heading:
+            lines.append(f"{PAD}  {hosts_heading}")
+            heading = hosts_heading
         lines.append(f"{PAD}    {command}")
     return [f"{PAD}{label}:", *lines] if lines else []
 
@@ -319,15 +322,15 @@ def _checks(checks: Sequence[CheckPart]) -> list[str]:
     if not checks:
         return []
     lines = [f"{PAD}checks all hosts in parallel, read-only (--scripts shows the commands, under READ-ONLY COMMANDS):"]
-    return lines + [f"{PAD}  - {c.check.title()}" for c in checks]
+    return lines + [f"{PAD}  - {part.check.title()}" for part in checks]
 
 
 # After the steps.
 
 
-def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
-    plan = whole.plan
-    lines = ["", "AT THE END", *_listed("the hosts' locks are released", whole.unlock, scripts)]
+def _format_ending(outline: RunOutline, scripts: Scripts) -> list[str]:
+    plan = outline.plan
+    lines = ["", "AT THE END", *_format_actions("the hosts' locks are released", outline.unlock, scripts)]
     lines.append(f"{PAD}the old data, and all that a rollback needs, is kept on the hosts until `runbook finish`")
     lines += ["", "IF SOMETHING FAILS"]
     lines.append(f"{PAD}while preparing: the preparation is undone, and the old cluster is unchanged")
@@ -335,27 +338,36 @@ def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
         f"{PAD}later: the run halts and shows the state of each host. Type `runbook resume`, or `runbook rollback`,"
     )
     lines.append(f"{PAD}which undoes the steps in reverse order; all hosts finish a step before the next one begins")
-    lines += _says("before a rollback, runbook checks", list(whole.may_roll_back.values()))
-    lines += ["", "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`", *_listed("removes", whole.sweep, scripts)]
+    lines += _format_claims("before a rollback, runbook checks", list(outline.may_roll_back.values()))
+    lines += [
+        "",
+        "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`",
+        *_format_actions("removes", outline.sweep, scripts),
+    ]
     if not plan.repair:
         lines += ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
-    for todo in follow_up(plan, whole.inputs):
-        lines += [f"{PAD}{without_backticks(sentence(todo))}:", f"{PAD}  {todo['command']}"]
+    for task in follow_up(plan, outline.inputs):
+        lines += [f"{PAD}{without_backticks(sentence(task))}:", f"{PAD}  {task['command']}"]
     return lines
 
 
-def _read_only(outline: RunOutline, scripts: Scripts) -> list[str]:
+def _format_read_only(outline: RunOutline, scripts: Scripts) -> list[str]:
     """Return every read-only command, grouped by question."""
     plan_scripts = {check.run for check in outline.plan.verify.checks}
     built_in: list[tuple[str, str, Command]] = []
     from_plan: list[tuple[str, str, Command]] = []
     for check_title, host, command in _list_check_commands(outline):
-        questions = from_plan if _is_own(command, plan_scripts) else built_in
+        questions = from_plan if _is_from_plan(command, plan_scripts) else built_in
         questions.append((check_title, host, command))
     lines = ["", "READ-ONLY COMMANDS: they change nothing on the hosts"]
-    lines += _by_title(built_in + outlook.questions(outline), scripts)
+    lines += _format_by_title(built_in + collect.questions(outline), scripts)
     if from_plan:
-        lines += ["", f"THE PLAN'S OWN CHECKS: {OWN_TEXT}", *_own(outline.plan), *_by_title(from_plan, scripts)]
+        lines += [
+            "",
+            f"THE PLAN'S OWN CHECKS: {OWN_TEXT}",
+            *_format_plan_checks(outline.plan),
+            *_format_by_title(from_plan, scripts),
+        ]
     return lines
 
 
@@ -368,35 +380,37 @@ def _list_check_commands(outline: RunOutline) -> Iterator[tuple[str, str, Comman
                     yield part.check.title(), host or "this machine", command
 
 
-def _is_own(command: Command, own: set[str]) -> bool:
-    return command.argv[:2] == ("sh", "-c") and len(command.argv) == 3 and str(command.argv[2]) in own
+def _is_from_plan(command: Command, plan_scripts: set[str]) -> bool:
+    return command.argv[:2] == ("sh", "-c") and len(command.argv) == 3 and str(command.argv[2]) in plan_scripts
 
 
-def _own(plan: Plan) -> list[str]:
-    rows = [(printable(c.name), f"on {c.on}", f"within {duration(c.within)}") for c in plan.verify.checks]
+def _format_plan_checks(plan: Plan) -> list[str]:
+    rows = [
+        (printable(check.name), f"on {check.on}", f"within {duration(check.within)}") for check in plan.verify.checks
+    ]
     return columns(rows, "  ")
 
 
-def _by_title(asked: Sequence[tuple[str, str, Command]], scripts: Scripts) -> list[str]:
-    found: dict[str, dict[str, dict[str, None]]] = {}
-    for title, host, command in asked:
-        found.setdefault(title, {}).setdefault(scripts.line(command), {})[host] = None
+def _format_by_title(questions: Sequence[tuple[str, str, Command]], scripts: Scripts) -> list[str]:
+    by_title: dict[str, dict[str, dict[str, None]]] = {}
+    for title, host, command in questions:
+        by_title.setdefault(title, {}).setdefault(scripts.line(command), {})[host] = None
     lines = []
-    for title, commands in found.items():
+    for title, commands in by_title.items():
         lines.append(f"  {title}")
         heading = ""
         for line, hosts in commands.items():
-            mine = f"    on {', '.join(hosts)}:"
-            if mine != heading:
-                lines.append(mine)
+            hosts_heading = f"    on {', '.join(hosts)}:"
+            if hosts_heading != heading:
+                lines.append(hosts_heading)
             lines.append(f"      {line}")
-            heading = mine
+            heading = hosts_heading
     return lines
 
 
-def _scripts(scripts: Scripts) -> list[str]:
+def _format_scripts(scripts: Scripts) -> list[str]:
     lines = ["", "SCRIPTS: part of runbook; values from the plan are only passed as arguments"]
-    for name in sorted(scripts.used, key=lambda n: (n in scripts.own, "." in n, n)):
+    for name in sorted(scripts.used, key=lambda name: (name in scripts.own, "." in name, name)):
         what = " (from the plan's spec.verify.checks)" if name in scripts.own else ""
         body = scripts.used[name].strip("\n").split("\n")
         lines += ["", f"  <{name}>{what}", *(f"{PAD}  {line}" if line else "" for line in body)]

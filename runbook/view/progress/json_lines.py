@@ -38,10 +38,10 @@ class Json:
         self.run = start.run
         self._tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs)
         self._write(formats.first_event())
-        listed = [{"id": s.id(), "title": s.title(), "phase": str(s.phase)} for s in start.procedure.steps]
-        hosts = [node.name for node in start.plan.nodes] + [w.name for w in start.plan.workers]
-        message = f"{start.run}: {len(listed)} steps on {', '.join(hosts)}"
-        head = {"at": now(), "event": "start", "plan": start.plan.name, "hosts": hosts, "steps": listed}
+        steps = [{"id": step.id(), "title": step.title(), "phase": str(step.phase)} for step in start.procedure.steps]
+        hosts = [node.name for node in start.plan.nodes] + [worker.name for worker in start.plan.workers]
+        message = f"{start.run}: {len(steps)} steps on {', '.join(hosts)}"
+        head = {"at": now(), "event": "start", "plan": start.plan.name, "hosts": hosts, "steps": steps}
         self._write({**head, "message": message})
 
     def __call__(self, line: Line) -> None:
@@ -61,10 +61,10 @@ class Json:
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
         """Print the result: state and exit code, and after a failure the facts, their meaning and the next commands."""
         failure: dict[str, Any] = error.document() if error else {"exit_code": 0, "error": None}
-        after: dict[str, Any] = {}
+        further_fields: dict[str, Any] = {}
         with contextlib.suppress(Exception):  # the result is printed in any case
             if self.summary and self._tracker:
-                after = self.summary(history, self._tracker.plan)
+                further_fields = self.summary(history, self._tracker.plan)
         self._write(
             {
                 "at": now(),
@@ -76,7 +76,7 @@ class Json:
                 "paused": history.pause.document() if history.pause else None,
                 "closed": history.closed,
                 "message": error.message if error else history.display_status,
-                **after,
+                **further_fields,
                 **failure,
             }
         )

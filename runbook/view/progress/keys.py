@@ -15,7 +15,7 @@ from runbook.base.terminal import ASKING
 
 LOOK = 0.2
 """Seconds between two looks at the terminal's settings. A shell may change them when it suspends this program."""
-_OURS = termios.ECHO | termios.ICANON
+_SUPPRESSED_MODES = termios.ECHO | termios.ICANON
 _LOCAL_MODES = 3
 _CONTROL_CHARACTERS = 6
 """Positions in the list that ``termios.tcgetattr`` returns."""
@@ -32,7 +32,7 @@ class Keys:
         self._pressed = pressed
         self._terminal = terminal
         self._over = threading.Event()
-        self._before: int | None = None
+        self._original_modes: int | None = None
         """The terminal's local modes before the first change."""
         self._thread: threading.Thread | None = None
 
@@ -53,49 +53,49 @@ class Keys:
             self._restore()
 
     def _read(self) -> None:
-        with _unstoppable(), contextlib.suppress(OSError, termios.error):
+        with _ignoring_job_control(), contextlib.suppress(OSError, termios.error):
             while not self._over.is_set():
-                if ASKING.is_set() or not self._ours():
+                if ASKING.is_set() or not self._is_in_foreground():
                     self._over.wait(LOOK)
                     continue
-                self._quiet()
+                self._turn_off_echo()
                 readable, _, _ = select.select([self._terminal], [], [], LOOK)
-                if readable and self._ours() and not ASKING.is_set():
+                if readable and self._is_in_foreground() and not ASKING.is_set():
                     typed = os.read(self._terminal, 64)
                     if not typed:  # the terminal is gone
                         return
                     for key in typed.decode(errors="ignore"):
                         self._pressed(key)
 
-    def _ours(self) -> bool:
+    def _is_in_foreground(self) -> bool:
         """Return True if this program is in the foreground."""
         return os.tcgetpgrp(self._terminal) == os.getpgrp()
 
-    def _quiet(self) -> None:
+    def _turn_off_echo(self) -> None:
         """Turn off the echo, and pass on each key at once."""
         modes = termios.tcgetattr(self._terminal)
-        if modes[_LOCAL_MODES] & _OURS:
-            if self._before is None:
-                self._before = modes[_LOCAL_MODES]
-            modes[_LOCAL_MODES] &= ~_OURS
+        if modes[_LOCAL_MODES] & _SUPPRESSED_MODES:
+            if self._original_modes is None:
+                self._original_modes = modes[_LOCAL_MODES]
+            modes[_LOCAL_MODES] &= ~_SUPPRESSED_MODES
             modes[_CONTROL_CHARACTERS][termios.VMIN] = 1
             modes[_CONTROL_CHARACTERS][termios.VTIME] = 0
             termios.tcsetattr(self._terminal, termios.TCSANOW, modes)
 
     def _restore(self) -> None:
-        with _unstoppable(), contextlib.suppress(OSError, termios.error):
-            if self._before is not None and self._ours():
+        with _ignoring_job_control(), contextlib.suppress(OSError, termios.error):
+            if self._original_modes is not None and self._is_in_foreground():
                 modes = termios.tcgetattr(self._terminal)
-                modes[_LOCAL_MODES] |= self._before & _OURS
+                modes[_LOCAL_MODES] |= self._original_modes & _SUPPRESSED_MODES
                 termios.tcsetattr(self._terminal, termios.TCSANOW, modes)
-                self._before = None
+                self._original_modes = None
 
 
 @contextlib.contextmanager
-def _unstoppable() -> Iterator[None]:
+def _ignoring_job_control() -> Iterator[None]:
     """Keep the kernel from suspending this program if it has just gone to the background."""
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTOU, signal.SIGTTIN})
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTOU, signal.SIGTTIN})
     try:
         yield
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)

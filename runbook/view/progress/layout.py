@@ -59,22 +59,22 @@ def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fo
     current = [row for row in rows[focus : focus + 1] if not (over and row.state == StepState.PENDING)]
     before = list(rows[:focus])
     after = list(rows[focus + len(current) :])
-    back = bool(current) and current[0].state == StepState.UNDOING
+    is_undoing = bool(current) and current[0].state == StepState.UNDOING
     hidden = {"before": 0, "after": len(after) if over else 0}
     sizes = {"before": len(before), "after": len(after)}
-    folding_order = ("after", "before") if back else ("before", "after")
+    folding_order = ("after", "before") if is_undoing else ("before", "after")
     for part in folding_order:
-        excess = len(rows) - sum(max(0, n - 1) for n in hidden.values()) - room
+        excess = len(rows) - sum(max(0, count - 1) for count in hidden.values()) - room
         if excess > 0:
             hidden[part] = min(sizes[part], max(hidden[part], excess + 1))
     top = hidden["before"]
     end = len(after) - hidden["after"]
     return [
-        *_folded(before[:top]),
+        *_fold_into_one(before[:top]),
         *before[top:],
         *current,
         *after[:end],
-        *_folded(after[end:]),
+        *_fold_into_one(after[end:]),
     ]
 
 
@@ -89,18 +89,18 @@ def _find_current_index(rows: Sequence[Row]) -> int:
     return len(rows)
 
 
-def _folded(rows: Sequence[Row]) -> list[Row | Fold]:
+def _fold_into_one(rows: Sequence[Row]) -> list[Row | Fold]:
     """Return one line for these steps; a single one keeps its own."""
     if len(rows) < 2:
         return list(rows)
     states = {row.state for row in rows}
     if states <= set(FINISHED):
-        said = "done"
+        state_text = "done"
     elif StepState.UNDONE in states:
-        said = "undone" if states == {StepState.UNDONE} else "undone or never started"
+        state_text = "undone" if states == {StepState.UNDONE} else "undone or never started"
     else:
-        said = "not started"
-    return [Fold(tuple(rows), said)]
+        state_text = "not started"
+    return [Fold(tuple(rows), state_text)]
 
 
 def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: int, time: Callable[[Row], str]) -> Table:
@@ -132,7 +132,7 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
         marks = [line.mark(host) if isinstance(line, Fold) else line.marks.get(host, Mark.NONE) for host in hosts]
         cells = [Text(str(mark), style=STYLES[mark]) for mark in marks]
         if not has_column_per_host:
-            cells = [Text.assemble(*cells) if has_mark_per_host else _counted(marks)]
+            cells = [Text.assemble(*cells) if has_mark_per_host else _count_marks(marks)]
         _add_row(grid, line, cells, time)
     return grid
 
@@ -151,7 +151,7 @@ def _runs_here(line: Row | Fold) -> bool:
     return any(LOCAL in row.marks for row in rows)
 
 
-def _counted(marks: Sequence[Mark]) -> Text:
+def _count_marks(marks: Sequence[Mark]) -> Text:
     """Return the number of hosts with each mark."""
     text = Text()
     for mark, count in Counter(mark for mark in marks if mark is not Mark.NONE).items():

@@ -70,13 +70,13 @@ def not_shown(count: int) -> str:
 def ending(error: RunbookError | None, history: RunHistory, seconds: float) -> str:
     """Return the outcome of the run in one line. The result that follows a success has the outage."""
     if error and history.outages:
-        down = f"; {describe_outage(history)}"
+        remark = f"; {describe_outage(history)}"
     elif history.was_refused:
-        down = "; nothing was changed"
+        remark = "; nothing was changed"
     else:
-        down = ""
+        remark = ""
     failed = f" with exit code {error.code}" if error and not history.was_refused else ""  # a second prompt may follow
-    return f"{history.display_status}{failed} after {duration(seconds)}{down}"
+    return f"{history.display_status}{failed} after {duration(seconds)}{remark}"
 
 
 class Watched:
@@ -117,6 +117,6 @@ class Watched:
 
 def timer(seconds: float) -> str:
     """Format the time since the start, as in front of each message: ``00:42``, ``1:02:03``."""
-    whole = max(0, int(seconds))
-    hours = f"{whole // 3600}:" if whole >= 3600 else ""
-    return f"{hours}{whole % 3600 // 60:02}:{whole % 60:02}"
+    whole_seconds = max(0, int(seconds))
+    hours = f"{whole_seconds // 3600}:" if whole_seconds >= 3600 else ""
+    return f"{hours}{whole_seconds % 3600 // 60:02}:{whole_seconds % 60:02}"

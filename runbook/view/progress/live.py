@@ -107,8 +107,8 @@ class Live:
         """Add the line to the board, and print its messages above the drawing."""
         with contextlib.suppress(Exception):
             with self._mutex:
-                said = self.board.take(line) if self.board else []
-            for sentence in said:
+                messages = self.board.take(line) if self.board else []
+            for sentence in messages:
                 self._say(sentence)
 
     def answered(self, host: str, command: Command, result: Result) -> None:
@@ -165,66 +165,66 @@ class Live:
         except Exception as error:
             return Text(f"this display failed ({type(error).__name__}); the run continues")
 
-    def _view(self, board: Tracker) -> RenderableType:
+    def _view(self, tracker: Tracker) -> RenderableType:
         width, height = self.console.size
-        down = not self.end and board.history.in_outage and not board.history.is_outdated
-        clock = _wrapped(self._clock(board), width, CLOCK, style="bold red" if down else "bold")
-        below = self._below(board, width, height - len(clock) - LEAST - 1)
-        if board.command == "finish" or board.is_starting:  # the steps would be those of an earlier command
+        is_api_down = not self.end and tracker.history.in_outage and not tracker.history.is_outdated
+        clock = _wrap(self._clock(tracker), width, CLOCK, style="bold red" if is_api_down else "bold")
+        below = self._below(tracker, width, height - len(clock) - LEAST - 1)
+        if tracker.command == "finish" or tracker.is_starting:  # the steps would be those of an earlier command
             return Group(*clock, *below)
         room = height - len(clock) - len(below) - 1  # one line for the heading
         room_for_steps = max(LEAST - 1, room - min(LOG, room // 3))
-        rows = fold(list(board.rows.values()), room_for_steps, over=bool(self.end))
-        return Group(*clock, table(rows, self.run, board.hosts, width, self._time), *below)
+        rows = fold(list(tracker.rows.values()), room_for_steps, over=bool(self.end))
+        return Group(*clock, table(rows, self.run, tracker.hosts, width, self._format_step_time), *below)
 
-    def _clock(self, board: Tracker) -> str:
+    def _clock(self, tracker: Tracker) -> str:
         """Return the first line: the outage, or what the command does, and the reason for a wait."""
         if self.end:
             return f"ended: {self.end}"
-        history = board.history
+        history = tracker.history
         now = self.time.now()
         elapsed = duration(round(between(self.began, now)))
-        said = [f"{phase(board)}, {elapsed}"]
+        parts = [f"{phase(tracker)}, {elapsed}"]
         if history.in_outage:
             known = ", as far as this machine knows" if history.is_outdated else ""
-            what = phase(board)
+            what = phase(tracker)
             until = history.known_until if history.superseded_at else now
-            said = [f"OUTAGE {duration(round(between(history.outages[-1].start, until)))}{known}"]
+            parts = [f"OUTAGE {duration(round(between(history.outages[-1].start, until)))}{known}"]
             if what != "restoring":
-                said.append(what)
+                parts.append(what)
             if history.controller_stops[-1].start < history.outages[-1].start:  # else one clock counts for both
-                said.append(describe_controller_stop(history, now))
+                parts.append(describe_controller_stop(history, now))
         elif history.outages:
             in_all = " in all" if len(history.outages) > 1 else ""
-            said.append(f"the API was down for {duration(history.outage_seconds(now))}{in_all}")
-            said.append(describe_controller_stop(history, now))
-        if doing := printable(activity(board, now)):
-            said.append(doing)
-        return " · ".join(said)
+            parts.append(f"the API was down for {duration(history.outage_seconds(now))}{in_all}")
+            parts.append(describe_controller_stop(history, now))
+        if doing := printable(activity(tracker, now)):
+            parts.append(doing)
+        return " · ".join(parts)
 
-    def _below(self, board: Tracker, width: int, room: int) -> list[Text]:
+    def _below(self, tracker: Tracker, width: int, room: int) -> list[Text]:
         """Return the effect of Ctrl-C, or a hint at the key that shows it."""
         if not self.helps:
             return [Text(HINT, style="dim", no_wrap=True, overflow="ellipsis")] if self.listens and room > 8 else []
         screen = Screen(width)
-        lines = if_interrupted(board.history, self.run, screen)
+        lines = if_interrupted(tracker.history, self.run, screen)
         return [Text(visible(line), style="cyan", overflow="fold") for line in screen.shortened(lines, room, "…")]
 
-    def _time(self, row: Row) -> str:
+    def _format_step_time(self, row: Row) -> str:
         if row.began is None:
             return ""
         return duration(between(row.began, row.ended or self.time.now()))
 
     def _say(self, text: str) -> None:
         """Print a message above the drawing."""
-        began = f"+{timer(between(self.began, self.time.now()))} "
+        prefix = f"+{timer(between(self.began, self.time.now()))} "
         style = next((style for sign, style in SIGNS.items() if text.lstrip().startswith(sign)), "")
         with self._drawing, contextlib.suppress(Exception):
-            for line in Screen(self.console.size.width).wrapped(began + text, rest=" " * (len(began) + 2)):
+            for line in Screen(self.console.size.width).wrapped(prefix + text, rest=" " * (len(prefix) + 2)):
                 self.console.print(Text(line, style=style), soft_wrap=True)
 
 
-def _wrapped(text: str, width: int, most: int, style: str = "") -> list[Text]:
+def _wrap(text: str, width: int, max_lines: int, style: str = "") -> list[Text]:
     """Break a text between words, into at most so many lines."""
-    wrapped = textwrap.wrap(text, max(20, width), max_lines=max(1, most), placeholder=" …")
+    wrapped = textwrap.wrap(text, max(20, width), max_lines=max(1, max_lines), placeholder=" …")
     return [Text(line, style=style, no_wrap=True, overflow="ellipsis") for line in wrapped]

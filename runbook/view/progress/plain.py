@@ -40,11 +40,11 @@ class Plain:
         self.time = SteadyTime()
         self.began = self.time.now()
         self.spoke = self.began
-        self._heard = True
+        self._is_accepted_by_hosts = True
         """True once the hosts have accepted this engine; until then, another machine may have taken the run over."""
-        self._away: frozenset[str] = frozenset()
+        self._silent_hosts: frozenset[str] = frozenset()
         """Hosts that were reported because they do not answer."""
-        self._held: list[str] | None = None
+        self._held_lines: list[str] | None = None
         """The lines about a new run's first checks, until their result: a refusal prints only the warnings."""
         self._warnings: list[Finding] = []
         self._mutex = threading.RLock()
@@ -53,7 +53,7 @@ class Plain:
     def start(self, start: Start) -> None:
         """Print the heading. From now on, print a message during long waits."""
         self.board = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
-        self._heard = not start.earlier_lines
+        self._is_accepted_by_hosts = not start.earlier_lines
         self.began = self.time.now()
         self.spoke = self.began
         began = f"{'this command started' if start.earlier_lines else 'started'} {utc(self.began)}"
@@ -72,23 +72,23 @@ class Plain:
         """Print the messages for this line."""
         with self._mutex, contextlib.suppress(Exception):
             entry = entry_of(line)
-            self._heard |= entry.event in (Event.BEGIN, Event.END, Event.STEP)
+            self._is_accepted_by_hosts |= entry.event in (Event.BEGIN, Event.END, Event.STEP)
             if isinstance(entry, EngineStart) and entry.command == "run":
-                self._held = []
+                self._held_lines = []
             elif isinstance(entry, StepChange) and entry.to in FINISHED:
-                self._release()
-            if self.board and not isinstance(entry, CheckResult) and self._held is not None:
-                self._warnings += [f for f in self.board.found if f.severity == "warns"]
+                self._print_held_lines()
+            if self.board and not isinstance(entry, CheckResult) and self._held_lines is not None:
+                self._warnings += [finding for finding in self.board.found if finding.severity == "warns"]
             sentences = self.board.take(line) if self.board else []
             for sentence in sentences:
-                if self._held is None:
+                if self._held_lines is None:
                     self._say(sentence)
                 else:
-                    self._held.append(sentence)
+                    self._held_lines.append(sentence)
 
-    def _release(self) -> None:
-        held = self._held or []
-        self._held = None
+    def _print_held_lines(self) -> None:
+        held = self._held_lines or []
+        self._held_lines = None
         for sentence in held:
             self._say(sentence)
 
@@ -101,7 +101,7 @@ class Plain:
     def missed(self, count: int) -> None:
         """Print the number of dropped lines."""
         with self._mutex:
-            self._release()
+            self._print_held_lines()
             self._say(not_shown(count))
 
     def moved(self) -> float:
@@ -114,8 +114,8 @@ class Plain:
         with contextlib.suppress(ValueError):  # it may never have started
             VIEW_PAUSERS.remove(self._paused)
         with self._mutex:
-            if self._held is None or not (error and history.was_refused):
-                self._release()
+            if self._held_lines is None or not (error and history.was_refused):
+                self._print_held_lines()
                 self._say(f"ended: {ending(error, history, between(self.began, self.time.now()))}")
             elif self._warnings:
                 self._say(printable(" ".join(of_findings(self._warnings, brief=True))))
@@ -139,11 +139,11 @@ class Plain:
             if self.board is None:
                 return
             hosts = away(self.board, now)
-            if new := {host: seconds for host, seconds in hosts.items() if host not in self._away}:
+            if new := {host: seconds for host, seconds in hosts.items() if host not in self._silent_hosts}:
                 self._say(f"  ? {printable(unanswered(self.board, new))}")
-            if back := answering(self._away):
-                self._say(f"  {printable(listed(back))}: the connection works again")
-            self._away = frozenset(hosts)
+            if reconnected := answering(self._silent_hosts):
+                self._say(f"  {printable(listed(reconnected))}: the connection works again")
+            self._silent_hosts = frozenset(hosts)
 
     def _watch(self) -> None:
         while not self._over.wait(min(self.patience, LOOK)):
@@ -153,14 +153,14 @@ class Plain:
     def _say(self, text: str) -> None:
         now = self.time.now()
         history = self.board.history if self.board else None
-        down = ""
-        if history and self._heard and not history.is_outdated:
+        outage_clock = ""
+        if history and self._is_accepted_by_hosts and not history.is_outdated:
             if history.in_outage:
-                down = f" [API down {timer(between(history.outages[-1].start, now))}]"
+                outage_clock = f" [API down {timer(between(history.outages[-1].start, now))}]"
             elif history.are_controllers_stopped:
-                down = f" [no controllers {timer(between(history.controller_stops[-1].start, now))}]"
+                outage_clock = f" [no controllers {timer(between(history.controller_stops[-1].start, now))}]"
         self.spoke = now
         with contextlib.suppress(OSError, ValueError):
-            lines = Screen.current().wrapped(text, f"+{timer(between(self.began, now))}{down} ", " " * 9)
+            lines = Screen.current().wrapped(text, f"+{timer(between(self.began, now))}{outage_clock} ", " " * 9)
             self.stream.write("".join(f"{line}\n" for line in lines))
             self.stream.flush()

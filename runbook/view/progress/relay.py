@@ -50,36 +50,36 @@ class DropQueue(Generic[T]):
         self._name = name
         self._take = take
         self._missed = missed
-        self._most = entries
+        self._max_entries = entries
         self._lock = threading.Lock()
         self._waiting: deque[tuple[T, int, bool]] = deque()
-        self._octets = 0
-        self._untold = 0
+        self._waiting_bytes = 0
+        self._unreported_drops = 0
         self._busy = False
-        self._bell: SimpleQueue[None] = SimpleQueue()
+        self._wake_up: SimpleQueue[None] = SimpleQueue()
         self._thread: threading.Thread | None = None
         self.dropped = 0
         """Total number of dropped entries."""
         self.moved = time.monotonic()
         """When an entry was last completed, or put into the empty queue (``time.monotonic``)."""
 
-    def put(self, entry: T, octets: int = 0, *, counts: bool = True) -> None:
+    def put(self, entry: T, entry_bytes: int = 0, *, counts: bool = True) -> None:
         """Add an entry. ``counts``: count it if it is dropped, because the reader misses something."""
         with self._lock:
             if not self._waiting and not self._busy:
                 self.moved = time.monotonic()
-            self._waiting.append((entry, octets, counts))
-            self._octets += octets
-            while len(self._waiting) > self._most or (self._octets > OCTETS and len(self._waiting) > 1):
+            self._waiting.append((entry, entry_bytes, counts))
+            self._waiting_bytes += entry_bytes
+            while len(self._waiting) > self._max_entries or (self._waiting_bytes > OCTETS and len(self._waiting) > 1):
                 _, size, counted = self._waiting.popleft()
-                self._octets -= size
+                self._waiting_bytes -= size
                 self.dropped += counted
-                self._untold += counted
+                self._unreported_drops += counted
             if self._thread is None:
                 self._thread = threading.Thread(target=self._work, name=self._name, daemon=True)
                 self._thread.start()
-        if self._bell.empty():
-            self._bell.put(None)
+        if self._wake_up.empty():
+            self._wake_up.put(None)
 
     def drain(self, moved: Callable[[], float] = lambda: 0.0) -> bool:
         """Wait until all entries are taken. Return False if the reader has stopped taking them.
@@ -99,23 +99,23 @@ class DropQueue(Generic[T]):
 
     def _work(self) -> None:
         while True:
-            self._bell.get()
-            while self._one():
+            self._wake_up.get()
+            while self._take_next():
                 pass
 
-    def _one(self) -> bool:
+    def _take_next(self) -> bool:
         with self._lock:
             if not self._waiting:
                 self._busy = False
                 return False
             self._busy = True
-            untold = self._untold
-            self._untold = 0
-            entry, octets, _ = self._waiting.popleft()
-            self._octets -= octets
+            unreported = self._unreported_drops
+            self._unreported_drops = 0
+            entry, entry_bytes, _ = self._waiting.popleft()
+            self._waiting_bytes -= entry_bytes
         with contextlib.suppress(Exception):
-            if untold:
-                self._missed(untold)
+            if unreported:
+                self._missed(unreported)
         with contextlib.suppress(Exception):
             self._take(entry)
         self.moved = time.monotonic()
@@ -131,7 +131,7 @@ class Outlet(io.TextIOBase):
     def __init__(self, stream: TextIO, missing: Callable[[int], str]) -> None:
         self._stream = stream
         self._missing = missing
-        self._queue: DropQueue[str] = DropQueue("output", self._put, self._tell)
+        self._queue: DropQueue[str] = DropQueue("output", self._put, self._report_dropped)
 
     @property
     def moved(self) -> float:
@@ -158,7 +158,7 @@ class Outlet(io.TextIOBase):
         self._stream.write(text)
         self._stream.flush()
 
-    def _tell(self, count: int) -> None:
+    def _report_dropped(self, count: int) -> None:
         self._put(self._missing(count))
 
 
@@ -174,12 +174,12 @@ class Relay:
 
         ``earlier_lines`` is copied, since the journal grows meanwhile.
         """
-        then = replace(start, earlier_lines=tuple(start.earlier_lines))
-        self._queue.put(lambda: self._view.start(then))
+        copy = replace(start, earlier_lines=tuple(start.earlier_lines))
+        self._queue.put(lambda: self._view.start(copy))
 
     def __call__(self, line: Line) -> None:
         """Queue one line of the journal."""
-        self._queue.put(lambda: self._view(line), sum(len(v) for v in line.values() if isinstance(v, str)))
+        self._queue.put(lambda: self._view(line), sum(len(value) for value in line.values() if isinstance(value, str)))
 
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Queue an answer; a dropped one is not counted, since views print none."""

@@ -89,8 +89,8 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
     lines = []
     for mark, verdict in (("✗", "no"), ("?", "unknown")):
         reasons = []
-        for host, said in saw.items():
-            kind, why = parse_journalled_answer(said)
+        for host, answer in saw.items():
+            kind, why = parse_journalled_answer(answer)
             if kind == verdict:
                 new = why.replace(row.said.get(host, ""), "", 1).strip("; ")
                 if new or not why:
@@ -104,7 +104,7 @@ def waits(row: Row, begin: HostCommand) -> str:
 
     The line's key is ``STEP.do.EPOCH.LINE.NUMBER``, or has ``undo`` or ``mend``; the number counts the step's commands.
     """
-    target = next((other_target for other_target in row.targets if other_target.name == begin.host), None)
+    target = next((target for target in row.targets if target.name == begin.host), None)
     key = begin.key.split(".")
     if target is None or len(key) != 5:
         return ""

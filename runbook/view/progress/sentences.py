@@ -20,8 +20,8 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.progress.rows import Row, objections
 
 STOPS = "this run stops"
-_OF_PAUSE = {StepState.BLOCKED: "paused", StepState.DONE: "the pause is over"}
-_OF_COMMAND = {
+_PAUSE_WORDS = {StepState.BLOCKED: "paused", StepState.DONE: "the pause is over"}
+_COMMAND_WORDS = {
     StepState.ACTING: "your step",
     StepState.DONE: "done",
     StepState.SKIPPED: "already done",
@@ -130,7 +130,7 @@ def _format_time(row: Row, preposition: str) -> str:
 
 def of_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[str]:
     """Return the messages about the new state of one of the plan's own steps."""
-    words = (_OF_PAUSE if record.step.is_pause else _OF_COMMAND).get(entry.to)
+    words = (_PAUSE_WORDS if record.step.is_pause else _COMMAND_WORDS).get(entry.to)
     notes = {host: parse_journalled_answer(answer).reason_text for host, answer in entry.saw.items()}
     if entry.to in FINISHED:
         notes |= {
@@ -152,12 +152,12 @@ def of_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[st
     return [f"{label}{words}: {record.step.name}", *warnings]
 
 
-def of_findings(found: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:
+def of_findings(findings: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:
     """Return the findings, with equal ones merged. ``brief``: without the blocking ones."""
-    if not found:
+    if not findings:
         return []
-    lines = [f"  {line}" for line in format_passed_findings(found)]
-    for group in group_problems(problems_to_read(found, others)):
+    lines = [f"  {line}" for line in format_passed_findings(findings)]
+    for group in group_problems(problems_to_read(findings, others)):
         if group.severity == "warns":
             remedy = f" → {group.remedy}" if group.remedy else ""
             lines.append(f"  ! {group.text}{remedy}")
@@ -186,5 +186,5 @@ def of_outage(history: RunHistory, outages: int, *, down: bool) -> list[str]:
         ]
     if history.status != RunStatus.OUTAGE:  # an API server that was not ready before the run is not waited for
         return [f"▲▲▲ THIS RUN'S OUTAGE ENDS after {took}: the old API servers were started again, as before the run"]
-    but = f" except on {', '.join(history.absent)}" if history.absent else ""
-    return [f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready{but}"]
+    exception = f" except on {', '.join(history.absent)}" if history.absent else ""
+    return [f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready{exception}"]

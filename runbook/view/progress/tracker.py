@@ -41,7 +41,7 @@ from runbook.view.notify.undelivered import describe_undelivered
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
 from runbook.view.progress.sentences import of_controllers_back, of_findings, of_outage, of_own_step, of_step, patience
 
-_SLOW = 10.0
+_SLOW_SECONDS = 10.0
 """Seconds from which on a single command gets a message."""
 PHRASE = 80
 ANSWER = 60
@@ -84,7 +84,7 @@ class Tracker:
         if plan:
             self.hosts += [node.name for node in plan.nodes]
             self.hosts += [worker.name for worker in plan.workers[:MAX_PARALLEL_WORKERS]]
-        self.rows = self._rows(FIRST_GENERATION)
+        self.rows = self._make_rows(FIRST_GENERATION)
         self.lines: list[Line] = []
         self.open: dict[str, HostCommand] = {}
         """The ``begin`` lines of running commands, by host."""
@@ -113,14 +113,14 @@ class Tracker:
         is_rollback_pending = self.command == "rollback" and not self.has_moved
         return is_rollback_pending or 0 < len(self.lines) == self._earlier_line_count
 
-    def _rows(self, generation: Generation) -> dict[str, Row]:
+    def _make_rows(self, generation: Generation) -> dict[str, Row]:
         """Return a row for each step of a generation, with the hosts of the step."""
         run = self.inputs.run
         plan = generation.adapt_plan(self.plan, run) if self.plan else None
         sha256 = generation.sha256 or (RunInputs.sha256 if generation.is_rollback else self.inputs.sha256)
         inputs = replace(self.inputs, generation=generation, sha256=sha256)
         nodes = tuple(Target(plan, inputs, node) for node in plan.nodes) if plan else ()
-        workers = tuple(Target(plan, inputs, w) for w in plan.workers[:MAX_PARALLEL_WORKERS]) if plan else ()
+        workers = tuple(Target(plan, inputs, worker) for worker in plan.workers[:MAX_PARALLEL_WORKERS]) if plan else ()
         nodes = tuple(target for target in nodes if not (target.plan.repair and target.name in inputs.absent))
         rows = {}
         for number, step in enumerate(self.procedure.steps_of(generation), start=1):
@@ -128,33 +128,33 @@ class Tracker:
             rows[step.id()] = Row(number, step, targets, marks={target.name: Mark.WAITING for target in targets})
         return rows
 
-    def _take_up(self) -> None:
+    def _rebuild_rows(self) -> None:
         """Rebuild the rows when a generation begins or is undone, with the current state of its steps."""
-        self.rows = self._rows(self.history.generation)
+        self.rows = self._make_rows(self.history.generation)
         for name, row in self.rows.items():
             row.state = self.history.steps.get(name, StepState.PENDING)
             row.marks = dict.fromkeys(row.marks, EVERYWHERE.get(row.state, Mark.WAITING))
 
-    def _learned(self) -> None:
+    def _refresh_targets(self) -> None:
         """Update the steps' questions, because more is known about the generation."""
-        for name, row in self._rows(self.history.generation).items():
+        for name, row in self._make_rows(self.history.generation).items():
             self.rows[name].targets = row.targets
 
     def take(self, line: Line) -> list[str]:
         """Add one line. Return the messages about it, without control characters."""
         self.lines.append(line)
         outages = len(self.history.outages)
-        down = self.history.in_outage
+        was_in_outage = self.history.in_outage
         were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
         entry = entry_of(line)
         self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._findings()
-        words = getattr(self, f"_{entry.event}", self._other)(entry)
-        messages = [*findings, *words, *of_outage(self.history, outages, down=down)]
+        event_messages = getattr(self, f"_{entry.event}", self._other)(entry)
+        messages = [*findings, *event_messages, *of_outage(self.history, outages, down=was_in_outage)]
         if were_controllers_stopped and not self.history.are_controllers_stopped:
             messages.append(of_controllers_back(self.history))
-        return [_indented(message) for message in messages]
+        return [_make_printable(message) for message in messages]
 
     def current(self) -> Row | None:
         """Return the step that is being done or undone."""
@@ -190,14 +190,16 @@ class Tracker:
         """Return the reason for the wait in one short phrase: a command, a check, or the first unmet condition."""
         row = self.current()
         if row and self.open:
-            return _first({host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()})
+            return _describe_first_reason(
+                {host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()}
+            )
         if awaited() or (row and isinstance(row.step, CheckStep)):  # under the lock, checks run between two steps
             return clipped(awaited() or "the results of the checks", PHRASE)
         if self.lacking:
             reasons = {}
             for host, (claim, answer) in self.lacking.items():
                 reasons[host] = f": {answer}" if 0 < len(answer) <= ANSWER else f" until: {claim}"
-            return _first(reasons)
+            return _describe_first_reason(reasons)
         return self._describe_unmet_condition(row) if row else ""
 
     def _describe_unmet_condition(self, row: Row) -> str:
@@ -206,7 +208,7 @@ class Tracker:
         for target in unfinished or row.targets:
             claims = [question.claim for question in row.asks(target).questions]
             unmet[target.name] = [claim for claim in claims if (target.name, claim) not in self.met]
-        return _first({host: f" until: {claims[0]}" for host, claims in unmet.items() if claims})
+        return _describe_first_reason({host: f" until: {claims[0]}" for host, claims in unmet.items() if claims})
 
     def label(self, row: Row) -> str:
         """Return the step's number and the number of steps."""
@@ -228,20 +230,20 @@ class Tracker:
     def _adopted(self, entry: Entry) -> list[str]:
         source = f", with the journal from {entry.line['from']}" if entry.line.get("from") else ""
         differs = entry.line.get("differs")
-        amiss = [f"  {said}" for said in differs] if isinstance(differs, list) else []
-        return [f"taken over by {entry.line.get('holder') or 'an unknown user'}{source}", *amiss]
+        differences = [f"  {difference}" for difference in differs] if isinstance(differs, list) else []
+        return [f"taken over by {entry.line.get('holder') or 'an unknown user'}{source}", *differences]
 
     def _source(self, entry: Entry) -> list[str]:
-        self._learned()
-        said = [f"the {self.history.generation.incoming_data} data comes from {entry.line['source']}"]
+        self._refresh_targets()
+        messages = [f"the {self.history.generation.incoming_data} data comes from {entry.line['source']}"]
         if why := entry.line.get("unverified"):
-            said.append(f"  ! its database was not compared with the log or another member: {why}")
+            messages.append(f"  ! its database was not compared with the log or another member: {why}")
         if self.history.hosts_with_only_copy:
-            said.append(
+            messages.append(
                 f"  ! {', '.join(self.history.hosts_with_only_copy)}: "
                 "the old data there may have writes that are not restored"
             )
-        return said
+        return messages
 
     def _election(self, entry: Entry) -> list[str]:
         return [
@@ -250,7 +252,7 @@ class Tracker:
         ]
 
     def _generation(self, entry: Entry) -> list[str]:
-        self._learned()
+        self._refresh_targets()
         generation = self.history.generation
         lifted = (
             f"its revision, {generation.revision}, is raised by {generation.bump}, "
@@ -260,10 +262,10 @@ class Tracker:
 
     def _state(self, entry: StateChange) -> list[str]:
         if entry.back_to:
-            self._take_up()
+            self._rebuild_rows()
             return [f"── {entry.to}: restoring the {entry.back_to} data, above all revisions that clients have seen ──"]
         if entry.abandoned:
-            self._take_up()
+            self._rebuild_rows()
             return [f"── the rollback was cancelled; the run is {entry.to}, as before ──"]
         if self.history.was_refused:
             return [] if self.brief else ["── refused: nothing was changed ──"]
@@ -297,13 +299,13 @@ class Tracker:
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
         if entry.step in self.history.own_steps:  # the step's next line reports a failure
             return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
-        action = _short(begun.action) if begun else "a command"
+        action = _shorten(begun.action) if begun else "a command"
         if code != 0 and row:
             row.said[host] = entry.cause or entry.said
         if failure := _describe_failed_command(entry, action):
             return [failure]
         took = between(begun.time, entry.time) if begun else 0.0
-        return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW else []
+        return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW_SECONDS else []
 
     def _step(self, entry: StepChange) -> list[str]:
         row = self.rows.get(entry.step)
@@ -316,7 +318,7 @@ class Tracker:
         self.lacking = {}
         self.met = set()
         self.joining = entry.joining
-        self._mark(row, entry.saw, entry.joining)
+        self._update_marks(row, entry.saw, entry.joining)
         if row.state in (StepState.ACTING, StepState.UNDOING):
             row.began = entry.time
             row.ended = None
@@ -337,7 +339,7 @@ class Tracker:
         title = row.step.name() if self.brief else row.step.title()
         return of_step(row, entry, label, title, with_absent=bool(self.history.absent))
 
-    def _mark(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
+    def _update_marks(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
         """Update the marks of the hosts that take part: all but the absent, or only the one that catches up."""
         if row.state in (StepState.UNDOING, StepState.UNDONE) and not row.changes():
             return  # there is nothing to undo, so the marks still show how the step ended
@@ -362,27 +364,27 @@ class Tracker:
         """Return the findings, with equal ones merged."""
         if not self.found:  # for almost every line
             return []
-        found = self.found
+        findings = self.found
         self.found = []
-        return of_findings(found, self.history.findings, brief=self.brief)
+        return of_findings(findings, self.history.findings, brief=self.brief)
 
     def _finishing(self, _: Entry) -> list[str]:
         return ["removing this run's files from the hosts"] if self.history.has_effect_begun(Effect.LOCKS) else []
 
     def _serving(self, entry: Serving) -> list[str]:
-        bad = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
-        if not bad:
+        failures = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
+        if not failures:
             return [f"the cluster serves on {', '.join(entry.saw)}"]
         accepted = " (accepted)" if entry.accepted else ""
         return [
             "the cluster does not serve on every host:",
-            *(f"  ✗ {said}{accepted}" for said in group_hosts_by_message(bad)),
+            *(f"  ✗ {message}{accepted}" for message in group_hosts_by_message(failures)),
         ]
 
     def _bound(self, entry: Entry) -> list[str]:
         """Update the steps' questions: from here on, the run knows the snapshot's SHA-256."""
         self.inputs = replace(self.inputs, sha256=entry.line["snapshot_sha256"])
-        self._learned()
+        self._refresh_targets()
         return [f"the snapshot has the sha256 {entry.line['snapshot_sha256']}"]
 
     def _settings(self, entry: Entry) -> list[str]:
@@ -394,17 +396,17 @@ class Tracker:
         return [] if self.brief and self.history.was_refused else [explanation.describe_closed(self.history)]
 
     def _lost(self, entry: Entry) -> list[str]:
-        said = str(entry.line.get("said", ""))
+        error = str(entry.line.get("said", ""))
         host = entry.host
         self.lost[host] = entry.time
         nodes = [node.name for node in self.plan.members] if self.plan else []
-        needed = self.history.repairs or self.history.is_on_fresh_hosts
+        needs_all_hosts = self.history.repairs or self.history.is_on_fresh_hosts
         is_minority = len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
-        again = ""
-        if host in nodes and not needed and is_minority:
-            again = f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}"
+        hint = ""
+        if host in nodes and not needs_all_hosts and is_minority:
+            hint = f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}"
         later = "" if self.brief else f"; {patience()}; Ctrl-C is safe"  # the view itself says so
-        return [f"  ? {host}: connection lost ({said}){later}{again}"]
+        return [f"  ? {host}: connection lost ({error}){later}{hint}"]
 
     def _absent(self, entry: Absence) -> list[str]:
         return [f"continuing without {', '.join(entry.hosts)}; the steps there stay pending"]
@@ -435,9 +437,11 @@ class Tracker:
         sentence = SENTENCES.get(entry.event)
         if sentence is not None:
             return [sentence.format_map(defaultdict(lambda: "?", entry.line))] if sentence else []
-        plain = ("seq", "at", "epoch", "event", *INTEGRITY_FIELDS)
-        said = entry.line.get("text") or ", ".join(f"{k}: {v}" for k, v in entry.line.items() if k not in plain)
-        return [f"{entry.event}: {said}"]
+        common_keys = ("seq", "at", "epoch", "event", *INTEGRITY_FIELDS)
+        text = entry.line.get("text") or ", ".join(
+            f"{key}: {value}" for key, value in entry.line.items() if key not in common_keys
+        )
+        return [f"{entry.event}: {text}"]
 
 
 def _describe_failed_command(entry: HostCommand, action: str) -> str:
@@ -460,28 +464,28 @@ def _describe_failed_command(entry: HostCommand, action: str) -> str:
     return ""
 
 
-def _first(reasons: Mapping[str, str]) -> str:
+def _describe_first_reason(reasons: Mapping[str, str]) -> str:
     """Return the first host's reason for a wait, after the hosts that share it. Other hosts are only named."""
     if not reasons:
         return ""
     first = next(iter(reasons.values()))
     same = [host for host, reason in reasons.items() if reason == first]
     others = [host for host, reason in reasons.items() if reason != first]
-    also = f"; also for {_some(others)}" if others else ""
-    return clipped(printable(_some(same) + first), PHRASE - len(also)) + also
+    also = f"; also for {_abbreviate_hosts(others)}" if others else ""
+    return clipped(printable(_abbreviate_hosts(same) + first), PHRASE - len(also)) + also
 
 
-def _some(hosts: Sequence[str]) -> str:
+def _abbreviate_hosts(hosts: Sequence[str]) -> str:
     """A long host name loses its domain, so that there is room for the reason."""
     hosts = [host.partition(".")[0] if len(host) > PHRASE // 4 else host for host in hosts]
     many = len(hosts) > 1 and len(listed(hosts)) > PHRASE // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
-def _indented(sentence: str) -> str:
+def _make_printable(sentence: str) -> str:
     indent = "  " if sentence.startswith("  ") else ""
     return indent + printable(sentence)
 
 
-def _short(action: str, limit: int = 90) -> str:
+def _shorten(action: str, limit: int = 90) -> str:
     return action if len(action) <= limit else f"{action[: limit - 1]}…"

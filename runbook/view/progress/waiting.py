@@ -23,14 +23,14 @@ def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[N
 
     ``says`` returns the message, "" for none. A copy from a host is shown in its place.
     """
-    over = threading.Event()
-    teller = threading.Thread(target=_tell, args=(stream, over, says or str), name="waiting", daemon=True)
-    teller.start()
+    stopped = threading.Event()
+    thread = threading.Thread(target=_tell, args=(stream, stopped, says or str), name="waiting", daemon=True)
+    thread.start()
     try:
         yield
     finally:
-        over.set()
-        teller.join(1.0)
+        stopped.set()
+        thread.join(1.0)
         for warning in progress.warnings():
             say(stream, warning)
 
@@ -54,31 +54,31 @@ def say(stream: TextIO, text: str) -> None:
         stream.flush()
 
 
-def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> None:
-    spoke = -WAITS.next_notice
-    advised = False
+def _tell(stream: TextIO, stopped: threading.Event, says: Callable[[], str]) -> None:
+    last_printed_at = -WAITS.next_notice
+    has_advised = False
     with contextlib.suppress(OSError, ValueError):
-        drawn = is_terminal(stream)
-        if over.wait(WAITS.redrawn_notice / 2 if drawn else WAITS.first_notice):
+        can_redraw = is_terminal(stream)
+        if stopped.wait(WAITS.redrawn_notice / 2 if can_redraw else WAITS.first_notice):
             return
         while True:
             if not ASKING.is_set():
                 for warning in progress.warnings():
                     say(stream, warning)
-            if not (advised or ASKING.is_set()) and (advice := progress.advice()):
+            if not (has_advised or ASKING.is_set()) and (advice := progress.advice()):
                 say(stream, advice)
-                spoke = -WAITS.next_notice
-                advised = True
+                last_printed_at = -WAITS.next_notice
+                has_advised = True
             text = printable(progress.current() or says())
             if ASKING.is_set():
                 pass
-            elif drawn:
+            elif can_redraw:
                 stream.write(f"{CLEAR}{Screen.current().cut(text)}")  # a second row could not be cleared
-            elif text and time.monotonic() - spoke >= WAITS.next_notice:
-                spoke = time.monotonic()
+            elif text and time.monotonic() - last_printed_at >= WAITS.next_notice:
+                last_printed_at = time.monotonic()
                 stream.write(f"{text}\n")
             stream.flush()
-            if over.wait(WAITS.redrawn_notice):
+            if stopped.wait(WAITS.redrawn_notice):
                 break
-        stream.write(CLEAR if drawn else "")
+        stream.write(CLEAR if can_redraw else "")
         stream.flush()

@@ -94,16 +94,16 @@ def read(lines: Sequence[Line]) -> Work:
     running: dict[tuple[str, str], Ran] = {}
     for entry in map(entry_of, lines):
         if isinstance(entry, StepChange):
-            _take(entry, work.attempts, acting)
+            _add_step_change(entry, work.attempts, acting)
         if not isinstance(entry, HostCommand):
             continue
         step = entry.step
         host = entry.host
         key = entry.key
         if entry.event == Event.BEGIN:
-            ran = Ran(step, host, entry.epoch, key, entry.action, began=entry.at, attempt=acting.get(step))
-            running[(host, key)] = ran
-            work.commands.append(ran)
+            command = Ran(step, host, entry.epoch, key, entry.action, began=entry.at, attempt=acting.get(step))
+            running[(host, key)] = command
+            work.commands.append(command)
         elif entry.event == Event.END:
             ended = running.pop((host, key), None)
             if ended is None:
@@ -117,7 +117,7 @@ def read(lines: Sequence[Line]) -> Work:
     return work
 
 
-def _take(entry: StepChange, found: list[Attempt], acting: dict[str, int]) -> None:
+def _add_step_change(entry: StepChange, attempts: list[Attempt], acting: dict[str, int]) -> None:
     """Add a step's change of state. ``acting``: by step, the number of the attempt that has not ended."""
     step = entry.step
     to = entry.to
@@ -125,15 +125,15 @@ def _take(entry: StepChange, found: list[Attempt], acting: dict[str, int]) -> No
     joining = entry.joining
     if to in (StepState.ACTING, StepState.UNDOING):
         if step in acting:
-            found[acting[step]].result = "cut off"
-        acting[step] = len(found)
+            attempts[acting[step]].result = "cut off"
+        acting[step] = len(attempts)
         what = "do" if to == StepState.ACTING else "undo"
-        found.append(Attempt(step, what, entry.epoch, now, joining=joining, generation=entry.generation))
+        attempts.append(Attempt(step, what, entry.epoch, now, joining=joining, generation=entry.generation))
     elif to != StepState.PENDING:
-        open_ = acting.pop(step, None)
-        if open_ is None:
-            found.append(Attempt(step, "look", entry.epoch, now, joining=joining, generation=entry.generation))
-        attempt = found[-1] if open_ is None else found[open_]
-        attempt.saw = {host: str(said) for host, said in entry.saw.items()}
+        open_index = acting.pop(step, None)
+        if open_index is None:
+            attempts.append(Attempt(step, "look", entry.epoch, now, joining=joining, generation=entry.generation))
+        attempt = attempts[-1] if open_index is None else attempts[open_index]
+        attempt.saw = {host: str(answer) for host, answer in entry.saw.items()}
         attempt.ended = now
         attempt.result = to

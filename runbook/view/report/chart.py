@@ -101,7 +101,7 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
     if not report["began"]:
         return None
     hosts = list(report["hosts"])
-    rows = sorted(_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
+    rows = sorted(_list_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
     scale = Scale(report, len(rows) * ROW)
     classes = [f"{row.kind}{' bad' if row.is_failure else ''}" for row in rows]
     links = [
@@ -118,7 +118,7 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
         for number in range(inside[0], last + 1):
             classes[number] += " outage"
     pauses = [Box(0, top, LANE * max(1, len(hosts)), PAUSE, "pause") for top in scale.pauses]
-    bars = list(_bars(report, hosts, scale))
+    bars = list(_draw_bars(report, hosts, scale))
     return Chart(hosts, list(zip(rows, classes, strict=True)), scale.height, bars, links, outages, pauses)
 
 
@@ -131,14 +131,14 @@ class Scale:
     """From times to pixels. Time in which no command of runbook worked on the run is shortened."""
 
     def __init__(self, report: Mapping[str, Any], height: float) -> None:
-        spans = [(moment(e["at"]), moment(e["last"])) for e in report["engines"]]
-        whole = sum(between(*span) for span in spans)
+        spans = [(moment(engine["at"]), moment(engine["last"])) for engine in report["engines"]]
+        working_seconds = sum(between(*span) for span in spans)
         began = moment(report["began"])
         ended = moment(report["ended"])
-        gaps = [(end, start) for (_, end), (start, _) in pairwise(spans) if between(end, start) > whole / 10]
-        kept = between(began, ended) - sum(between(*gap) for gap in gaps)
+        gaps = [(end, start) for (_, end), (start, _) in pairwise(spans) if between(end, start) > working_seconds / 10]
+        scaled_seconds = between(began, ended) - sum(between(*gap) for gap in gaps)
         self.height = height
-        self._unit = max(0.0, height - PAUSE * len(gaps)) / kept if kept else 0.0
+        self._unit = max(0.0, height - PAUSE * len(gaps)) / scaled_seconds if scaled_seconds else 0.0
         self._began = began
         self._gaps = gaps
         self.pauses = [self(start) for start, _ in gaps]
@@ -155,22 +155,22 @@ class Scale:
         return round(min(self.height, seconds * self._unit + pauses), 1)
 
 
-def _rows(report: Mapping[str, Any]) -> Iterator[Row]:
+def _list_rows(report: Mapping[str, Any]) -> Iterator[Row]:
     for engine in report["engines"]:
         yield Row(moment(engine["at"]), "engine", engine)
     for state in report["states"]:
         if state["to"] in ENDS:
             yield Row(moment(state["at"]), "state", state)
-    steps = [s for s in report["steps"] if s["result"] in FAILED or s["what"] == "do" or s["commands"]]
+    steps = [step for step in report["steps"] if step["result"] in FAILED or step["what"] == "do" or step["commands"]]
     for step in steps:
         yield Row(moment(step["began"]), "step", step, moment(step["ended"] or step["began"]))
     for outage in report["outages"]:
-        yield Row(_begin(outage, steps), "down", outage)
+        yield Row(_place_outage_start(outage, steps), "down", outage)
         if outage["to"]:
             yield Row(moment(outage["to"]), "up", outage)
 
 
-def _begin(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
+def _place_outage_start(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
     """Return the place of the outage's start in the list: before the step that stops the first API server."""
     start = moment(outage["from"])
     during = []
@@ -181,7 +181,7 @@ def _begin(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> dat
     return max(during, default=start)
 
 
-def _bars(report: Mapping[str, Any], hosts: Sequence[str], scale: Scale) -> Iterator[Box]:
+def _draw_bars(report: Mapping[str, Any], hosts: Sequence[str], scale: Scale) -> Iterator[Box]:
     """Yield a bar for each command in the column of its host."""
     for command in report["commands"]:
         if command["host"] in hosts and command["began"]:

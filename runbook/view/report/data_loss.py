@@ -111,8 +111,8 @@ def _cluster_document(cluster: OtherCluster) -> dict[str, Any]:
 
 def lost(history: RunHistory) -> Lost:
     """Return what the run has lost, by the best count that its journal has."""
-    seen = [result for result in history.check_results if result.check == check_ids.WHAT_IS_LOST]
-    newest = [result for result in seen if result.epoch == seen[-1].epoch]
+    results = [result for result in history.check_results if result.check == check_ids.WHAT_IS_LOST]
+    newest = [result for result in results if result.epoch == results[-1].epoch]
     figures = next((result.data for result in newest if result.data), {})
     copies: list[NewerCopy] = []
     for result in newest:
@@ -125,11 +125,11 @@ def lost(history: RunHistory) -> Lost:
         count = replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
     why = on_disk.why_incomplete or count.why_incomplete
     if count.loss:
-        why = _lacking(count, history, copies, final=final)
+        why = _describe_uncounted(count, history, copies, final=final)
     notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
     has_writes = bool(count.loss and (count.loss.created or count.loss.changed))
-    what = _what(history)
-    start, end = _served(history) if what == SINCE_RESTORE else ("", "")
+    what = _classify_loss(history)
+    start, end = _find_serving_period(history) if what == SINCE_RESTORE else ("", "")
     dropped = tuple(dict.fromkeys(repair.target for repair in history.repairs if repair.changes_members))
     return Lost(
         what=what,
@@ -137,7 +137,7 @@ def lost(history: RunHistory) -> Lost:
         final=final,
         estimate=has_writes and not (history.loss or history.status in ENDED_STATES),
         accepted=stakes.accepted_stakes(history) or Stakes(),
-        discarded=_discarded(history),
+        discarded=_count_of_rollback(history),
         taken=str(figures.get("taken", "")),
         dated=bool(figures.get("dated")),
         revision=history.header[RECOVERED].get("revision") if RECOVERED in history.header else None,
@@ -170,14 +170,14 @@ def _is_better(on_disk: LossCount, first: LossCount) -> bool:
     return not on_disk.failed and (first.loss is None or asked_empty)
 
 
-def _lacking(count: LossCount, history: RunHistory, copies: Sequence[NewerCopy], *, final: bool) -> str:
+def _describe_uncounted(count: LossCount, history: RunHistory, copies: Sequence[NewerCopy], *, final: bool) -> str:
     """Say what the counts lack. The first checks have named the newer copies themselves."""
     later = "" if final else "any writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(history) else ""
     return "; ".join(filter(None, (count.why_incomplete, later, again, writes_in(copies) if final else "")))
 
 
-def _discarded(history: RunHistory) -> LossCount | None:
+def _count_of_rollback(history: RunHistory) -> LossCount | None:
     if history.generation.is_rollback and history.set_aside_writes and history.set_aside_writes.loss:
         return history.set_aside_writes
     return None
@@ -185,11 +185,11 @@ def _discarded(history: RunHistory) -> LossCount | None:
 
 def _has_uncounted_return(history: RunHistory) -> bool:
     """The result shows the count of only the newest rollback."""
-    is_counted = _discarded(history) and len(history.earlier_generations) == 2
+    is_counted = _count_of_rollback(history) and len(history.earlier_generations) == 2
     return history.generation.is_rollback and history.generation.data_to_restore != OLD_DATA and not is_counted
 
 
-def _what(history: RunHistory) -> str:
+def _classify_loss(history: RunHistory) -> str:
     if history.repairs:
         return REPAIR
     if history.is_on_fresh_hosts:  # there is no old data, whatever becomes of the run
@@ -202,7 +202,7 @@ def _what(history: RunHistory) -> str:
     return SINCE_RESTORE if history.generation.data_to_restore == OLD_DATA else SINCE_SNAPSHOT
 
 
-def _served(history: RunHistory) -> tuple[str, str]:
+def _find_serving_period(history: RunHistory) -> tuple[str, str]:
     """Return when the discarded data served: from the end of the last outage but one to the start of the last."""
     if len(history.outages) < 2:
         return "", ""

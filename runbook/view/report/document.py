@@ -61,9 +61,9 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
     return {
         "run": history.run_id,
         "header": {
-            k: v
-            for k, v in history.header.items()
-            if k not in ("seq", "epoch", "event", PUBLIC_KEY_FIELD, *INTEGRITY_FIELDS)
+            key: value
+            for key, value in history.header.items()
+            if key not in ("seq", "epoch", "event", PUBLIC_KEY_FIELD, *INTEGRITY_FIELDS)
         },
         "outcome": {
             "state": history.status,
@@ -83,24 +83,24 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),
-        "outages": [_period(outage, history) for outage in history.outages],
+        "outages": [_period_document(outage, history) for outage in history.outages],
         "controllers_stopped_seconds": history.controllers_stopped_seconds(),
-        "controller_stops": [_period(stop, history) for stop in history.controller_stops],
+        "controller_stops": [_period_document(stop, history) for stop in history.controller_stops],
         "engines": engines(history),
         "other_steps": bool(history.build_with_other_steps),
-        "states": [_state_change(entry) for entry in history.entries(StateChange)],
-        "steps": [_plain(attempt, procedure, history) for attempt in work.attempts],
+        "states": [_state_change_document(entry) for entry in history.entries(StateChange)],
+        "steps": [_attempt_document(attempt, procedure, history) for attempt in work.attempts],
         "own_steps": own_steps.build_document(history),
         "step_output": own_steps.list_output_files(history),
-        "commands": [_command(c) for c in work.commands],
-        "hosts": _hosts(history, work.commands),
+        "commands": [_command_document(command) for command in work.commands],
+        "hosts": _hosts_document(history, work.commands),
         "findings": [
             _pick(entry, "at", "check", "severity", "host", "saw", "do") | entry.finding.ignoring_fields()
             for entry in history.entries(CheckResult)
         ],
         "lost": lost(history),
         "stakes": stakes.latest_stakes(history),
-        "failures": _failures(work.commands),
+        "failures": _list_failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
         "proof": proof(history, plan),
         "remains": remains(history, plan),
@@ -117,7 +117,7 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
     }
 
 
-def _period(outage: Outage, history: RunHistory) -> dict[str, Any]:
+def _period_document(outage: Outage, history: RunHistory) -> dict[str, Any]:
     return {
         "from": outage.start.isoformat(),
         "to": outage.end.isoformat() if outage.end else None,
@@ -125,7 +125,7 @@ def _period(outage: Outage, history: RunHistory) -> dict[str, Any]:
     }
 
 
-def _state_change(entry: StateChange) -> dict[str, Any]:
+def _state_change_document(entry: StateChange) -> dict[str, Any]:
     return _pick(entry, "at", "epoch", "from", "to", "why") | {"paused": entry.reason == PAUSED}
 
 
@@ -136,23 +136,30 @@ def markdown(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
 
 def engines(history: RunHistory) -> list[dict[str, Any]]:
     """Return every process that worked on the run: command, holder, version and build, first and last line."""
-    found: list[dict[str, Any]] = []
+    processes: list[dict[str, Any]] = []
     for entry in map(entry_of, history.lines):
         if isinstance(entry, EngineStart):
             command = "adopt" if entry.event == Event.ADOPTED else entry.command
             build = program_source.describe(history.build if command == "run" else entry.line)
-            found.append({**_pick(entry, "epoch", "at", "holder", "version"), "command": command, "build": build})
-        if found:
-            found[-1]["last"] = entry.at
-    return found
+            processes.append({**_pick(entry, "epoch", "at", "holder", "version"), "command": command, "build": build})
+        if processes:
+            processes[-1]["last"] = entry.at
+    return processes
 
 
-def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
+def _list_failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
     """Return every command that failed, or has an unknown result, with its last output, in the order of their ends."""
     return [
-        {"at": c.ended, "step": c.step, "host": c.host, "code": c.code, "said": c.said, "action": c.action}
-        for c in sorted(commands, key=lambda c: c.ended)
-        if c.ended and c.code != 0
+        {
+            "at": command.ended,
+            "step": command.step,
+            "host": command.host,
+            "code": command.code,
+            "said": command.said,
+            "action": command.action,
+        }
+        for command in sorted(commands, key=lambda command: command.ended)
+        if command.ended and command.code != 0
     ]
 
 
@@ -191,10 +198,10 @@ def remains(history: RunHistory, plan: Plan | None) -> list[str]:
         old = f".{run}.NUMBER.old in {data_dirs}: the data that a repair has set aside, if any"
         return [f"{run_dir}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if history.generation.is_rollback:
-        data = _of_generations(history, data_dirs, run_dir)
+        data = _remains_of_generations(history, data_dirs, run_dir)
     else:
         data = _remains_of_restore(history, plan, data_dirs, run_dir)
-    return [_describe_run_dir(history, run_dir), *data, *_absent(history)]
+    return [_describe_run_dir(history, run_dir), *data, *_remains_on_absent_hosts(history)]
 
 
 def _remains_after_closing(history: RunHistory) -> list[str]:
@@ -253,7 +260,7 @@ def _describe_old_data(history: RunHistory) -> str:
     return "the damaged files, unchanged" if was_salvaged(history) else "the old data, complete"
 
 
-def _absent(history: RunHistory) -> list[str]:
+def _remains_on_absent_hosts(history: RunHistory) -> list[str]:
     return [
         f"on {host}: all files of this run, because this host is absent"
         for host in history.absent
@@ -261,7 +268,7 @@ def _absent(history: RunHistory) -> list[str]:
     ]
 
 
-def _of_generations(history: RunHistory, data_dirs: str, of_run: str) -> list[str]:
+def _remains_of_generations(history: RunHistory, data_dirs: str, run_dir: str) -> list[str]:
     """Return the data that was set aside by a run with a rollback that restores, oldest first."""
     left = [f".{history.run_id}.old in {data_dirs}: the old data, complete, from before the run"]
     for generation in [earlier.generation for earlier in history.earlier_generations[1:]] + [history.generation]:
@@ -270,57 +277,61 @@ def _of_generations(history: RunHistory, data_dirs: str, of_run: str) -> list[st
             left.append(f"{name} in {data_dirs}: the {generation.outgoing_data} data, moved aside by the rollback")
     if history.discarded_data_host:
         left.append(
-            f"{of_run}/discarded.db on {history.discarded_data_host}: a snapshot of the restored data, if etcd answered"
+            f"{run_dir}/discarded.db on {history.discarded_data_host}: a snapshot of the restored data, if etcd answered"
         )
     return left
 
 
 def timeline(lines: Sequence[Line], history: RunHistory) -> list[dict[str, Any]]:
     """Return the messages for all lines."""
-    board = Tracker(None, procedure_of_run(history.header))
-    return [{"at": line["at"], "epoch": line["epoch"], "text": s.strip()} for line in lines for s in board.take(line)]
+    tracker = Tracker(None, procedure_of_run(history.header))
+    return [
+        {"at": line["at"], "epoch": line["epoch"], "text": message.strip()}
+        for line in lines
+        for message in tracker.take(line)
+    ]
 
 
-def _hosts(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
+def _hosts_document(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
     facts = host_facts.describe_hosts(history.lines, history)
-    ended = Counter(c.host for c in commands if c.ended)
-    failed = Counter(c.host for c in commands if c.ended and c.code != 0)
+    ended = Counter(command.host for command in commands if command.ended)
+    failed = Counter(command.host for command in commands if command.ended and command.code != 0)
     return {host: {"true": fact, "commands": ended[host], "failed": failed[host]} for host, fact in facts.items()}
 
 
-def _plain(a: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
-    record = history.own_steps.get(a.step)
+def _attempt_document(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
+    record = history.own_steps.get(attempt.step)
     return {
-        "id": a.step,
-        "name": procedure.name_of_step(a.step),
-        "paused": bool(record and record.step.is_pause and a.result == StepState.BLOCKED),
-        "joining": a.joining,
-        "generation": a.generation,
-        "what": a.what,
-        "epoch": a.epoch,
-        "began": a.began.isoformat(),
-        "ended": a.ended.isoformat() if a.ended else None,
-        "seconds": round(a.seconds, 3),
-        "waited": round(a.waited, 3),
-        "result": a.result or "not ended",
-        "saw": a.saw,
-        "commands": len(a.commands),
+        "id": attempt.step,
+        "name": procedure.name_of_step(attempt.step),
+        "paused": bool(record and record.step.is_pause and attempt.result == StepState.BLOCKED),
+        "joining": attempt.joining,
+        "generation": attempt.generation,
+        "what": attempt.what,
+        "epoch": attempt.epoch,
+        "began": attempt.began.isoformat(),
+        "ended": attempt.ended.isoformat() if attempt.ended else None,
+        "seconds": round(attempt.seconds, 3),
+        "waited": round(attempt.waited, 3),
+        "result": attempt.result or "not ended",
+        "saw": attempt.saw,
+        "commands": len(attempt.commands),
     }
 
 
-def _command(c: Ran) -> dict[str, Any]:
+def _command_document(command: Ran) -> dict[str, Any]:
     return {
-        "step": c.step,
-        "attempt": c.attempt,
-        "epoch": c.epoch,
-        "host": c.host,
-        "key": c.key,
-        "action": c.action,
-        "began": c.began or None,
-        "ended": c.ended or None,
-        "seconds": None if c.seconds is None else round(c.seconds, 3),
-        "code": c.code,
-        "said": c.said,
+        "step": command.step,
+        "attempt": command.attempt,
+        "epoch": command.epoch,
+        "host": command.host,
+        "key": command.key,
+        "action": command.action,
+        "began": command.began or None,
+        "ended": command.ended or None,
+        "seconds": None if command.seconds is None else round(command.seconds, 3),
+        "code": command.code,
+        "said": command.said,
     }
 
 

@@ -63,7 +63,7 @@ def environment(load: Callable[[str], str]) -> Environment:
     from jinja2 import Environment, FunctionLoader, StrictUndefined
     from markupsafe import Markup
 
-    def shown(value: object) -> object:
+    def make_printable(value: object) -> object:
         """Remove control characters, which no escaping makes harmless."""
         return printable(value) if isinstance(value, str) and not isinstance(value, Markup) else value
 
@@ -72,22 +72,22 @@ def environment(load: Callable[[str], str]) -> Environment:
         parts = enumerate(QUOTED.split(printable(text)))
         return Markup().join(Markup("<code>{}</code>").format(part) if number % 2 else part for number, part in parts)
 
-    made = Environment(
+    jinja = Environment(
         loader=FunctionLoader(load),
         autoescape=True,
-        finalize=shown,
+        finalize=make_printable,
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    made.filters |= {"sentence": sentence, "with_code": with_code}
-    made.filters |= {
+    jinja.filters |= {"sentence": sentence, "with_code": with_code}
+    jinja.filters |= {
         "loss": aftercare.loss,
         "loss_headline": aftercare.headline,
         "discarded": aftercare.discarded_objects,
     }
-    made.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
-    return made
+    jinja.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
+    return jinja
 
 
 def page(report: Mapping[str, Any]) -> str:
@@ -126,10 +126,10 @@ def clock(time: str) -> str:
 
 def by_action(commands: Iterable[Mapping[str, Any]]) -> list[tuple[str, list[Mapping[str, Any]]]]:
     """Merge commands that were the same on several hosts, in the order in which they began."""
-    found: dict[str, list[Mapping[str, Any]]] = {}
+    by_action_text: dict[str, list[Mapping[str, Any]]] = {}
     for command in commands:
-        found.setdefault(command["action"], []).append(command)
-    return list(found.items())
+        by_action_text.setdefault(command["action"], []).append(command)
+    return list(by_action_text.items())
 
 
 def title(report: Mapping[str, Any]) -> str:

@@ -21,7 +21,7 @@ def escaped(value: object) -> str:
     """Return one line of text without active markup, HTML, links or ends of table cells."""
     plain = _SPECIAL.sub(r"\\\1", printable(value))
     plain = re.sub(r"(?i)\b(https?|ftp)://", r"\1:\\//", plain)  # other schemes do not become links
-    plain = re.sub(r"(?i)\bwww\.", lambda m: m.group()[:-1] + "\\.", plain)
+    plain = re.sub(r"(?i)\bwww\.", lambda match: match.group()[:-1] + "\\.", plain)
     plain = re.sub(r"^(\d+)([.)])(?=\s|$)", r"\1\\\2", plain)
     return re.sub(r"^([-+=])", r"\\\1", plain)
 
@@ -46,32 +46,33 @@ def text(report: Mapping[str, Any], *, with_record: bool = True) -> str:
     lines = [
         f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escaped(report['run'])}",
         "",
-        *_outcome(report),
-        *_to_do(report),
-        *_left(report),
+        *_format_outcome(report),
+        *_format_loss_and_tasks(report),
+        *_format_remains(report),
     ]
-    lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _steps(report)))
+    lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _step_rows(report)))
     own_steps = [(step["name"], step["at"], step["outcome"]) for step in report["own_steps"]]
     lines += _section("The plan's own steps", table(("step", "point", "outcome"), own_steps))
     output_files = [(output["step"], output["file"]) for output in report["step_output"]]
     lines += _section("Their output", table(("step", "file"), output_files))
-    lines += _section("Hosts", table(("host", "state", "commands", "failed"), _hosts(report)))
-    lines += _section("Findings", table(("time", "host", "severity", "check", "seen", "do"), _findings(report)))
+    lines += _section("Hosts", table(("host", "state", "commands", "failed"), _host_rows(report)))
+    lines += _section("Findings", table(("time", "host", "severity", "check", "seen", "do"), _finding_rows(report)))
     lines += _section(
-        "Failures", table(("time", "step", "host", "exit code", "last output", "command"), _failures(report))
+        "Failures", table(("time", "step", "host", "exit code", "last output", "command"), _failure_rows(report))
     )
     lines += _section(
-        "Accepted manifests", table(("time", "host", "file", "sha256 before", "sha256 now"), _accepted(report))
+        "Accepted manifests",
+        table(("time", "host", "file", "sha256 before", "sha256 now"), _accepted_manifest_rows(report)),
     )
-    lines += _objections(report)
+    lines += _format_objections(report)
     if not stops_services(report["header"]):
-        lines += _proof(report)
+        lines += _format_member_comparison(report)
     if with_record:
         lines += _section("Details", table(("", ""), facts(report)))
         lines += _section(
-            "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engines(report))
+            "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engine_rows(report))
         )
-        lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline(report)))
+        lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline_rows(report)))
     return "\n".join(lines).rstrip() + "\n"
 
 
@@ -79,36 +80,36 @@ def _section(title: str, lines: Sequence[str]) -> list[str]:
     return [f"## {title}", "", *lines] if lines else []
 
 
-def _outcome(report: Mapping[str, Any]) -> list[str]:
+def _format_outcome(report: Mapping[str, Any]) -> list[str]:
     outcome = report["outcome"]
     marks = "".join(f", {mark}" for mark in ("accepted", "closed") if outcome[mark])
-    called = "refused" if outcome["refused"] else outcome["state"]
+    state_name = "refused" if outcome["refused"] else outcome["state"]
     where = f" {outcome['position']}" if outcome["halted_from"] and outcome["position"] else ""
     why = f": {escaped(outcome['why'])}" if outcome["why"] else ""
     if pause := outcome["paused"]:
-        called = "paused"
+        state_name = "paused"
         where = f" at {code(pause['step'])}"
         why = f": {escaped(pause['message'])}"
-    state = f"**{escaped(called)}**{where}{marks}{why}"
-    down = []
+    state = f"**{escaped(state_name)}**{where}{marks}{why}"
+    downtimes = []
     if stops_services(report["header"]):
-        down.append(NOT_MEASURED)
+        downtimes.append(NOT_MEASURED)
     elif not report["outages"]:
-        down.append("This run never stopped the Kubernetes API.")
+        downtimes.append("This run never stopped the Kubernetes API.")
     for key, services in (("outages", "the API servers"), ("controller_stops", "the controllers")):
-        down += [_down(services, period, superseded=outcome["superseded"]) for period in report[key]]
+        downtimes += [_describe_downtime(services, period, superseded=outcome["superseded"]) for period in report[key]]
     notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
-    purpose = [line for said in outcome["purpose"] for line in (escaped(said), "")]
-    return [state, "", *purpose, f"{escaped(outcome['means'])}.", "", *down, "", *notes]
+    purpose = [line for statement in outcome["purpose"] for line in (escaped(statement), "")]
+    return [state, "", *purpose, f"{escaped(outcome['means'])}.", "", *downtimes, "", *notes]
 
 
-def _down(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
+def _describe_downtime(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
     took = f"**{duration(outage['seconds'])}**"
     if outage["to"]:
-        return f"This run stopped {services} from {_time(outage['from'])} until {_time(outage['to'])}: {took}."
+        return f"This run stopped {services} from {_format_time(outage['from'])} until {_format_time(outage['to'])}: {took}."
     if superseded:
-        return f"This run stopped {services} at {_time(outage['from'])}: {took}, as far as this machine knows."
-    return f"This run stopped {services} at {_time(outage['from'])}, and they are still stopped: {took}."
+        return f"This run stopped {services} at {_format_time(outage['from'])}: {took}, as far as this machine knows."
+    return f"This run stopped {services} at {_format_time(outage['from'])}, and they are still stopped: {took}."
 
 
 def facts(report: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -128,74 +129,93 @@ def facts(report: Mapping[str, Any]) -> list[tuple[str, str]]:
         "preview_digest": "preview digest",
     }
     rows = [(label, str(header[key])) for key, label in labels.items() if header.get(key)]
-    return [*rows, ("began", _time(report["began"])), ("last journal entry", _time(report["ended"]))]
+    return [*rows, ("began", _format_time(report["began"])), ("last journal entry", _format_time(report["ended"]))]
 
 
-def _engines(report: Mapping[str, Any]) -> list[Sequence[object]]:
+def _engine_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
     keys = ("epoch", "command", "holder", "build")
-    return [(*(e[key] for key in keys), _time(e["at"]), _time(e["last"])) for e in report["engines"]]
-
-
-def _steps(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    rows: list[Sequence[object]] = []
-    for s in report["steps"]:
-        took = (duration(s["seconds"]), duration(s["waited"])) if s["ended"] and s["what"] != "look" else ("", "")
-        what = {"do": "", "undo": "undone", "look": "only checked"}[s["what"]]
-        step = f"{s['name']} on {s['joining']}" if s["joining"] else s["name"]
-        result = s["result"]
-        if s["paused"]:
-            what = ""
-            result = "paused"
-        rows.append((step, what, result, _clock(s["began"], report), *took, s["commands"]))
-    return rows
-
-
-def _hosts(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    return [(host, h["true"], h["commands"], h["failed"]) for host, h in report["hosts"].items()]
-
-
-def _findings(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    """A check that was ignored, or can be, has the ID that ``--ignore-check`` takes."""
     return [
-        (_time(f["at"]), f["host"], f["severity"], f.get("reference", f["check"]), f["saw"], f["do"])
-        for f in report["findings"]
+        (*(engine[key] for key in keys), _format_time(engine["at"]), _format_time(engine["last"]))
+        for engine in report["engines"]
     ]
 
 
-def _failures(report: Mapping[str, Any]) -> list[Sequence[object]]:
+def _step_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
+    rows: list[Sequence[object]] = []
+    for step in report["steps"]:
+        took = (
+            (duration(step["seconds"]), duration(step["waited"]))
+            if step["ended"] and step["what"] != "look"
+            else ("", "")
+        )
+        what = {"do": "", "undo": "undone", "look": "only checked"}[step["what"]]
+        step_name = f"{step['name']} on {step['joining']}" if step["joining"] else step["name"]
+        result = step["result"]
+        if step["paused"]:
+            what = ""
+            result = "paused"
+        rows.append((step_name, what, result, _format_time_of_day(step["began"], report), *took, step["commands"]))
+    return rows
+
+
+def _host_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
+    return [
+        (host, facts_of_host["true"], facts_of_host["commands"], facts_of_host["failed"])
+        for host, facts_of_host in report["hosts"].items()
+    ]
+
+
+def _finding_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
+    """A check that was ignored, or can be, has the ID that ``--ignore-check`` takes."""
+    return [
+        (
+            _format_time(finding["at"]),
+            finding["host"],
+            finding["severity"],
+            finding.get("reference", finding["check"]),
+            finding["saw"],
+            finding["do"],
+        )
+        for finding in report["findings"]
+    ]
+
+
+def _failure_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
     step_names = {step["id"]: step["name"] for step in report["steps"]}
     rows: list[Sequence[object]] = []
     for failure in report["failures"]:
         step = step_names.get(failure["step"], failure["step"])
         exit_code = "unknown" if failure["code"] is None else failure["code"]
-        rows.append((_time(failure["at"]), step, failure["host"], exit_code, failure["said"], failure["action"]))
+        rows.append((_format_time(failure["at"]), step, failure["host"], exit_code, failure["said"], failure["action"]))
     return rows
 
 
-def _accepted(report: Mapping[str, Any]) -> list[Sequence[object]]:
+def _accepted_manifest_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
     keys = ("host", "file", "was", "is")
-    return [(_time(m["at"]), *(m[key] for key in keys)) for m in report["accepted_manifests"]]
+    return [
+        (_format_time(manifest["at"]), *(manifest[key] for key in keys)) for manifest in report["accepted_manifests"]
+    ]
 
 
-def _objections(report: Mapping[str, Any]) -> list[str]:
+def _format_objections(report: Mapping[str, Any]) -> list[str]:
     rows = [
-        (s["name"], s["result"], host or "this machine", saw)
-        for s in report["steps"]
-        for host, saw in s["saw"].items()
-        if saw not in ("yes", "ready") and not s["paused"]
+        (step["name"], step["result"], host or "this machine", saw)
+        for step in report["steps"]
+        for host, saw in step["saw"].items()
+        if saw not in ("yes", "ready") and not step["paused"]
     ]
     return _section("Steps that hosts did not confirm", table(("step", "result", "host", "answer"), rows))
 
 
-def _proof(report: Mapping[str, Any]) -> list[str]:
+def _format_member_comparison(report: Mapping[str, Any]) -> list[str]:
     proof = report["proof"]
     if proof is None:
         return _section("Comparison of the members", ["The members were not compared in this run.", ""])
-    seen = f"Confirmed at {_time(proof['at'])} by each of {escaped(', '.join(proof['hosts']))}, for the whole cluster:"
+    seen = f"Confirmed at {_format_time(proof['at'])} by each of {escaped(', '.join(proof['hosts']))}, for the whole cluster:"
     return _section("Comparison of the members", [seen, "", *(f"- {escaped(says)}" for says in proof["says"]), ""])
 
 
-def _left(report: Mapping[str, Any]) -> list[str]:
+def _format_remains(report: Mapping[str, Any]) -> list[str]:
     remains = [f"- {escaped(what)}" for what in report["remains"]] or ["No files of this run."]
     lines = _section("What remains on the hosts", [*remains, ""])
     never = [f"- {escaped(what)}" for what in report["never_restored"]]
@@ -205,7 +225,7 @@ def _left(report: Mapping[str, Any]) -> list[str]:
     return lines + _section("Next", [*following, ""] if following else [])
 
 
-def _to_do(report: Mapping[str, Any]) -> list[str]:
+def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
     lost: Lost = report["lost"]
     counted = list(lost.count.details) if lost.final and lost.what == SINCE_SNAPSHOT else []
@@ -216,22 +236,22 @@ def _to_do(report: Mapping[str, Any]) -> list[str]:
     details = [*(f"- {escaped(saw)}" for saw in counted), ""] if counted else []
     lines = _section("What was lost", [f"{escaped(aftercare.loss(lost))}.", "", *details])
     work = []
-    for number, todo in enumerate(report["follow_up"], 1):
-        command = f": {code(todo['command'])}" if todo["command"] else ""
-        work.append(f"{number}. {escaped(sentence(todo))}{command}")
+    for number, task in enumerate(report["follow_up"], 1):
+        command = f": {code(task['command'])}" if task["command"] else ""
+        work.append(f"{number}. {escaped(sentence(task))}{command}")
     return lines + _section("To do by hand", [*work, ""] if work else [])
 
 
-def _timeline(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    return [(_clock(entry["at"], report), entry["epoch"], entry["text"]) for entry in report["timeline"]]
+def _timeline_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
+    return [(_format_time_of_day(entry["at"], report), entry["epoch"], entry["text"]) for entry in report["timeline"]]
 
 
-def _clock(stamp: str, report: Mapping[str, Any]) -> str:
+def _format_time_of_day(stamp: str, report: Mapping[str, Any]) -> str:
     """Return the time of day, with the date if the run did not end on the day on which it began."""
     one_day = report["began"][:10] == report["ended"][:10]
     return stamp[11:23] if one_day else f"{stamp[:10]} {stamp[11:23]}"
 
 
-def _time(stamp: str | None) -> str:
+def _format_time(stamp: str | None) -> str:
     """Return a time from the journal, to the second."""
     return f"{stamp[:10]} {stamp[11:19]} UTC" if stamp else ""

@@ -35,13 +35,13 @@ class Access:
         This prevents DNS rebinding, in which another site's name leads to this machine. An address cannot be rebound,
         so any address is good, also that of a forwarded port.
         """
-        found = HOST.fullmatch(host)
-        if not found:
+        match = HOST.fullmatch(host)
+        if not match:
             return False
-        if found[2] and found[2].lower() in ("localhost", self.name.lower()):
+        if match[2] and match[2].lower() in ("localhost", self.name.lower()):
             return True
         try:
-            return bool(ip_address(found[1] or found[2]))
+            return bool(ip_address(match[1] or match[2]))
         except ValueError:
             return False
 

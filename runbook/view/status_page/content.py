@@ -156,8 +156,10 @@ def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
     seconds = report["outage_seconds"]
     known = ", as far as this machine knows" if running and report["outcome"]["superseded"] else ""
     times = [
-        f"{html.clock(o['from'])} to {html.clock(o['to'])} UTC" if o["to"] else f"since {html.clock(o['from'])} UTC"
-        for o in outages
+        f"{html.clock(outage['from'])} to {html.clock(outage['to'])} UTC"
+        if outage["to"]
+        else f"since {html.clock(outage['from'])} UTC"
+        for outage in outages
     ]
     in_all = "in all: " if len(outages) > 1 else ""
     return duration(int(seconds) if running else seconds), f"{in_all}{listed(times)}{known}"
@@ -182,10 +184,10 @@ def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *,
         details += silent
     elif waiting:
         details.append(f"waiting for {waiting}")
-    return _called(row), ", ".join(details)
+    return _step_title(row), ", ".join(details)
 
 
-def _called(row: Row) -> str:
+def _step_title(row: Row) -> str:
     if row.state in (StepState.UNDOING, StepState.UNDONE, StepState.STUCK):
         return f"Undo: {row.step.name()}"
     return row.step.name()
@@ -197,7 +199,7 @@ def _step(row: Row, record: OwnStepRecord | None) -> Item:
     if record and (item := _describe_unusual_own_step(row, record)):
         return item
     if row.state == StepState.SKIPPED:
-        return css_class, str(mark), _called(row), "", "skipped: nothing to do"
+        return css_class, str(mark), _step_title(row), "", "skipped: nothing to do"
     seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
     hosts_by_mark: dict[Mark, list[str]] = {}
     for host, host_mark in row.marks.items():
@@ -206,7 +208,7 @@ def _step(row: Row, record: OwnStepRecord | None) -> Item:
     note = ""
     if len(hosts_by_mark) > 1 or css_class == "bad":
         note = "; ".join(f"{', '.join(hosts)}: {WORDS[host_mark]}" for host_mark, hosts in hosts_by_mark.items())
-    return css_class, str(mark), _called(row), duration(seconds) if seconds >= 0.05 else "", note
+    return css_class, str(mark), _step_title(row), duration(seconds) if seconds >= 0.05 else "", note
 
 
 def _describe_unusual_own_step(row: Row, record: OwnStepRecord) -> Item | None:
@@ -214,14 +216,20 @@ def _describe_unusual_own_step(row: Row, record: OwnStepRecord) -> Item | None:
     if row.state == StepState.SKIPPED and record.was_skipped:
         _, mark = SIGNS[row.state]
         note = "skipped on request; it began, but did not succeed" if record.has_begun else "skipped on request"
-        return "open", str(mark), _called(row), "", note
+        return "open", str(mark), _step_title(row), "", note
     if row.state == StepState.BLOCKED and record.step.is_pause:
-        return "open", str(Mark.WAITING), _called(row), "", "paused"
+        return "open", str(Mark.WAITING), _step_title(row), "", "paused"
     if row.state in FINISHED and record.failures:
-        return "open", str(Mark.NO), _called(row), "", f"{listed(record.failures)}: failed; the plan lets the run go on"
+        return (
+            "open",
+            str(Mark.NO),
+            _step_title(row),
+            "",
+            f"{listed(record.failures)}: failed; the plan lets the run go on",
+        )
     if row.state in FINISHED and record.not_run_on_absent_nodes:
         note = f"{listed(record.not_run_on_absent_nodes)}: absent, so the step is work by hand"
-        return "open", str(Mark.ABSENT), _called(row), "", note
+        return "open", str(Mark.ABSENT), _step_title(row), "", note
     return None
 
 
@@ -232,8 +240,8 @@ def _next(history: RunHistory, engine: EngineProcess | None, report: Mapping[str
         return
     for line in history.manual_instructions:
         yield "", line, "by hand"
-    for todo in report["follow_up"]:
-        yield "", todo["command"], _prose(sentence(todo))
+    for task in report["follow_up"]:
+        yield "", task["command"], _prose(sentence(task))
     for step in run_commands.advice_for_run(history, history.run_id):
         if isinstance(step.command, Prose):
             yield "", "", _prose(step.command)
@@ -249,9 +257,11 @@ def _findings(history: RunHistory) -> list[Item]:
     """
     over = aftercare.OVER if history.has_effect_begun(Effect.BEGINS_OUTAGE) else set()
     problems = problems_to_read(
-        [found for found in history.findings if found.check != WhatIsLost.id()], history.findings
+        [finding for finding in history.findings if finding.check != WhatIsLost.id()], history.findings
     )
-    groups = group_problems(f for f in problems if not (f.severity == "warns" and f.check in over))
+    groups = group_problems(
+        finding for finding in problems if not (finding.severity == "warns" and finding.check in over)
+    )
     items: list[Item] = []
     for group in groups:
         css_class = "open" if group.severity == "warns" else "bad"
@@ -282,7 +292,7 @@ def _lost(lost: data_loss.Lost, history: RunHistory) -> tuple[str, str]:
         )
     if not _counts(lost, history):
         return "Not decided", "The run is not over."
-    said = aftercare.loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
+    text = aftercare.loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
     if lost.what == data_loss.OPEN:
-        said = f"if the restore completes: {said}"
-    return aftercare.headline(lost), said
+        text = f"if the restore completes: {text}"
+    return aftercare.headline(lost), text

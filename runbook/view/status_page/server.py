@@ -222,12 +222,14 @@ NOTHING = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancest
 
 def page(content: Content) -> tuple[str, str]:
     """Return the HTML and its Content-Security-Policy."""
-    style = html.template("report.css") + _template("board.css")
-    script = _template("board.js")
-    text = html.environment(_template).get_template("board.html").render(content=content, style=style, script=script)
-    own = f"style-src 'sha256-{html.digest(style)}'; script-src 'sha256-{html.digest(script)}'; connect-src 'self'"
-    return text, f"{NOTHING}; {own}; require-trusted-types-for 'script'; trusted-types 'none'"
+    style = html.template("report.css") + _read_template("board.css")
+    script = _read_template("board.js")
+    text = (
+        html.environment(_read_template).get_template("board.html").render(content=content, style=style, script=script)
+    )
+    allowed = f"style-src 'sha256-{html.digest(style)}'; script-src 'sha256-{html.digest(script)}'; connect-src 'self'"
+    return text, f"{NOTHING}; {allowed}; require-trusted-types-for 'script'; trusted-types 'none'"
 
 
-def _template(name: str) -> str:
+def _read_template(name: str) -> str:
     return resources.files(__package__).joinpath("templates", name).read_text("utf-8")
