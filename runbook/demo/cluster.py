@@ -63,30 +63,34 @@ class Cluster:
 @contextlib.contextmanager
 def running() -> Iterator[Cluster]:
     """Yield a healthy cluster, of which nothing is left afterwards. Raises Missing if this machine cannot have one."""
-    here = machine.examine()
-    with _kept(here.parent) as (top, keeper), hosts.reserved(top / "hosts") as reserved:
-        found = programs.provide(spare=top / "cache")
+    this_machine = machine.examine()
+    with _directory_with_keeper(this_machine.parent) as (top, keeper), hosts.reserved(top / "hosts") as reserved:
+        tools = programs.provide(spare=top / "cache")
         with _private_files():
             (top / "desk").mkdir()
             # Its commands hold the keeper's input open, so none of them writes into a directory that is being removed.
             desk = Desk(top / "desk", [keeper.fileno()])
-            cluster = Cluster(reserved, desk, found, Toolchain(found, None).etcd_version())
-            _furnish(cluster, top / "hosts", here)
-            ssh_server = _prepare_ssh(cluster, top / "ssh.json", here.user)
-        if here.user is not None:
+            cluster = Cluster(reserved, desk, tools, Toolchain(tools, None).etcd_version())
+            _write_files(cluster, top / "hosts", this_machine)
+            ssh_server = _prepare_ssh(cluster, top / "ssh.json", this_machine.user)
+        if this_machine.user is not None:
             for path in [*(top / "hosts").rglob("*"), top / "hosts"]:
-                os.chown(path, here.user, here.user, follow_symlinks=False)
+                os.chown(path, this_machine.user, this_machine.user, follow_symlinks=False)
             top.chmod(0o711)
         for host in reserved:
-            init = {"args": [str(host.path(f"{GUEST}/bin/init"))], **host.process(), **machine.as_user(here.user)}
+            init = {
+                "args": [str(host.path(f"{GUEST}/bin/init"))],
+                **host.process(),
+                **machine.as_user(this_machine.user),
+            }
             print(json.dumps(init), file=keeper, flush=True)
         print(json.dumps(ssh_server), file=keeper, flush=True)
-        _settle(cluster, top)
+        _wait_and_fill(cluster, top)
         yield cluster
 
 
 @contextlib.contextmanager
-def _kept(parent: Path) -> Iterator[tuple[Path, TextIO]]:
+def _directory_with_keeper(parent: Path) -> Iterator[tuple[Path, TextIO]]:
     """Yield a new directory, and the input of its keeper."""
     with tempfile.TemporaryDirectory(prefix="runbook-demo-", dir=parent) as top:
         reading, writing = os.pipe()
@@ -111,16 +115,16 @@ def _private_files() -> Iterator[None]:
         os.umask(usual)
 
 
-def _furnish(cluster: Cluster, folder: Path, here: machine.Machine) -> None:
+def _write_files(cluster: Cluster, folder: Path, this_machine: machine.Machine) -> None:
     """Write the hosts' files, and the desk's keys for etcd and the API."""
     pki = ClusterPki()
     home = cluster.desk.home
     tools = cluster.programs
     stand_ins.write_library(folder / "lib")
-    if here.user is not None:  # who may not be able to enter root's cache
+    if this_machine.user is not None:  # who may not be able to enter root's cache
         tools = {name: Path(shutil.copy(path, folder / name)) for name, path in tools.items()}
     for host in cluster.hosts:
-        hosts.install_programs(host, tools, here.python, folder / "lib")
+        hosts.install_programs(host, tools, this_machine.python, folder / "lib")
         hosts.install_kubernetes(host, cluster.hosts, pki, cluster.etcd_version)
     write(home / "etcd-ca.crt", pki.etcd_ca.crt)
     write(home / "etcd.pem", b"".join(pki.etcd_ca.issue("demo", pki.client_usage)))
@@ -139,36 +143,36 @@ def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, ob
         command_user = None
     private, public = new_key("demo")
     settings = []
-    known = b""
+    known_hosts = b""
     for host in cluster.hosts:
-        host_key, shown = new_key(host.name)
-        known += f"[{host.ip}]:{host.ports[SSH]} ".encode() + shown.strip() + b"\n"
+        host_key, public_host_key = new_key(host.name)
+        known_hosts += f"[{host.ip}]:{host.ports[SSH]} ".encode() + public_host_key.strip() + b"\n"
         keys = {"host_key": host_key.decode(), "authorized": public.split()[1].decode()}
         process = host.process() | machine.as_user(command_user)
         settings.append({"address": host.ip, "port": host.ports[SSH], **keys, "process": process})
     write(cluster.desk.home / ".ssh/id_ed25519", private)
-    write(cluster.desk.home / ".ssh/known_hosts", known)
+    write(cluster.desk.home / ".ssh/known_hosts", known_hosts)
     write(file, json.dumps(settings))
     if server_user is not None:
         os.chown(file, server_user, server_user)
     return {"args": [sys.executable, "-m", SSH_SERVER, str(file)], **machine.as_user(server_user)}
 
 
-def _settle(cluster: Cluster, top: Path) -> None:
+def _wait_and_fill(cluster: Cluster, top: Path) -> None:
     """Wait until the hosts serve, then write a new cluster's objects."""
     home = cluster.desk.home
-    limit = time.monotonic() + BOOT
+    deadline = time.monotonic() + BOOT
     api = Api(str(home / "admin.conf"), timeout=30)
     tls = client_context(str(home / "etcd-ca.crt"), str(home / "etcd.pem"), str(home / "etcd.pem"))
     etcd = Client(cluster.hosts[0].url(CLIENTS), tls, 30)
     try:
-        while not _serves(cluster.hosts, etcd, api):
+        while not _is_serving(cluster.hosts, etcd, api):
             if (top / UNSTARTED).exists():
                 raise Missing(f"this machine does not let the hosts start: {(top / UNSTARTED).read_text()}")
-            if time.monotonic() > limit:
+            if time.monotonic() > deadline:
                 logs = [top / "keeper.log", *cluster.hosts[0].path("/var/log").rglob("*.log")]
-                ends = [line for log in logs for line in log.read_text(errors="replace").splitlines()[-2:]]
-                raise Failed("\n".join([f"the hosts did not start within {BOOT} s. Their logs end with:", *ends]))
+                last_lines = [line for log in logs for line in log.read_text(errors="replace").splitlines()[-2:]]
+                raise Failed("\n".join([f"the hosts did not start within {BOOT} s. Their logs end with:", *last_lines]))
             time.sleep(0.2)
         for path, body in base_objects():
             if not api.put(path, body):
@@ -178,7 +182,7 @@ def _settle(cluster: Cluster, top: Path) -> None:
             client.close()
 
 
-def _serves(everyone: Sequence[PlainHost], etcd: Client, api: Api) -> bool:
+def _is_serving(all_hosts: Sequence[PlainHost], etcd: Client, api: Api) -> bool:
     try:
         # A snapshot has the cluster's version, which is 3.0.0 until the leader has heard from every member.
         if etcd.request("GET", "/version")[1].get("etcdcluster") in ("3.0.0", "not_decided"):
@@ -186,5 +190,5 @@ def _serves(everyone: Sequence[PlainHost], etcd: Client, api: Api) -> bool:
         nodes = [client.request("GET", "/api/v1/nodes")[1].get("items", []) for client in api.clients]
     except OSError:
         return False
-    are_all_registered = all(len(listing) == len(everyone) for listing in nodes)
-    return are_all_registered and all(answers(host.ip, host.ports[SSH]) for host in everyone)
+    are_all_registered = all(len(listing) == len(all_hosts) for listing in nodes)
+    return are_all_registered and all(answers(host.ip, host.ports[SSH]) for host in all_hosts)

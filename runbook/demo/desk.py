@@ -38,17 +38,17 @@ class Failed(RunbookError):
 
 def python_environment() -> dict[str, str]:
     """Return the variables with which another process of this Python finds the same packages."""
-    kept = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
+    inherited = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
     packages = os.pathsep.join(map(os.path.abspath, sys.path))
-    return kept | {"PYTHONPATH": packages, "PYTHONUSERBASE": site.getuserbase(), "PYTHONUTF8": "1"}
+    return inherited | {"PYTHONPATH": packages, "PYTHONUSERBASE": site.getuserbase(), "PYTHONUTF8": "1"}
 
 
 class Desk:
     """Runs commands in ``home``. They inherit the descriptors in ``held``."""
 
-    def __init__(self, home: Path, held: Sequence[int] = ()) -> None:
+    def __init__(self, home: Path, inherited_fds: Sequence[int] = ()) -> None:
         self.home = home
-        self._held = held
+        self._inherited_fds = inherited_fds
         (home / ".ssh").mkdir()
         (home / ".ssh/config").write_text(SSH_CONFIG)
         self._env = python_environment() | {"USER": "demo"} | dict.fromkeys(("HOME", "TMPDIR", "PATH"), str(home))
@@ -66,7 +66,7 @@ class Desk:
                 stdout=subprocess.PIPE,
                 stderr=errors,
                 encoding="utf-8",
-                pass_fds=self._held,
+                pass_fds=self._inherited_fds,
                 start_new_session=True,
                 preexec_fn=end_with_parent if sys.platform == "linux" else None,
             ) as process,

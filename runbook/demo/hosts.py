@@ -66,8 +66,8 @@ class PlainHost:
 
     def variables(self) -> dict[str, str]:
         """Return the environment of its programs. All hosts share this machine's cores, and idle threads of Go spin."""
-        own = {"RUNBOOK_HOST_ROOT": str(self.root), "TMPDIR": str(self.root / "tmp"), "GOMAXPROCS": "1"}
-        return own | {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
+        variables = {"RUNBOOK_HOST_ROOT": str(self.root), "TMPDIR": str(self.root / "tmp"), "GOMAXPROCS": "1"}
+        return variables | {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
 
     def process(self) -> dict[str, object]:
         """Return the options with which `subprocess` starts a program on this host."""
@@ -84,7 +84,7 @@ def reserved(top: Path) -> Iterator[list[PlainHost]]:
     for first in secrets.SystemRandom().sample(BLOCKS, len(BLOCKS)):
         ssh, *free = range(first + 1, first + BLOCKS.step)
         with socket.socket() as claim:  # keeps another demo away from this block, also while our etcd is stopped
-            if not _binds(claim, "127.0.0.1", first) or not all(_is_free("", port) for port in (ssh, *free)):
+            if not _try_bind(claim, "127.0.0.1", first) or not all(_is_free("", port) for port in (ssh, *free)):
                 continue
             hosts = []
             for index in range(COUNT):
@@ -99,7 +99,7 @@ def reserved(top: Path) -> Iterator[list[PlainHost]]:
     raise Missing(f"the hosts need {BLOCKS.step} free ports in a row, between {BLOCKS.start} and {BLOCKS.stop}.")
 
 
-def _binds(unused: socket.socket, address: str, port: int) -> bool:
+def _try_bind(unused: socket.socket, address: str, port: int) -> bool:
     try:
         unused.bind((address, port))
     except OSError:
@@ -109,7 +109,7 @@ def _binds(unused: socket.socket, address: str, port: int) -> bool:
 
 def _is_free(address: str, port: int) -> bool:
     with socket.socket() as probe:  # it never listens
-        return _binds(probe, address, port)
+        return _try_bind(probe, address, port)
 
 
 def write(path: Path, content: str | bytes, mode: int = 0o600) -> None:
@@ -141,31 +141,31 @@ def install_programs(host: PlainHost, programs: Mapping[str, Path], python: str,
         host.path(f"/bin/{name}").symlink_to(programs[name])
 
 
-def install_kubernetes(host: PlainHost, everyone: Sequence[PlainHost], pki: ClusterPki, etcd_version: str) -> None:
+def install_kubernetes(host: PlainHost, all_hosts: Sequence[PlainHost], pki: ClusterPki, etcd_version: str) -> None:
     """Give the host the lab's certificates and manifests, with its own paths and ports."""
     for folder in ("root", "run", "tmp", "var/log", "var/lib/etcd", "var/lib/etcd-runbook"):
         (host.root / folder).mkdir(0o700, parents=True)
     # A closed run removes an empty workspace, and the checks accept none below /var/tmp that does not exist yet.
     write(host.path("/var/lib/etcd-runbook/.keep"), "")
-    in_lab = [one.as_in_lab for one in everyone]
+    in_lab = [peer.as_in_lab for peer in all_hosts]
     write(host.path("/etc/hosts"), hosts_file(in_lab))
     files = pki.control_plane(host.as_in_lab)
     files["kubelet.conf"], pem = pki.kubelet(host.as_in_lab, [f"https://{host.ip}:{API}"])
     write(host.path("/var/lib/kubelet/pki/kubelet-client-first.pem"), pem)
     host.path("/var/lib/kubelet/pki/kubelet-client-current.pem").symlink_to("kubelet-client-first.pem")
     for name, content in files.items():
-        write(host.path(f"/etc/kubernetes/{name}"), _moved(content.decode(), host))
+        write(host.path(f"/etc/kubernetes/{name}"), _relocate(content.decode(), host))
     for name, text in manifests(host.as_in_lab, in_lab, etcd=etcd_version).items():
-        write(host.path(f"/etc/kubernetes/manifests/{name}"), _manifest(_moved(text, host), host, everyone))
+        write(host.path(f"/etc/kubernetes/manifests/{name}"), _adapt_manifest(_relocate(text, host), host, all_hosts))
 
 
-def _moved(text: str, host: PlainHost) -> str:
+def _relocate(text: str, host: PlainHost) -> str:
     """Put the host's own directory, address and ports in place of the usual ones."""
     text = re.sub(r"(?<=[ =])(?=/(etc|var)/)", str(host.root), text).replace("127.0.0.1", host.ip)
-    return re.sub(rf"({re.escape(host.ip)}:|port: )(\d+)", lambda found: f"{found[1]}{host.ports[int(found[2])]}", text)
+    return re.sub(rf"({re.escape(host.ip)}:|port: )(\d+)", lambda match: f"{match[1]}{host.ports[int(match[2])]}", text)
 
 
-def _manifest(text: str, host: PlainHost, everyone: Sequence[PlainHost]) -> str:
+def _adapt_manifest(text: str, host: PlainHost, all_hosts: Sequence[PlainHost]) -> str:
     """Let a pod listen only at the host's address, and all members start at once."""
     pod = yaml.safe_load(text)
     (container,) = pod["spec"]["containers"]
@@ -173,7 +173,7 @@ def _manifest(text: str, host: PlainHost, everyone: Sequence[PlainHost]) -> str:
     flags = dict(word.split("=", 1) for word in words)
     if program == "etcd":
         flags["--listen-client-urls"] = host.url(CLIENTS)
-        flags["--initial-cluster"] = ",".join(f"{one.name}={one.url(PEERS)}" for one in everyone)
+        flags["--initial-cluster"] = ",".join(f"{peer.name}={peer.url(PEERS)}" for peer in all_hosts)
         flags["--initial-cluster-state"] = "new"
     else:
         flags["--bind-address"] = host.ip

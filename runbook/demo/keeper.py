@@ -24,13 +24,13 @@ UNSTARTED = "unstarted"
 
 def children() -> list[int]:
     """Return the IDs of this process's children."""
-    found = []
+    pids = []
     for name in filter(str.isdecimal, os.listdir("/proc")):
         with contextlib.suppress(OSError, ValueError):
             _state, parent, *_ = Path("/proc", name, "stat").read_bytes().rpartition(b")")[2].split()
             if int(parent) == os.getpid():
-                found.append(int(name))
-    return found
+                pids.append(int(name))
+    return pids
 
 
 def _reap(*_: object) -> None:

@@ -58,7 +58,7 @@ def examine() -> Machine:
     _require_programs()
     if os.path.lexists(HOST_LOCK_PATH):
         raise Missing(f"a real run has locked this machine ({HOST_LOCK_PATH}). Run the demo on another machine.")
-    parent = _parent()
+    parent = _choose_parent()
     python = os.path.realpath(sys.executable)
     if os.geteuid() != 0:
         return Machine(parent, python, None)
@@ -96,10 +96,10 @@ def _require_programs() -> None:
         raise Missing(f"this machine lacks {listed(list(missing))}. Install {listed(sorted(set(missing.values())))}.")
 
 
-def _parent() -> Path:
+def _choose_parent() -> Path:
     """Return a directory for the hosts. It cannot be /tmp, where no plan may have its workspace."""
     candidates = ("/var/tmp", os.environ.get("TMPDIR"), os.environ.get("HOME"))  # noqa: S108 - for mkdtemp
-    for path in (Path(os.path.realpath(one)) for one in candidates if one):
+    for path in (Path(os.path.realpath(candidate)) for candidate in candidates if candidate):
         is_allowed = PLAIN_PATH.fullmatch(str(path)) and not any(map(path.is_relative_to, VOLATILE_DIRECTORIES))
         if is_allowed and os.access(path, os.W_OK | os.X_OK):
             disk = os.statvfs(path)

@@ -35,10 +35,10 @@ class Narrator:
         """Print a command as a person would type it."""
         self.lines([f"$ {shlex.join(words)}"])
 
-    def lines(self, lines: Sequence[str], most: int | None = None) -> None:
-        """Print output. An ellipsis stands for what is beyond the right edge, or beyond ``most`` lines."""
-        if most is not None and len(lines) > most:
-            lines = [*lines[: most - 1], "…"]
+    def lines(self, lines: Sequence[str], max_lines: int | None = None) -> None:
+        """Print output. An ellipsis stands for what is beyond the right edge, or beyond ``max_lines`` lines."""
+        if max_lines is not None and len(lines) > max_lines:
+            lines = [*lines[: max_lines - 1], "…"]
         self._print([clipped(line, self._width) for line in lines])
 
     def fileno(self) -> int:

@@ -61,13 +61,13 @@ KUBECTL = Release(
 
 def provide(spare: Path) -> dict[str, Path]:
     """Return etcd's three programs and kubectl, by name. ``spare`` stands in for an unusable cache. Raises Missing."""
-    found = {name: path for name in toolchain.ETCD if (path := _itself(name, on_path(name)))}
-    if not toolchain.is_good_etcd(found):
-        found = obtain(ETCD, lambda cache: toolchain.cached_etcd("3.5", cache), spare)
-    kubectl = _itself("kubectl", toolchain.kubectl_on_path())
+    etcd_programs = {name: path for name in toolchain.ETCD if (path := _real_binary(name, on_path(name)))}
+    if not toolchain.is_good_etcd(etcd_programs):
+        etcd_programs = obtain(ETCD, lambda cache: toolchain.cached_etcd("3.5", cache), spare)
+    kubectl = _real_binary("kubectl", toolchain.kubectl_on_path())
     if kubectl and toolchain.is_good_kubectl(kubectl):
-        return found | {"kubectl": kubectl}
-    return found | obtain(KUBECTL, lambda cache: toolchain.cached_kubectl(cache).parent, spare)
+        return etcd_programs | {"kubectl": kubectl}
+    return etcd_programs | obtain(KUBECTL, lambda cache: toolchain.cached_kubectl(cache).parent, spare)
 
 
 def _usable_cache() -> Path | None:
@@ -80,7 +80,7 @@ def _usable_cache() -> Path | None:
         return None
 
 
-def _itself(name: str, path: Path | None) -> Path | None:
+def _real_binary(name: str, path: Path | None) -> Path | None:
     """Return the program's file; None for a wrapper such as snap's or asdf's, which needs the user's own settings."""
     if path is None or not path.resolve().name.startswith(name):
         return None

@@ -31,7 +31,7 @@ def practise(narrator: Narrator) -> dict[str, object]:
         with running() as cluster:
             environment = furnish(cluster)
             _welcome(cluster, narrator)
-            _attend(cluster, environment, narrator)
+            _run_shell(cluster, environment, narrator)
     except Missing as missing:
         raise Refused(
             f"the demo's hosts cannot run, because {missing}",
@@ -87,11 +87,11 @@ def _welcome(cluster: Cluster, narrator: Narrator) -> None:
     narrator.say("Begin with `runbook preview plan.yaml`. `exit` removes the hosts and this directory.")
 
 
-def _attend(cluster: Cluster, environment: dict[str, str], narrator: Narrator) -> None:
+def _run_shell(cluster: Cluster, environment: dict[str, str], narrator: Narrator) -> None:
     """Wait for the shell. Then end what it has left running, which could write into the directory again."""
     bash = shutil.which("bash")
     kernel.prctl(kernel.PR_SET_CHILD_SUBREAPER, 1)
-    of_the_hosts = keeper.children()
+    host_processes = keeper.children()
     try:
         subprocess.run(
             [bash, "--noprofile", "--norc"] if bash else ["/bin/sh"],
@@ -102,4 +102,4 @@ def _attend(cluster: Cluster, environment: dict[str, str], narrator: Narrator) -
             check=False,
         )
     finally:
-        keeper.end_descendants(spared=of_the_hosts)
+        keeper.end_descendants(spared=host_processes)

@@ -39,18 +39,18 @@ def tour(narrator: Narrator) -> None:
         for sample in SAMPLES.iterdir():
             write_private(desk.home / sample.name, sample.read_bytes())
 
-        def show(*words: str, most: int) -> None:
+        def show(*words: str, max_lines: int) -> None:
             narrator.types("runbook", *words)
-            narrator.lines(desk.runbook(*words), most)
+            narrator.lines(desk.runbook(*words), max_lines)
 
         narrator.heading("Is this snapshot intact?")
-        show("snapshot", "verify", "before.db", most=3)
+        show("snapshot", "verify", "before.db", max_lines=3)
         narrator.heading("What has changed between two snapshots?")
-        show("snapshot", "diff", "before.db", "after.db", most=12)
+        show("snapshot", "diff", "before.db", "after.db", max_lines=12)
         narrator.heading("Get the deleted object back, for kubectl apply")
-        show("snapshot", "extract", "before.db", "configmap/shop/prices", most=14)
+        show("snapshot", "extract", "before.db", "configmap/shop/prices", max_lines=14)
         narrator.heading("What would a restore do?")
         narrator.types("cat", "plan.yaml")
         narrator.lines((desk.home / "plan.yaml").read_text().splitlines())
-        show("validate", "plan.yaml", most=3)
-        show("preview", "plan.yaml", most=32)
+        show("validate", "plan.yaml", max_lines=3)
+        show("preview", "plan.yaml", max_lines=32)

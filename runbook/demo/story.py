@@ -118,7 +118,7 @@ class Story:
         """Ask one member."""
         answer = json.loads(self._cluster.etcdctl(host, "get", "--prefix", PREFIX, "--write-out=json"))
         values = {
-            base64.b64decode(one["key"]).decode().removeprefix(PREFIX): one["value"] for one in answer.get("kvs", [])
+            base64.b64decode(pair["key"]).decode().removeprefix(PREFIX): pair["value"] for pair in answer.get("kvs", [])
         }
         return Content(values, answer["header"]["revision"])
 
@@ -127,13 +127,15 @@ class Story:
         self._narrator.types("etcdctl", "get", "--prefix", PREFIX)
         proofs = []
         for host in self._cluster.hosts:
-            found = self.content(host)
-            has = f"{host.name} has {listed(sorted(found.config_maps)) or 'nothing'} at revision {found.revision}"
-            if found.config_maps != wanted or found.revision <= above:
-                right = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
-                raise Failed(f"the data is wrong after the {after}: {has}, but should have {right}")
-            self._narrator.lines([f"  ✓ {has}"])
-            proofs.append(Proof(after, host.name, sorted(found.config_maps), found.revision))
+            content = self.content(host)
+            description = (
+                f"{host.name} has {listed(sorted(content.config_maps)) or 'nothing'} at revision {content.revision}"
+            )
+            if content.config_maps != wanted or content.revision <= above:
+                expected = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
+                raise Failed(f"the data is wrong after the {after}: {description}, but should have {expected}")
+            self._narrator.lines([f"  ✓ {description}"])
+            proofs.append(Proof(after, host.name, sorted(content.config_maps), content.revision))
         return proofs
 
     def _kubectl(self, *words: str) -> None:

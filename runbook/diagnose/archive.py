@@ -33,14 +33,14 @@ class Archive:
         self.name = name
         self.count = 0
         self._part = path.parent / f".{path.name}.{secrets.token_hex(4)}.part"
-        self._when = int(time.time())
+        self._mtime = int(time.time())
 
     def __enter__(self) -> Self:
         refuse_existing(self.path)
         try:
             fd = os.open(self._part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
         except OSError as error:
-            raise _no_place(self.path, error) from error
+            raise _create_error(self.path, error) from error
         self._file = os.fdopen(fd, "wb")
         os.fchmod(fd, 0o600)
         self._zstd = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).stream_writer(self._file, closefd=False)
@@ -61,11 +61,11 @@ class Archive:
         info = tarfile.TarInfo(f"{self.name}/{place}")
         info.size = len(data)
         info.mode = 0o600
-        info.mtime = self._when
+        info.mtime = self._mtime
         try:
             self._tar.addfile(info, io.BytesIO(data))
         except OSError as error:
-            raise _no_room(self.path, error) from error
+            raise _write_error(self.path, error) from error
         self.count += 1
         return len(data)
 
@@ -88,7 +88,7 @@ class Archive:
             refuse_existing(self.path)
             raise
         except OSError as error:
-            raise _no_room(self.path, error) from error
+            raise _write_error(self.path, error) from error
         return size
 
 
@@ -104,7 +104,7 @@ def refuse_existing(path: Path) -> None:
         )
 
 
-def _no_place(path: Path, error: OSError) -> UsageError:
+def _create_error(path: Path, error: OSError) -> UsageError:
     return UsageError(
         f"{path}: cannot create the archive: {error.strerror}",
         reference="file-unwritable",
@@ -117,7 +117,7 @@ def _no_place(path: Path, error: OSError) -> UsageError:
     )
 
 
-def _no_room(path: Path, error: OSError) -> RunbookError:
+def _write_error(path: Path, error: OSError) -> RunbookError:
     return RunbookError(
         f"{path}: the archive could not be completed: {error.strerror}",
         reference="file-unwritable",

@@ -41,7 +41,7 @@ class Ended:
 Told = Answer | Ended
 
 
-def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]]) -> Iterator[Told]:
+def gather(hosts: Hosts, topics_by_host: Mapping[str, Sequence[Topic]]) -> Iterator[Told]:
     """Yield every answer as it arrives, and the end of each host. Each topic of each host is reported exactly once.
 
     A host is not asked any further if it does not answer the first question, or later two questions in a row. Changes
@@ -49,63 +49,67 @@ def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]]) -> Iterator[Told]:
     """
     arrived: queue.SimpleQueue[Told] = queue.SimpleQueue()
     stop = threading.Event()
-    open_ = {name: list(topics) for name, topics in asks.items()}
-    until = time.monotonic() + WAITS.diagnosis
-    for name, topics in asks.items():
+    unanswered = {name: list(topics) for name, topics in topics_by_host.items()}
+    deadline = time.monotonic() + WAITS.diagnosis
+    for name, topics in topics_by_host.items():
         threading.Thread(
-            target=_host, args=(hosts, name, topics, arrived, stop), name=f"ask-{name}", daemon=True
+            target=_ask_host, args=(hosts, name, topics, arrived, stop), name=f"ask-{name}", daemon=True
         ).start()
     try:
-        while open_:
-            left = until - time.monotonic()
+        while unanswered:
+            seconds_left = deadline - time.monotonic()
             try:
-                one = arrived.get(timeout=max(0.0, min(left, TICK)))  # takes answers that have arrived, however late
+                event = arrived.get(
+                    timeout=max(0.0, min(seconds_left, TICK))
+                )  # takes answers that have arrived, however late
             except queue.Empty:
-                if left > 0:
+                if seconds_left > 0:
                     continue
                 break
-            if isinstance(one, Answer):
-                open_[one.host].remove(one.topic)
+            if isinstance(event, Answer):
+                unanswered[event.host].remove(event.topic)
             else:
-                if one.error:
-                    raise one.error
-                del open_[one.host]
-            yield one
+                if event.error:
+                    raise event.error
+                del unanswered[event.host]
+            yield event
     finally:
         stop.set()
     why = f"no answer within {duration(WAITS.diagnosis)}, the time limit for all hosts"
-    for name, topics in open_.items():
+    for name, topics in unanswered.items():
         for topic in topics:
             yield Answer(name, topic, Result(None, err=why))
         yield Ended(name, why)
 
 
-def _host(
+def _ask_host(
     hosts: Hosts, name: str, topics: Sequence[Topic], arrived: queue.SimpleQueue[Told], stop: threading.Event
 ) -> None:
     """Ask one host its questions, a few per round trip."""
     try:
         why = ""
-        left = list(topics)
-        heard = False
+        remaining = list(topics)
+        has_answered = False
         silences = 0
-        while left and not stop.is_set():
-            batch = _batch(left)
+        while remaining and not stop.is_set():
+            batch = _batch(remaining)
             results = hosts.ask({name: [topic.command for topic in batch]})[name]
             for topic, result in zip(batch, results, strict=True):
-                refused = not heard and not result.ok and not result.out.strip()  # no output: no shell, or no sudo
+                refused = (
+                    not has_answered and not result.ok and not result.out.strip()
+                )  # no output: no shell, or no sudo
                 arrived.put(Answer(name, topic, Result(None, err=result.tail()) if refused else result))
-                left.remove(topic)
+                remaining.remove(topic)
                 if not result.unknown and not refused:
-                    heard = True
+                    has_answered = True
                     silences = 0
                     continue
                 silences += 1
-                if not heard or silences > 1:
+                if not has_answered or silences > 1:
                     why = result.tail() or "no answer"
-                    for rest in left:
-                        arrived.put(Answer(name, rest, Result(None, err=f"not asked: {why}")))
-                    left = []
+                    for unasked in remaining:
+                        arrived.put(Answer(name, unasked, Result(None, err=f"not asked: {why}")))
+                    remaining = []
                 break  # the host may never have got the rest of this batch: ask it again
         arrived.put(Ended(name, why))
     except BaseException as error:  # raised in the caller's thread

@@ -39,9 +39,9 @@ from runbook.survey.members import cluster_of
 from runbook.survey.subjects import analyzers, collectors
 
 Say = Callable[[str], None]
-_BEGINNING = re.compile(r"(?m)^(\[cut: [^\n]*\]\n)((?:[ \t]+[^\n]*\n)+)")
+_INDENTED_AFTER_CUT = re.compile(r"(?m)^(\[cut: [^\n]*\]\n)((?:[ \t]+[^\n]*\n)+)")
 """Indented lines after a cut. Their parent line is gone, and with it the context that marks them as secret."""
-_ABOUT = "the facts for `runbook triage --facts`"
+_FACTS_DESCRIPTION = "the facts for `runbook triage --facts`"
 
 
 @dataclass(frozen=True)
@@ -65,17 +65,17 @@ def diagnose(subject: Subject, path: Path, say: Say) -> Done:
     contents = Contents(name, subject.what, now(), subject.plan, subject.run.id if subject.run else "")
     contents.doubts += subject.doubts
     refuse_existing(path)
-    with _ends_politely(), Archive(path, name) as archive:
-        for heard in _asked(subject, contents):
-            if isinstance(heard, Piece):
-                _keep(heard, archive, contents)
+    with _sigterm_as_interrupt(), Archive(path, name) as archive:
+        for event in _ask_hosts(subject, contents):
+            if isinstance(event, Piece):
+                _add_local_file(event, archive, contents)
             else:
-                _take(heard, subject, archive, contents, say)
+                _add_host_event(event, subject, archive, contents, say)
         for piece in pieces(subject):
-            _keep(piece, archive, contents)
+            _add_local_file(piece, archive, contents)
         if not (contents.answered or subject.run or subject.facts):
-            raise _nothing(subject, contents)
-        contents.entries.sort(key=lambda e: e.file)
+            raise _no_host_error(subject, contents)
+        contents.entries.sort(key=lambda entry: entry.file)
         contents.seconds = time.monotonic() - began
         archive.add("MANIFEST.json", contents.manifest())
         archive.add("README.txt", contents.readme())
@@ -83,50 +83,50 @@ def diagnose(subject: Subject, path: Path, say: Say) -> Done:
 
 
 @contextmanager
-def _ends_politely() -> Iterator[None]:
+def _sigterm_as_interrupt() -> Iterator[None]:
     """Treat SIGTERM like Ctrl-C, so that no partial archive remains."""
-    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    previous_handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         yield
     finally:
-        signal.signal(signal.SIGTERM, before)
+        signal.signal(signal.SIGTERM, previous_handler)
 
 
-def _asked(subject: Subject, contents: Contents) -> Iterator[Told | Piece]:
+def _ask_hosts(subject: Subject, contents: Contents) -> Iterator[Told | Piece]:
     """Yield the answers of the plan's hosts, and then their facts. A lab that is down counts as silent hosts."""
     if subject.plan is None:
         return
-    there = plan_targets(subject.plan, subject.inputs)
-    contents.hosts |= {t.name: "" for t in there}
+    targets = plan_targets(subject.plan, subject.inputs)
+    contents.hosts |= {target.name: "" for target in targets}
     try:
         hosts = host_connector(subject.plan, READ_ONLY_CLAIM)(subject.inputs)
     except RunbookError as error:
         if subject.run is None:
             raise
-        for target in there:
+        for target in targets:
             yield Ended(target.name, error.message)
         return
     try:
-        yield from gather(hosts, {t.name: topics(t) for t in there})
+        yield from gather(hosts, {target.name: topics(target) for target in targets})
         yield from (Ended(name, why) for name, why in subject.silent.items())
         silent = {name: why for name, why in contents.hosts.items() if why}
-        yield facts_piece(subject.facts) if subject.facts else surveyed(hosts, there, silent)
+        yield facts_piece(subject.facts) if subject.facts else surveyed(hosts, targets, silent)
     finally:
         hosts.close()
 
 
-def _take(heard: Told, subject: Subject, archive: Archive, contents: Contents, say: Say) -> None:
+def _add_host_event(event: Told, subject: Subject, archive: Archive, contents: Contents, say: Say) -> None:
     """Add one answer to the archive, or record that a host has finished."""
-    if isinstance(heard, Ended):
-        contents.hosts[heard.host] = heard.why
-        mine = [e for e in contents.entries if e.host == heard.host and not e.why]
-        if not mine:
-            archive.add(f"hosts/{_safe(heard.host)}/no-answer.txt", masked(heard.why)[0] + "\n")
-        say(f"{heard.host}: {plural(len(mine), 'answer')}" if not heard.why else of(heard.host, heard.why))
+    if isinstance(event, Ended):
+        contents.hosts[event.host] = event.why
+        host_entries = [other for other in contents.entries if other.host == event.host and not other.why]
+        if not host_entries:
+            archive.add(f"hosts/{_directory_name(event.host)}/no-answer.txt", masked(event.why)[0] + "\n")
+        say(f"{event.host}: {plural(len(host_entries), 'answer')}" if not event.why else of(event.host, event.why))
         return
-    topic = heard.topic
-    result = heard.result
-    entry = Entry(f"hosts/{_safe(heard.host)}/{topic.name}.txt", heard.host, topic.about, topic.shown)
+    topic = event.topic
+    result = event.result
+    entry = Entry(f"hosts/{_directory_name(event.host)}/{topic.name}.txt", event.host, topic.about, topic.shown)
     contents.entries.append(entry)
     if result.unknown:
         entry.why = masked(result.tail(1))[0] or "no answer"
@@ -137,21 +137,21 @@ def _take(heard: Told, subject: Subject, archive: Archive, contents: Contents, s
     text = result.out.strip("\n") + "\n"
     if result.err.strip():
         text += f"\n[standard error]\n{result.err.strip()}\n"
-    text = _BEGINNING.sub(r"\1[indented lines are left out, because the line above them is missing]\n", text)
-    body, found = masked(text)
-    entry.masked = dict(found)
-    head = _head(heard, subject, entry)
+    text = _INDENTED_AFTER_CUT.sub(r"\1[indented lines are left out, because the line above them is missing]\n", text)
+    body, counts = masked(text)
+    entry.masked = dict(counts)
+    head = _head(event, subject, entry)
     entry.bytes = archive.add(entry.file, f"{head}\n{body}")
 
 
-def _head(heard: Answer, subject: Subject, entry: Entry) -> str:
+def _head(answer: Answer, subject: Subject, entry: Entry) -> str:
     assert subject.plan  # noqa: S101 - a host answered, so there is a plan
-    address = next((place.host for place in plan_hosts(subject.plan) if place.name == heard.host), "")
-    words = {"answered": f"{now()}, after {duration(heard.result.seconds)}"}
-    return entry_texts(heard.host, address, entry.about, entry.command, entry.exit_code, words)
+    address = next((place.host for place in plan_hosts(subject.plan) if place.name == answer.host), "")
+    words = {"answered": f"{now()}, after {duration(answer.result.seconds)}"}
+    return entry_texts(answer.host, address, entry.about, entry.command, entry.exit_code, words)
 
 
-def _keep(piece: Piece, archive: Archive, contents: Contents) -> None:
+def _add_local_file(piece: Piece, archive: Archive, contents: Contents) -> None:
     """Add one local file to the archive."""
     entry = Entry(piece.place, "", piece.source, "", cut=piece.cut, why=piece.why)
     contents.entries.append(entry)
@@ -164,18 +164,18 @@ def _keep(piece: Piece, archive: Archive, contents: Contents) -> None:
     units = piece.text.splitlines(keepends=True) if piece.place.endswith((".jsonl", ".log")) else [piece.text]
     texts = [masked(unit) for unit in units]
     entry.masked = {}
-    for _, found in texts:
-        for kind, count in found.items():
+    for _, counts in texts:
+        for kind, count in counts.items():
             entry.masked[kind] = entry.masked.get(kind, 0) + count
     entry.bytes = archive.add(piece.place, "".join(text for text, _ in texts))
 
 
-def _safe(host: str) -> str:
+def _directory_name(host: str) -> str:
     """Return a host's name as a safe directory name."""
     return re.sub(r"[^A-Za-z0-9._-]", "_", host).strip(".") or "_"
 
 
-def _nothing(subject: Subject, contents: Contents) -> Refused:
+def _no_host_error(subject: Subject, contents: Contents) -> Refused:
     silent = "\n".join(f"  {of(name, why)}" for name, why in contents.hosts.items())
     plan = shlex.quote(str(subject.plan.file)) if subject.plan else "RUN"
     return Refused(
@@ -195,31 +195,31 @@ def _nothing(subject: Subject, contents: Contents) -> Refused:
 # The survey's facts for the archive, from which ``runbook triage --facts`` decides.
 def facts_piece(facts: Facts) -> Piece:
     """Return the file of these facts."""
-    return Piece(saved.NAME, _ABOUT, saved.text_of(facts), is_masked=True)
+    return Piece(saved.NAME, _FACTS_DESCRIPTION, saved.text_of(facts), is_masked=True)
 
 
 def surveyed(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Piece:
     """Return the facts of a plan's hosts, or why the archive lacks them. ``silent``: why hosts are not asked."""
     if all(target.name in silent for target in targets if is_node(target)):
-        return Piece(saved.NAME, _ABOUT, None, "no control plane has answered every question")
+        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, "no control plane has answered every question")
     survey = beside(lambda: facts_piece(_facts(hosts, targets, silent)))
     limit = 2 * WAITS.diagnosis  # it asks twice whatever does not answer
     if not ends(survey, limit):
-        return Piece(saved.NAME, _ABOUT, None, f"no answer within {duration(limit)}")
+        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, f"no answer within {duration(limit)}")
     try:
         return survey.result()
     except Exception as error:  # the rest of the archive is needed all the same
-        return Piece(saved.NAME, _ABOUT, None, f"{type(error).__name__}: {error}")
+        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, f"{type(error).__name__}: {error}")
 
 
 def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Facts:
-    heard = [target for target in targets if target.name not in silent]
+    answering = [target for target in targets if target.name not in silent]
     configs = ask_with_sequels(
-        hosts.ask, {target.name: [supervisor(target).read_config()] for target in heard if is_node(target)}
+        hosts.ask, {target.name: [supervisor(target).read_config()] for target in answering if is_node(target)}
     )
     visits = [
         Visit(target, supervisor(target).parse_config(configs[target.name][0])) if is_node(target) else Visit(target)
-        for target in heard
+        for target in answering
     ]
     facts = collect(hosts, visits, collectors())
     cluster = cluster_of(facts, analyze(facts, analyzers()).problems)

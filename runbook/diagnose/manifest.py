@@ -55,23 +55,27 @@ class Contents:
     @property
     def answered(self) -> list[str]:
         """The hosts with at least one answer."""
-        return [name for name in self.hosts if any(e.host == name and not e.why for e in self.entries)]
+        return [name for name in self.hosts if any(entry.host == name and not entry.why for entry in self.entries)]
 
     @property
     def lacking(self) -> list[Entry]:
         """Missing files, except those of silent hosts, which get one line each."""
-        there = self.answered
-        return [e for e in self.entries if e.why and (not e.host or e.host in there)]
+        answering = self.answered
+        return [entry for entry in self.entries if entry.why and (not entry.host or entry.host in answering)]
 
     @property
     def masked(self) -> Counter[str]:
         """Number of masked secrets by kind."""
-        return sum((Counter(e.masked) for e in self.entries), Counter())
+        return sum((Counter(entry.masked) for entry in self.entries), Counter())
 
     def missing(self) -> list[str]:
         """Return everything that is missing, the most serious first."""
         silent = [of(name, why) for name, why in self.hosts.items() if name not in self.answered]
-        return [*silent, *(f"{e.file}: {printable(e.why)}" for e in self.lacking), *map(printable, self.doubts)]
+        return [
+            *silent,
+            *(f"{entry.file}: {printable(entry.why)}" for entry in self.lacking),
+            *map(printable, self.doubts),
+        ]
 
     def document(self) -> dict[str, Any]:
         """Return MANIFEST.json as a document."""
@@ -83,11 +87,11 @@ class Contents:
             "began": self.began,
             "seconds": round(self.seconds, 1),
             "runbook": __version__,
-            "cluster": _cluster(self.plan),
+            "cluster": _describe_cluster(self.plan),
             "hosts": hosts,
             "doubts": self.doubts,
             "masked": dict(sorted(self.masked.items())),
-            "files": [asdict(e) for e in self.entries],
+            "files": [asdict(entry) for entry in self.entries],
         }
 
     def manifest(self) -> str:
@@ -96,11 +100,17 @@ class Contents:
 
     def readme(self) -> str:
         """Return README.txt."""
-        lines = [*self._head(), *_reading(self.plan), *self._missing(), *self._masked(), *self._files()]
+        lines = [
+            *self._head(),
+            *_reading_guide(self.plan),
+            *self._missing_lines(),
+            *self._masked_lines(),
+            *self._file_lines(),
+        ]
         return "\n".join(lines) + "\n"
 
     def _head(self) -> list[str]:
-        cluster = [f"{key + ':':18}{value}" for key, value in _cluster(self.plan).items()]
+        cluster = [f"{key + ':':18}{value}" for key, value in _describe_cluster(self.plan).items()]
         return [
             f"{self.name}",
             "",
@@ -113,12 +123,12 @@ class Contents:
             "",
         ]
 
-    def _missing(self) -> list[str]:
+    def _missing_lines(self) -> list[str]:
         missing = self.missing()
         return ["MISSING", *(f"  {line}" for line in missing or ["nothing"]), ""]
 
-    def _masked(self) -> list[str]:
-        rows = [f"  {e.file}: {_counted(Counter(e.masked))}" for e in self.entries if e.masked]
+    def _masked_lines(self) -> list[str]:
+        rows = [f"  {entry.file}: {_format_counts(Counter(entry.masked))}" for entry in self.entries if entry.masked]
         return [
             "MASKED (•••)",
             "  runbook masks what it recognizes: private keys, tokens, passwords, credentials in URLs, cloud keys, and",
@@ -132,31 +142,31 @@ class Contents:
             "",
         ]
 
-    def _files(self) -> list[str]:
+    def _file_lines(self) -> list[str]:
         rows = []
-        for e in self.entries:
+        for entry in self.entries:
             marks = [
-                size(e.bytes) if e.bytes else "",
-                "cut" if e.cut else "",
-                f"exit code {e.exit_code}" if e.exit_code else "",
-                f"MISSING: {printable(e.why)}" if e.why else "",
+                size(entry.bytes) if entry.bytes else "",
+                "cut" if entry.cut else "",
+                f"exit code {entry.exit_code}" if entry.exit_code else "",
+                f"MISSING: {printable(entry.why)}" if entry.why else "",
             ]
-            rows.append(f"  {e.file}: {e.about} ({', '.join(filter(None, marks))})")
+            rows.append(f"  {entry.file}: {entry.about} ({', '.join(filter(None, marks))})")
         return ["ALL FILES", *rows]
 
     def summary(self, path: str, octets: int) -> str:
         """Return the summary for the terminal."""
         hosts = f"{len(self.answered)} of {plural(len(self.hosts), 'host')}"
         run = f" and the run {self.run}" if self.run else ""
-        files = sum(1 for e in self.entries if not e.why)
+        files = sum(1 for entry in self.entries if not entry.why)
         lines = [f"{path}: {size(octets)}, {plural(files, 'file')} from {hosts}{run}, in {duration(self.seconds)}"]
         missing = self.missing()
         rest = [f"and {len(missing) - SHOWN} more; see README.txt in the archive"] if len(missing) > SHOWN else []
         for label, rows in (
             ("Missing:", [*missing[:SHOWN], *rest] or ["nothing"]),
-            ("Masked:", [_counted(self.masked) or "nothing"]),
+            ("Masked:", [_format_counts(self.masked) or "nothing"]),
         ):
-            lines += [f"{label if i == 0 else '':15}{text}" for i, text in enumerate(rows)]
+            lines += [f"{label if index == 0 else '':15}{text}" for index, text in enumerate(rows)]
         return "\n".join([*lines, *closing("", "", next_(path, self.name))])
 
     def result(self, path: str, octets: int) -> dict[str, Any]:
@@ -164,7 +174,7 @@ class Contents:
         return {
             "archive": path,
             "bytes": octets,
-            "files": sum(1 for e in self.entries if not e.why),
+            "files": sum(1 for entry in self.entries if not entry.why),
             "seconds": round(self.seconds, 1),
             "run": self.run,
             "hosts": self.document()["hosts"],
@@ -186,11 +196,11 @@ def next_(path: str, name: str) -> tuple[NextStep, ...]:
     return (NextStep(read, "read README.txt, and then the other files, before you send the archive"),)
 
 
-def _counted(masked: Counter[str]) -> str:
+def _format_counts(masked: Counter[str]) -> str:
     return ", ".join(f"{count} {kind}" for kind, count in sorted(masked.items()) if count)
 
 
-def _cluster(plan: Plan | None) -> dict[str, Any]:
+def _describe_cluster(plan: Plan | None) -> dict[str, Any]:
     """Return the facts that helpers ask for first. The flags are the plan's; each host's restore.txt has those used."""
     if plan is None:
         return {}
@@ -206,7 +216,7 @@ def _cluster(plan: Plan | None) -> dict[str, Any]:
     }
 
 
-def _reading(plan: Plan | None) -> Sequence[str]:
+def _reading_guide(plan: Plan | None) -> Sequence[str]:
     hosts = [] if plan is None else ["  hosts/HOST/etcd-status.txt, etcd-health.txt, etcd-log.txt, apiserver-log.txt"]
     return (
         "START HERE",

@@ -44,44 +44,51 @@ def topics(target: Target) -> tuple[Topic, ...]:
     """Return all questions to one host; the first shows whether it answers at all."""
     is_node = isinstance(target.host, Node)
     pods = target.plan.pod_services(target.node) if is_node else ()
-    chosen = list(_host(target))
+    chosen = list(_host_topics(target))
     if is_node:
-        chosen += _node(target)
-    chosen += _runtime()
+        chosen += _node_topics(target)
+    chosen += _runtime_topics()
     if ETCD in pods:
-        chosen.append(_log(target, "etcd-log", ETCD))
+        chosen.append(_log_topic(target, "etcd-log", ETCD))
     if API_SERVER in pods:
-        chosen.append(_log(target, "apiserver-log", API_SERVER))
+        chosen.append(_log_topic(target, "apiserver-log", API_SERVER))
     if is_node:
-        chosen += _units(target)
+        chosen += _unit_topics(target)
     if target.runs_service(ETCD):
-        chosen += _cluster(target)
+        chosen += _etcd_topics(target)
     if target.runs_service(API_SERVER):
-        chosen.append(_kubernetes(target))
+        chosen.append(_kubernetes_topic(target))
     return tuple(chosen)
 
 
 def _topic(
-    name: str, about: str, shown: str, text: str, *words: str, each: float = ANSWER, cap: int = OTHER, commands: int = 2
+    name: str,
+    about: str,
+    shown: str,
+    text: str,
+    *words: str,
+    timeout: float = ANSWER,
+    max_bytes: int = OTHER,
+    commands: int = 2,
 ) -> Topic:
     """Return a topic. ``commands``: how many commands may use their full time before the host ends the script."""
-    argv = ("sh", "-c", scripts.SAY + text + scripts.END, "runbook", f"{each:g}", str(cap), *words)
-    return Topic(name, about, shown, Command(argv, each * commands + 2, changes=False))
+    argv = ("sh", "-c", scripts.SAY + text + scripts.END, "runbook", f"{timeout:g}", str(max_bytes), *words)
+    return Topic(name, about, shown, Command(argv, timeout * commands + 2, changes=False))
 
 
-def _run(target: Target) -> str:
+def _run_id(target: Target) -> str:
     """Return the run's id; "" if this machine knows none."""
     return "" if target.inputs.run.startswith("$") else target.inputs.run
 
 
-def _host(target: Target) -> Sequence[Topic]:
-    restore = (target.host.paths.workspace, HOST_LOCK_PATH, _run(target))
+def _host_topics(target: Target) -> Sequence[Topic]:
+    restore = (target.host.paths.workspace, HOST_LOCK_PATH, _run_id(target))
     dirs: tuple[str, ...] = (target.node.paths.data_dir, target.node.paths.wal_dir) if target.runs_service(ETCD) else ()
-    if dirs and target.plan.uses_new_directory and _run(target):
+    if dirs and target.plan.uses_new_directory and _run_id(target):
         dirs += (data_directories.restored_data_dir(target),)
     tools = ("kubelet", "kubeadm", "kubectl", "crictl", "containerd", "crio")
-    mine = (staged(target, "etcdctl"), staged(target, "etcdutl")) if target.runs_service(ETCD) else ()
-    run = f"the run {_run(target)}" if _run(target) else "the newest runs"
+    staged_tools = (staged(target, "etcdctl"), staged(target, "etcdutl")) if target.runs_service(ETCD) else ()
+    run = f"the run {_run_id(target)}" if _run_id(target) else "the newest runs"
     about = f"output of the commands that {run} started on this host"
     programs = "etcdctl version; etcdutl version; kubelet --version; …"
     return (
@@ -101,19 +108,26 @@ def _host(target: Target) -> Sequence[Topic]:
             "versions of the etcd, Kubernetes and container tools",
             programs,
             scripts.VERSIONS,
-            *mine,
+            *staged_tools,
             *tools,
         ),
         _topic("kubelet", "the kubelet's state and settings", "systemctl status kubelet; cat …", scripts.KUBELET),
-        _topic("kubelet-log", "the kubelet's log", "journalctl -u kubelet", scripts.KUBELET_LOG, each=LONG, cap=LOG),
+        _topic(
+            "kubelet-log",
+            "the kubelet's log",
+            "journalctl -u kubelet",
+            scripts.KUBELET_LOG,
+            timeout=LONG,
+            max_bytes=LOG,
+        ),
         _topic("processes", "running processes with their flags", "ps -o pid,lstart,args", scripts.PROCESSES),
     )
 
 
-def _node(target: Target) -> Sequence[Topic]:
+def _node_topics(target: Target) -> Sequence[Topic]:
     paths = target.node.paths
     pki = "/etc/kubernetes/pki"
-    copies = f"{target.run_dir}/manifests" if _run(target) else ""
+    copies = f"{target.run_dir}/manifests" if _run_id(target) else ""
     certificates = (paths.etcd_ca, paths.etcd_cert, f"{pki}/ca.crt", f"{pki}/apiserver.crt")
     directories = [paths.manifests, copies] if copies else [paths.manifests]
     providers = (paths.manifests, copies)
@@ -131,7 +145,7 @@ def _node(target: Target) -> Sequence[Topic]:
     )
 
 
-def _units(target: Target) -> Sequence[Topic]:
+def _unit_topics(target: Target) -> Sequence[Topic]:
     """The state and the log of each unit."""
     topics = []
     for unit in map(target.plan.runs_as.unit_of, target.plan.unit_services(target.node)):
@@ -140,12 +154,14 @@ def _units(target: Target) -> Sequence[Topic]:
         log = ("journalctl", "-u", unit, "-n", "20000", "--no-pager", "-o", "short-iso")
         topics += [
             _topic(f"unit-{name}", f"the state of {unit}", " ".join(state), scripts.ONE, *state),
-            _topic(f"unit-{name}-log", f"the log of {unit}", " ".join(log), scripts.ONE, *log, each=LONG, cap=LOG),
+            _topic(
+                f"unit-{name}-log", f"the log of {unit}", " ".join(log), scripts.ONE, *log, timeout=LONG, max_bytes=LOG
+            ),
         ]
     return topics
 
 
-def _runtime() -> Sequence[Topic]:
+def _runtime_topics() -> Sequence[Topic]:
     return (
         _topic(
             "containers", "all containers, including exited ones", "crictl ps -a", scripts.ONE, "crictl", "ps", "-a"
@@ -154,65 +170,65 @@ def _runtime() -> Sequence[Topic]:
     )
 
 
-def _cluster(target: Target) -> Sequence[Topic]:
-    own = target.node.client_urls
-    all_ = [url for node in target.plan.members for url in node.client_urls]
-    who = "members of the etcd cluster, according to this host's etcd"
+def _etcd_topics(target: Target) -> Sequence[Topic]:
+    member_urls = target.node.client_urls
+    all_urls = [url for node in target.plan.members for url in node.client_urls]
+    about_members = "members of the etcd cluster, according to this host's etcd"
     return (
-        _etcd(
+        _etcdctl_topic(
             target,
             "etcd-status",
             "status of all etcd members, seen from this host",
-            all_,
+            all_urls,
             "endpoint",
             "status",
             "-w",
             "table",
         ),
-        _etcd(
+        _etcdctl_topic(
             target,
             "etcd-health",
             "health of all etcd members, seen from this host",
-            all_,
+            all_urls,
             "endpoint",
             "health",
             "-w",
             "table",
         ),
-        _etcd(target, "etcd-members", who, own, "member", "list", "-w", "table"),
-        _etcd(target, "etcd-alarms", "alarms that this host's etcd reports", own, "alarm", "list"),
+        _etcdctl_topic(target, "etcd-members", about_members, member_urls, "member", "list", "-w", "table"),
+        _etcdctl_topic(target, "etcd-alarms", "alarms that this host's etcd reports", member_urls, "alarm", "list"),
     )
 
 
-def _kubernetes(target: Target) -> Topic:
+def _kubernetes_topic(target: Target) -> Topic:
     return _topic(
         "kubernetes",
         "answers of this host's own API server",
         "kubectl get --raw /version; /readyz; nodes; pods",
         scripts.KUBERNETES,
         *kubectl_words(target, ANSWER + 1),
-        each=ANSWER + 1,
+        timeout=ANSWER + 1,
     )
 
 
-def _log(target: Target, name: str, of: str) -> Topic:
-    shown = f"crictl logs of each {of}; tail WORKSPACE/RUN/logs/{of}.*.log"
-    words = (of, f"{ANSWER:g}", str(EARLIER), target.host.paths.workspace, _run(target))
-    return _topic(name, f"logs of {of}", shown, scripts.LOG, *words, each=LONG, cap=LOG)
+def _log_topic(target: Target, name: str, service: str) -> Topic:
+    shown = f"crictl logs of each {service}; tail WORKSPACE/RUN/logs/{service}.*.log"
+    words = (service, f"{ANSWER:g}", str(EARLIER), target.host.paths.workspace, _run_id(target))
+    return _topic(name, f"logs of {service}", shown, scripts.LOG, *words, timeout=LONG, max_bytes=LOG)
 
 
-def _etcd(target: Target, name: str, about: str, urls: Sequence[str], *args: str) -> Topic:
+def _etcdctl_topic(target: Target, name: str, about: str, urls: Sequence[str], *args: str) -> Topic:
     """Ask etcd at the planned URLs. ``--cluster`` asks the members for their list, which needs a quorum."""
     paths = target.node.paths
     milliseconds_per_url = int((ANSWER + 2) * 1000 / max(1, len(urls)))
-    limit = max(1000, min(3000, milliseconds_per_url))
+    timeout_ms = max(1000, min(3000, milliseconds_per_url))
     flags = (
         f"--endpoints={','.join(urls)}",
         f"--cacert={paths.etcd_ca}",
         f"--cert={paths.etcd_cert}",
         f"--key={paths.etcd_key}",
-        f"--dial-timeout={min(2000, limit)}ms",
-        f"--command-timeout={limit}ms",
+        f"--dial-timeout={min(2000, timeout_ms)}ms",
+        f"--command-timeout={timeout_ms}ms",
     )
     words = (f"{directory(target)}/etcdctl", target.plan.tools.etcdctl, paths.manifests, *flags, *args)
     text = scripts.ETCDCTL
@@ -221,4 +237,4 @@ def _etcd(target: Target, name: str, about: str, urls: Sequence[str], *args: str
         text = scripts.MEMBERS
         commands = 2
         words = (target.node.peer_urls[0], paths.etcd_ca, paths.etcd_cert, paths.etcd_key, *words)
-    return _topic(name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, each=ANSWER + 3, commands=commands)
+    return _topic(name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, timeout=ANSWER + 3, commands=commands)

@@ -65,40 +65,44 @@ class Piece:
     """Its values are masked already. Masking the whole text might break its syntax."""
 
 
-def find(what: str | None) -> Subject:
+def find(plan_or_run: str | None) -> Subject:
     """Find the named plan or run, or choose a run. Raises UsageError, or PlanErrors for an invalid plan."""
-    if what and is_plan_file(what):
-        return _of_plan(Path(what))
-    return _of_run(run_selection.select_run(what, "diagnose"))
+    if plan_or_run and is_plan_file(plan_or_run):
+        return _subject_of_plan(Path(plan_or_run))
+    return _subject_of_run(run_selection.select_run(plan_or_run, "diagnose"))
 
 
 def of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
     """Return the hosts that triage has looked at, with the paths and the layout that it has found."""
     places = [host.place for host in facts.hosts]
-    services = (one for host in facts.hosts if host.services for one in host.services.services)
-    units = {one.name: one.origin for one in services if one.is_unit}
-    of_etcd = SYSTEMD if ETCD in units else STATIC_POD
-    of_api = SYSTEMD if API_SERVER in units else STATIC_POD
+    services = (service for host in facts.hosts if host.services for service in host.services.services)
+    units = {service.name: service.origin for service in services if service.is_unit}
+    etcd_supervisor = SYSTEMD if ETCD in units else STATIC_POD
+    api_supervisor = SYSTEMD if API_SERVER in units else STATIC_POD
     plan = Plan(
         "cluster",
         tuple(place for place in places if isinstance(place, Node)),
         workers=tuple(place for place in places if isinstance(place, Worker)),
-        runs_as=RunsAs(of_etcd, of_api, units.get(ETCD, "")),
+        runs_as=RunsAs(etcd_supervisor, api_supervisor, units.get(ETCD, "")),
     )
     return Subject(plan.name, plan, facts=facts, silent=silent)
 
 
-def _of_plan(file: Path) -> Subject:
+def _subject_of_plan(file: Path) -> Subject:
     """Return a plan with its open run. If there are several, choose the newest that stopped part-way."""
     plan = planfile.load(file, repairs=True)
-    mine = [k for k in run_selection.list_local_runs() if not k.is_closed and _name(k.run, k.history) == plan.name]
+    open_runs = [
+        local_run
+        for local_run in run_selection.list_local_runs()
+        if not local_run.is_closed and _plan_name(local_run.run, local_run.history) == plan.name
+    ]
     subject = Subject(plan.name, plan)
-    if mine:
-        chosen = next((k for k in mine if k.is_unfinished), mine[0])
+    if open_runs:
+        chosen = next((local_run for local_run in open_runs if local_run.is_unfinished), open_runs[0])
         subject.run = chosen.run
         subject.history = chosen.history
         subject.inputs = RunInputs(chosen.run.id)
-        others = [k.run.id for k in mine if k is not chosen]
+        others = [local_run.run.id for local_run in open_runs if local_run is not chosen]
         if others:
             subject.doubts.append(f"the archive does not include other open runs of this plan: {', '.join(others)}")
         if chosen.history is None:
@@ -106,13 +110,13 @@ def _of_plan(file: Path) -> Subject:
     return subject
 
 
-def _of_run(run: runs.Run) -> Subject:
+def _subject_of_run(run: runs.Run) -> Subject:
     subject = Subject(run.id, run=run, inputs=RunInputs(run.id))
     try:
         subject.history = replay_run(run)
     except RunbookError as error:
         subject.doubts.append(error.message)
-    subject.name = _name(run, subject.history)
+    subject.name = _plan_name(run, subject.history)
     try:
         if subject.history and subject.history.header:
             subject.plan, subject.inputs = approved_plan.load_plan_and_inputs(
@@ -128,7 +132,7 @@ def _of_run(run: runs.Run) -> Subject:
     return subject
 
 
-def _name(run: runs.Run, history: RunHistory | None) -> str:
+def _plan_name(run: runs.Run, history: RunHistory | None) -> str:
     """Return the name of a run's plan; the run's id begins with it."""
     name = history.header.get("plan") if history and history.header else None
     return name if isinstance(name, str) and name else plan_name_in(run.id)
@@ -144,13 +148,13 @@ def pieces(subject: Subject) -> Iterator[Piece]:
         return
     plan = subject.plan
     engine = run.find_engine_process()
-    yield _derived(
+    yield _render_from_history(
         subject,
         "run/report.md",
         f"runbook report {run.id}",
         lambda history: report.markdown(history.lines, history, plan),
     )
-    yield _derived(
+    yield _render_from_history(
         subject,
         "run/status.txt",
         f"runbook status {run.id}",
@@ -158,10 +162,10 @@ def pieces(subject: Subject) -> Iterator[Piece]:
     )
     for path in (run.journal_path, run.plan_path, run.settings_path, run.path / "debug.log"):
         if path.exists() or path in (run.journal_path, run.plan_path):
-            yield _file(f"run/{path.name}", path)
+            yield _read_file_end(f"run/{path.name}", path)
 
 
-def _file(place: str, path: Path) -> Piece:
+def _read_file_end(place: str, path: Path) -> Piece:
     """Read the end of a file, beginning with a complete line."""
     try:
         with path.open("rb") as file:
@@ -175,7 +179,7 @@ def _file(place: str, path: Path) -> Piece:
     return Piece(place, str(path), decoded(data, "replace"), cut=size > MOST)
 
 
-def _derived(subject: Subject, place: str, source: str, make: Callable[[RunHistory], str]) -> Piece:
+def _render_from_history(subject: Subject, place: str, source: str, make: Callable[[RunHistory], str]) -> Piece:
     if subject.history is None:
         return Piece(place, source, None, "the run's journal is damaged")
     try:

@@ -57,49 +57,49 @@ class Inventory:
 
     def members(self, group: str) -> list[str]:
         """Return the hosts of a group and of all groups below it."""
-        below = [group]
-        for name in below:
-            below += [child for child in self.groups[name].children if child not in below]
-        return list(dict.fromkeys(host for name in below for host in self.groups[name].hosts))
+        group_names = [group]
+        for name in group_names:
+            group_names += [child for child in self.groups[name].children if child not in group_names]
+        return list(dict.fromkeys(host for name in group_names for host in self.groups[name].hosts))
 
     def variables(self, host: str) -> Variables:
         """Return a host's variables. A child group wins over its parent, and the host over its groups."""
-        own = [name for name in list(self.groups) if name != "all" and host in self.members(name)]
-        groups = ["all", *sorted(own, key=lambda name: (self._depth(name), name))]
+        host_groups = [name for name in list(self.groups) if name != "all" and host in self.members(name)]
+        groups = ["all", *sorted(host_groups, key=lambda name: (self._depth(name), name))]
         layers = [self.groups[name].variables for name in groups]
-        layers += [layer for name in groups for layer in self._beside("group_vars", name)]
-        layers += [self.hosts[host], *self._beside("host_vars", host)]
+        layers += [layer for name in groups for layer in self._read_variable_files("group_vars", name)]
+        layers += [self.hosts[host], *self._read_variable_files("host_vars", host)]
         return {key: value for layer in layers for key, value in layer.items()}
 
     def _depth(self, group: str) -> int:
         level = {group}
         for depth in range(len(self.groups) + 1):
-            level = {name for name, one in self.groups.items() if name != "all" and level & {*one.children}}
+            level = {name for name, parent in self.groups.items() if name != "all" and level & {*parent.children}}
             if not level:
                 return depth
         raise Unusable(f"the groups above {group} contain each other")
 
-    def _beside(self, folder: str, name: str) -> Iterator[Variables]:
+    def _read_variable_files(self, folder: str, name: str) -> Iterator[Variables]:
         if self._directory is None:
             return
         base = self._directory / folder / name
         for file in (base, *(Path(f"{base}{suffix}") for suffix in YAML), *sorted(base.glob("**/[!.]*"))):
             if file.is_file() and (file == base or file.suffix in ("", *YAML)):
-                values = _yaml(file, _text(file))
+                values = _parse_yaml(file, _read_text(file))
                 if isinstance(values, dict):  # a file that ansible-vault has encrypted is one string
                     yield values
 
-    def _count(self) -> None:
+    def _count_entry(self) -> None:
         self._entries += 1
         if self._entries > MOST:
             raise Unusable(f"it has more than {MOST:,} entries")
 
     def _add_hosts(self, group: str, pattern: str, variables: Variables) -> None:
-        if found := _WITH_PORT.fullmatch(pattern):
-            pattern = found[1]
-            variables = {"ansible_port": found[2], **variables}
-        for host in _expanded(pattern):
-            self._count()
+        if match := _WITH_PORT.fullmatch(pattern):
+            pattern = match[1]
+            variables = {"ansible_port": match[2], **variables}
+        for host in _expand_ranges(pattern):
+            self._count_entry()
             self.groups[group].hosts.append(host)
             self.hosts[host] |= variables
 
@@ -134,15 +134,15 @@ class Inventory:
     def add_yaml(self, groups: Variables) -> None:
         """Add groups in the form of a YAML inventory."""
         for name, value in groups.items():
-            self._count()
-            content = _mapping(value, f"the group {name}")
-            hosts = _mapping(content.get("hosts"), f"{name}.hosts")
-            children = _mapping(content.get("children"), f"{name}.children")
-            variables = _mapping(content.get("vars"), f"{name}.vars")
+            self._count_entry()
+            content = _require_mapping(value, f"the group {name}")
+            hosts = _require_mapping(content.get("hosts"), f"{name}.hosts")
+            children = _require_mapping(content.get("children"), f"{name}.children")
+            variables = _require_mapping(content.get("vars"), f"{name}.vars")
             self.groups[name].variables |= variables
             self.groups[name].children += children
-            for pattern, own in hosts.items():
-                self._add_hosts(name, pattern, _mapping(own, f"the host {pattern}"))
+            for pattern, host_variables in hosts.items():
+                self._add_hosts(name, pattern, _require_mapping(host_variables, f"the host {pattern}"))
             self.add_yaml(children)
 
 
@@ -154,7 +154,7 @@ def read(path: Path) -> Inventory:
         if not program:
             return from_files(path)
         try:
-            return _from_ansible(program, path)
+            return _read_with_ansible(program, path)
         except (Unusable, OSError):  # it may lack a vault's password, or its own Python
             with contextlib.suppress(Unusable):
                 return from_files(path)
@@ -165,28 +165,28 @@ def read(path: Path) -> Inventory:
 
 def from_files(path: Path) -> Inventory:
     """Return a static inventory, without Ansible's help. Raises :class:`Unusable` and OSError."""
-    made = Inventory(path.parent)
+    inventory = Inventory(path.parent)
     files = [path]
     if path.is_dir():
-        made = Inventory(path)
+        inventory = Inventory(path)
         files = [file for file in sorted(path.glob("[!.]*")) if file.is_file() and file.suffix in ("", ".ini", *YAML)]
     for file in files:
-        text = _text(file)
+        text = _read_text(file)
         if text.startswith(("#!", "$ANSIBLE_VAULT")) or re.search(r"^plugin: *\w", text, re.MULTILINE):
             raise Unusable(f"{file.name} is dynamic or encrypted, and ansible-inventory is not installed")
         if file.suffix in YAML or re.search(r"^(---|\{|[\w-]+:(\s|$))", text, re.MULTILINE):
             try:
-                made.add_yaml(_mapping(_yaml(file, text), file.name))
+                inventory.add_yaml(_require_mapping(_parse_yaml(file, text), file.name))
             except RecursionError:
                 raise Unusable("its groups contain each other") from None
         else:
-            made.add_ini(text)
-    return made
+            inventory.add_ini(text)
+    return inventory
 
 
-def _from_ansible(program: str, path: Path) -> Inventory:
+def _read_with_ansible(program: str, path: Path) -> Inventory:
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             [program, "-i", str(path.absolute()), "--list"],
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -196,22 +196,22 @@ def _from_ansible(program: str, path: Path) -> Inventory:
         )
     except subprocess.TimeoutExpired:
         raise Unusable(f"ansible-inventory did not end within {TIMEOUT:.0f} s") from None
-    if done.returncode:
-        last = b"".join(done.stderr.strip().splitlines()[-1:])  # the lines before it quote the inventory
-        raise Unusable(f"ansible-inventory failed: {stderr_summary(last) or f'exit code {done.returncode}'}")
-    made = Inventory()
+    if process.returncode:
+        last_line = b"".join(process.stderr.strip().splitlines()[-1:])  # the lines before it quote the inventory
+        raise Unusable(f"ansible-inventory failed: {stderr_summary(last_line) or f'exit code {process.returncode}'}")
+    inventory = Inventory()
     try:
-        listed = json.loads(done.stdout, object_hook=lambda value: value.get("__ansible_unsafe", value))
-        own = listed.pop("_meta", {}).get("hostvars", {})
-        for name, group in listed.items():
-            made.groups[name] = Group(group.get("hosts", []), group.get("children", []), group.get("vars", {}))
-            made.hosts |= {host: own.get(host, {}) for host in made.groups[name].hosts}
+        document = json.loads(process.stdout, object_hook=lambda value: value.get("__ansible_unsafe", value))
+        host_variables = document.pop("_meta", {}).get("hostvars", {})
+        for name, group in document.items():
+            inventory.groups[name] = Group(group.get("hosts", []), group.get("children", []), group.get("vars", {}))
+            inventory.hosts |= {host: host_variables.get(host, {}) for host in inventory.groups[name].hosts}
     except (ValueError, TypeError, AttributeError):
         raise Unusable("ansible-inventory did not print an inventory") from None
-    return made
+    return inventory
 
 
-def _text(file: Path) -> str:
+def _read_text(file: Path) -> str:
     with file.open("rb") as opened:
         data = opened.read(LARGEST + 1)
     if len(data) > LARGEST:
@@ -227,7 +227,7 @@ _Loader.add_constructor("!vault", lambda *_: {"__ansible_vault": ""})
 _Loader.add_constructor("!unsafe", lambda _, node: node.value)
 
 
-def _yaml(file: Path, text: str) -> object:
+def _parse_yaml(file: Path, text: str) -> object:
     try:
         return yaml.load(text, _Loader)  # noqa: S506 - a SafeLoader
     except (yaml.YAMLError, ValueError, RecursionError) as error:
@@ -235,20 +235,20 @@ def _yaml(file: Path, text: str) -> object:
         raise Unusable(f"{file.name} is not valid YAML" + (f" in line {mark.line + 1}" if mark else "")) from None
 
 
-def _mapping(value: object, what: str) -> Variables:
+def _require_mapping(value: object, what: str) -> Variables:
     if value and not isinstance(value, dict):
         raise Unusable(f"{what} is not a mapping")
-    return {str(key): one for key, one in value.items()} if isinstance(value, dict) else {}
+    return {str(key): item for key, item in value.items()} if isinstance(value, dict) else {}
 
 
-def _expanded(pattern: str) -> Iterator[str]:
+def _expand_ranges(pattern: str) -> Iterator[str]:
     """Yield the names that ``cp[01:03]`` or ``etcd-[a:c]`` stands for."""
-    found = _RANGE.search(pattern)
-    if not found:
+    match = _RANGE.search(pattern)
+    if not match:
         yield pattern.removeprefix("[").removesuffix("]")
         return
-    first, last, first_letter, last_letter, step = found.groups("")
+    first, last, first_letter, last_letter, step = match.groups("")
     begin, end = (int(first or 0), int(last)) if last else (ord(first_letter), ord(last_letter))
     for number in range(begin, end + 1, int(step or 1)):
         part = str(number).zfill(len(first)) if last else chr(number)
-        yield from _expanded(pattern[: found.start()] + part + pattern[found.end() :])
+        yield from _expand_ranges(pattern[: match.start()] + part + pattern[match.end() :])

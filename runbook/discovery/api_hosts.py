@@ -18,46 +18,52 @@ Again = Callable[[Sequence[str]], str]
 """Returns the same command with these further hosts."""
 
 
-def among(seen: Sequence[HostFacts]) -> list[HostFacts]:
+def among(hosts: Sequence[HostFacts]) -> list[HostFacts]:
     """Return the hosts whose API server uses an external etcd.
 
     An API server may list other control planes. That is no external etcd, even if its own host has lost its etcd.yaml.
     If all members have hosts of their own, one that names its own host reaches them through a load balancer there.
     """
-    members = [s for s in seen if s.setup.member]
-    if members and all(s.setup.etcd_only for s in members):
-        return [s for s in seen if s.setup.etcd_servers]
-    ours = {name for s in seen if s.setup.api and not s.setup.unit for name in s.called}
-    return [s for s in seen if s.api_only and not ours & {host_of(url) for url in s.foreign}]
+    members = [host for host in hosts if host.setup.member]
+    if members and all(host.setup.etcd_only for host in members):
+        return [host for host in hosts if host.setup.etcd_servers]
+    control_plane_names = {name for host in hosts if host.setup.api and not host.setup.unit for name in host.called}
+    return [
+        host for host in hosts if host.api_only and not control_plane_names & {host_of(url) for url in host.foreign}
+    ]
 
 
-def is_external(seen: Sequence[HostFacts]) -> bool:
+def is_external(hosts: Sequence[HostFacts]) -> bool:
     """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
-    alone = any(s.setup.etcd_only and s.setup.has_etcd_manifest for s in seen)
-    apart = any(s.setup.etcd_only and s.setup.unit for s in seen)
-    has_stacked_host = any(s.setup.member and s.setup.api for s in seen)
-    return bool(among(seen)) or apart or (alone and not has_stacked_host)
+    has_lone_etcd_pod = any(host.setup.etcd_only and host.setup.has_etcd_manifest for host in hosts)
+    has_lone_etcd_unit = any(host.setup.etcd_only and host.setup.unit for host in hosts)
+    has_stacked_host = any(host.setup.member and host.setup.api for host in hosts)
+    return bool(among(hosts)) or has_lone_etcd_unit or (has_lone_etcd_pod and not has_stacked_host)
 
 
-def lacks_one(seen: Sequence[HostFacts], stored: StoredNodes) -> bool:
+def lacks_one(hosts: Sequence[HostFacts], stored: StoredNodes) -> bool:
     """Return True if etcd is a unit, and the Nodes show that a member which did not answer is no control plane."""
-    units = [s for s in seen if s.setup.unit]
-    places = {place for name, called in known(seen, stored).items() if called != {name} for place in called}
-    if not units or not all(places & s.called for s in units):  # then the Nodes do not know the members' hosts
+    unit_hosts = [host for host in hosts if host.setup.unit]
+    places = {place for name, aliases in known(hosts, stored).items() if aliases != {name} for place in aliases}
+    if not unit_hosts or not all(
+        places & host.called for host in unit_hosts
+    ):  # then the Nodes do not know the members' hosts
         return False
-    return any(not places & {host_of(url) for url in one.peer_urls} for one in members_of(units, Source()))
+    return any(not places & {host_of(url) for url in member.peer_urls} for member in members_of(unit_hosts, Source()))
 
 
-def _without_manifest(seen: Sequence[HostFacts], stored: StoredNodes) -> list[HostFacts]:
+def _find_hosts_without_manifest(hosts: Sequence[HostFacts], stored: StoredNodes) -> list[HostFacts]:
     """Return the hosts that answered, and that the cluster knows as an API server's, but which have none.
 
     If no host has one, nothing may list the Nodes. Then kubeadm's own files show a control plane.
     """
-    places = {place for called in known(seen, stored).values() for place in called}
-    if not places and not any(s.setup.api for s in seen):
-        by_kubeadm = (s for s in seen if s.setup.kubeconfig.startswith("/etc/kubernetes/") and not s.setup.standalone)
-        places = {place for s in by_kubeadm for place in s.called}
-    return [s for s in seen if _has_no_control_plane_pods(s) and places & s.called]
+    places = {place for aliases in known(hosts, stored).values() for place in aliases}
+    if not places and not any(host.setup.api for host in hosts):
+        by_kubeadm = (
+            host for host in hosts if host.setup.kubeconfig.startswith("/etc/kubernetes/") and not host.setup.standalone
+        )
+        places = {place for host in by_kubeadm for place in host.called}
+    return [host for host in hosts if _has_no_control_plane_pods(host) and places & host.called]
 
 
 def _has_no_control_plane_pods(host: HostFacts) -> bool:
@@ -65,60 +71,72 @@ def _has_no_control_plane_pods(host: HostFacts) -> bool:
     return not (host.silent or host.setup.api or has_etcd_pod)
 
 
-def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, set[str]]:
+def known(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, set[str]]:
     """Return each API server that the cluster names, by its Node or else its address, with all that it is called."""
-    live = [node for node in kube_nodes(seen) if node.control_plane]
-    nodes = live or [node for found in stored.found.values() for node in found if node.control_plane]
-    found = {node.name: {node.name, *map(normalize_host, node.addresses)} for node in nodes}
-    for address in (normalize_host(address) for s in seen for address in s.roster.api_addresses):
-        if not any(address in places for places in found.values()):
-            found[address] = {address}
-    return found
+    live = [node for node in kube_nodes(hosts) if node.control_plane]
+    nodes = live or [node for servers in stored.found.values() for node in servers if node.control_plane]
+    servers = {node.name: {node.name, *map(normalize_host, node.addresses)} for node in nodes}
+    for address in (normalize_host(address) for host in hosts for address in host.roster.api_addresses):
+        if not any(address in places for places in servers.values()):
+            servers[address] = {address}
+    return servers
 
 
 def _address(name: str, places: set[str]) -> str:
     return min(places - {name}, default=name)
 
 
-def refuse_half(seen: Sequence[HostFacts], stored: StoredNodes, again: Again, *, restores: bool) -> None:
+def refuse_half(hosts: Sequence[HostFacts], stored: StoredNodes, retype: Again, *, restores: bool) -> None:
     """Raise Refused unless the hosts are those of etcd and, for a restore, of at least one API server too."""
-    apis = among(seen)
-    members = [s for s in seen if s.setup.member]
-    servers = "; ".join(f"{s.name}: kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}" for s in apis)
-    said = f"etcd is external, not a static pod on the control planes: {servers}"
-    both = [s for s in members if s.setup.api]
-    if stacked := [f"{s.name} ({s.setup.config.moved_to or etcd_file(s)})" for s in both if not s.setup.unit]:
+    apis = among(hosts)
+    members = [host for host in hosts if host.setup.member]
+    servers = "; ".join(
+        f"{host.name}: kube-apiserver has --etcd-servers={','.join(host.setup.etcd_servers)}" for host in apis
+    )
+    message = f"etcd is external, not a static pod on the control planes: {servers}"
+    stacked_hosts = [host for host in members if host.setup.api]
+    if stacked := [
+        f"{host.name} ({host.setup.config.moved_to or etcd_file(host)})"
+        for host in stacked_hosts
+        if not host.setup.unit
+    ]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
         )
     elif not members:
-        typed = {name for s in seen for name in s.called}
-        hosts = [host for host in dict.fromkeys(host_of(url) for s in apis for url in s.foreign) if host not in typed]
+        typed = {name for host in hosts for name in host.called}
+        addresses = [
+            address
+            for address in dict.fromkeys(host_of(url) for host in apis for url in host.foreign)
+            if address not in typed
+        ]
         means = "a plan needs the hosts of etcd too, and none of them has answered"
-        step = NextStep(again(hosts), "with the hosts of etcd" if hosts else "once one of etcd's hosts answers")
-    elif restores and not (apis or both or _without_manifest(seen, stored)):
-        typed = {name for s in seen for name in s.called}
-        hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
-        said = f"etcd is external: there is no API server on {listed(s.name for s in members)}"
+        step = NextStep(
+            retype(addresses), "with the hosts of etcd" if addresses else "once one of etcd's hosts answers"
+        )
+    elif restores and not (apis or stacked_hosts or _find_hosts_without_manifest(hosts, stored)):
+        typed = {name for host in hosts for name in host.called}
+        addresses = [_address(name, places) for name, places in known(hosts, stored).items() if not places & typed]
+        message = f"etcd is external: there is no API server on {listed(host.name for host in members)}"
         means = "a plan needs the hosts of the API servers that use this etcd, and none of them has answered"
-        step = NextStep(again(hosts or ["HOST"]), "with the hosts of all API servers")
+        step = NextStep(retype(addresses or ["HOST"]), "with the hosts of all API servers")
     else:
         return
-    raise Refused(said, reference="etcd-external", true=NO_PLAN, means=means, next=(step,))
+    raise Refused(message, reference="etcd-external", true=NO_PLAN, means=means, next=(step,))
 
 
 def add(
-    draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
+    draft: Draft, hosts: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
 ) -> list[HostFacts]:
     """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
-    unmatched = known(seen, stored)
-    without_manifest = _without_manifest(seen, stored)
-    api_hosts = (*among(seen), *without_manifest)
-    members = members_of([host for host in seen if host.setup.unit], Source())
+    unmatched = known(hosts, stored)
+    without_manifest = _find_hosts_without_manifest(hosts, stored)
+    api_hosts = (*among(hosts), *without_manifest)
+    members = members_of([host for host in hosts if host.setup.unit], Source())
     member_addresses = {host_of(url) for member in members for url in (*member.peer_urls, *member.client_urls)}
     other_hosts = []
-    for host in seen:
+    for host in hosts:
         advertised = normalize_host(host.setup.api.flag("advertise-address")) if host.setup.api else ""
         aliases = {*host.called, *resolved.get(host.name, ()), advertised}
         names = [name for name, places in unmatched.items() if places & aliases]
@@ -153,26 +171,26 @@ def _warn_of_api_host(draft: Draft, host: HostFacts, name: str, *, lacks_manifes
         draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
 
 
-def balancers(seen: Sequence[HostFacts]) -> set[str]:
+def balancers(hosts: Sequence[HostFacts]) -> set[str]:
     """Return the hosts in ``--etcd-servers`` that seem to be load balancers: that list has none of the members."""
-    members = members_of([s for s in seen if s.setup.member], Source())
+    members = members_of([host for host in hosts if host.setup.member], Source())
     member_hosts = {host_of(url) for member in members for url in (*member.peer_urls, *member.client_urls)}
-    member_hosts |= {name for s in seen if s.setup.member for name in s.called}
-    server_lists = [set(map(host_of, s.foreign)) for s in seen if s.foreign == s.setup.etcd_servers]
-    return {host for hosts in server_lists if member_hosts and not hosts & member_hosts for host in hosts}
+    member_hosts |= {name for host in hosts if host.setup.member for name in host.called}
+    server_lists = [set(map(host_of, host.foreign)) for host in hosts if host.foreign == host.setup.etcd_servers]
+    return {server for servers in server_lists if member_hosts and not servers & member_hosts for server in servers}
 
 
-def name_other_members(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def name_other_members(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn of etcd servers that only an API server names."""
     named = {host_of(url) for node in draft.nodes for url in node.client_urls} | set(draft.missing)
-    named |= {name for s in seen for name in s.called}
-    for host in dict.fromkeys(host_of(url) for s in among(seen) for url in s.foreign):
-        if host in balancers(seen) - named:
-            draft.note("nodes", f"--etcd-servers names {host}: check that this is a load balancer for these members")
-        elif host not in named:
-            draft.missing.append(host)
-            add = f"run init again with --host {host} too, unless it is gone for good"
-            draft.warn("nodes", f"--etcd-servers names {host}, which is not given with --host: {add}")
+    named |= {name for host in hosts for name in host.called}
+    for server in dict.fromkeys(host_of(url) for host in among(hosts) for url in host.foreign):
+        if server in balancers(hosts) - named:
+            draft.note("nodes", f"--etcd-servers names {server}: check that this is a load balancer for these members")
+        elif server not in named:
+            draft.missing.append(server)
+            remedy = f"run init again with --host {server} too, unless it is gone for good"
+            draft.warn("nodes", f"--etcd-servers names {server}, which is not given with --host: {remedy}")
 
 
 def share_paths(draft: Draft) -> None:

@@ -20,17 +20,22 @@ BUNDLE = "true also stores the CAs, so that new machines can replace lost ones"
 
 
 def render(
-    draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, name: str, protection: Protection | None
+    draft: Draft,
+    hosts: Sequence[HostFacts],
+    version: str,
+    written_at: datetime,
+    name: str,
+    protection: Protection | None,
 ) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
-    images = {s.setup.member.image for s in seen if s.setup.member}
+    images = {host.setup.member.image for host in hosts if host.setup.member}
     spec = {
-        **(_complete(protection, draft, seen) if protection else _to_edit(seen)),
+        **(_complete_settings(protection, draft, hosts) if protection else _placeholder_settings(hosts)),
         "schedule": {
             "pace": Commented("production", behind="busy: every hour, production: every six hours, staging: every day"),
             "etcdImage": Commented(images.pop() if len(images) == 1 else "", behind="the image of the cluster's etcd"),
         },
-        "nodes": plan_writer.nodes(draft, seen),
+        "nodes": plan_writer.nodes(draft, hosts),
         "ssh": plan_writer.ssh(draft),
         **({"etcd": plan_writer.etcd(draft)} if draft.runs_as.etcd_unit else {}),
         "tools": plan_writer.tools(draft),
@@ -38,7 +43,7 @@ def render(
     }
     return format_document(
         {
-            "apiVersion": Commented("runbook/v1", [*_head(draft, seen, version, at, name)]),
+            "apiVersion": Commented("runbook/v1", [*_header_comments(draft, hosts, version, written_at, name)]),
             "kind": BACKUP,
             "metadata": {"name": Commented(draft.name, draft.notes("name"))},
             "spec": spec,
@@ -46,26 +51,26 @@ def render(
     )
 
 
-def is_stacked(seen: Sequence[HostFacts]) -> bool:
+def is_stacked(hosts: Sequence[HostFacts]) -> bool:
     """Return True for kubeadm's stacked etcd, which bundles and the CronJob need."""
-    return not any(s.setup.etcd_only or s.setup.unit for s in seen)
+    return not any(host.setup.etcd_only or host.setup.unit for host in hosts)
 
 
-def left_out(protection: Protection, draft: Draft, seen: Sequence[HostFacts]) -> dict[str, str]:
+def left_out(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, str]:
     """Return why this setup cannot have a part, by the part's key in the plan."""
-    why = {}
-    if not is_stacked(seen):
-        why["bundle"] = "only kubeadm's stacked control plane has one, so back up the CAs yourself"
+    reasons = {}
+    if not is_stacked(hosts):
+        reasons["bundle"] = "only kubeadm's stacked control plane has one, so back up the CAs yourself"
     if not all(node.has_tls for node in draft.nodes):
-        why["follow"] = "log shipping needs an etcd with TLS"
+        reasons["follow"] = "log shipping needs an etcd with TLS"
     if not protection.key:
-        why["drill"] = "a drill needs a private key on this machine (--key)"
+        reasons["drill"] = "a drill needs a private key on this machine (--key)"
     if protection.store.url.startswith("host://"):
-        why |= dict.fromkeys(("follow", "drill"), "the store is on a node")
-    return why
+        reasons |= dict.fromkeys(("follow", "drill"), "the store is on a node")
+    return reasons
 
 
-def _complete(protection: Protection, draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
+def _complete_settings(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, Any]:
     store = protection.store
     spec = {
         "store": {"url": store.url, **plan_writer.reaching(store)},
@@ -76,10 +81,10 @@ def _complete(protection: Protection, draft: Draft, seen: Sequence[HostFacts]) -
         "drill": {"identityFile": str(protection.key)},
         "metrics": Commented(str(protection.metrics), ["node_exporter's --collector.textfile.directory"]),
     }
-    return {key: value for key, value in spec.items() if key not in left_out(protection, draft, seen)}
+    return {key: value for key, value in spec.items() if key not in left_out(protection, draft, hosts)}
 
 
-def _to_edit(seen: Sequence[HostFacts]) -> dict[str, Any]:
+def _placeholder_settings(hosts: Sequence[HostFacts]) -> dict[str, Any]:
     return {
         "store": {
             "url": Commented(
@@ -94,11 +99,13 @@ def _to_edit(seen: Sequence[HostFacts]) -> dict[str, Any]:
         "encrypt": {
             "recipients": Commented([], ["public keys; to create a key pair: age-keygen -o backup.key"]),
         },
-        **({"bundle": Commented(False, behind=BUNDLE)} if is_stacked(seen) else {}),
+        **({"bundle": Commented(False, behind=BUNDLE)} if is_stacked(hosts) else {}),
     }
 
 
-def _head(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, name: str) -> Iterator[str]:
-    yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", seen, version, at)
+def _header_comments(
+    draft: Draft, hosts: Sequence[HostFacts], version: str, written_at: datetime, name: str
+) -> Iterator[str]:
+    yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", hosts, version, written_at)
     yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name} --systemd -o units", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

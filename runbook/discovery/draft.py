@@ -100,29 +100,29 @@ class Draft:
                     self.nodes[index] = _with_new_address(node, move)
                     self.readdress.append(Move(move.name, move.old))
 
-    def note(self, key: str, text: str, who: str = "") -> None:
-        """Add a comment at that key, once. ``who``: the host concerned, if others may have the same comment."""
+    def note(self, key: str, text: str, host_name: str = "") -> None:
+        """Add a comment at that key, once. ``host_name``: the host concerned, if others may have the same comment."""
         names = self.said.setdefault(key, {}).setdefault(text, [])
-        if who and who not in names:
-            names.append(who)
+        if host_name and host_name not in names:
+            names.append(host_name)
 
-    def warn(self, key: str, text: str, who: str = "") -> None:
+    def warn(self, key: str, text: str, host_name: str = "") -> None:
         """Add a comment that is also a warning."""
-        self.note(key, text, who)
+        self.note(key, text, host_name)
         self.loud[key, text] = None
 
     def notes(self, key: str) -> list[str]:
         """Return the comments at that key, each with the hosts concerned."""
-        return [self._about(key, text) for text in self.said.get(key, {})]
+        return [self._with_host_names(key, text) for text in self.said.get(key, {})]
 
     @property
     def warnings(self) -> list[str]:
         """All warnings, in the order in which they were found."""
-        return [self._about(key, text) for key, text in self.loud]
+        return [self._with_host_names(key, text) for key, text in self.loud]
 
-    def _about(self, key: str, text: str) -> str:
-        who = self.said[key][text]
-        return f"{listed(who)}: {text}" if who else text
+    def _with_host_names(self, key: str, text: str) -> str:
+        host_names = self.said[key][text]
+        return f"{listed(host_names)}: {text}" if host_names else text
 
 
 def _with_new_address(node: Node, move: MovedHost) -> Node:
@@ -147,81 +147,81 @@ class Known:
     learner: bool = False
 
 
-def run_command(draft: Draft, seen: Sequence[HostFacts], file: str) -> str:
+def run_command(draft: Draft, hosts: Sequence[HostFacts], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
-    spare = _spare(draft, seen)
-    silent = {s.place.host for s in seen if s.silent}
+    spare = _find_dispensable_nodes(draft, hosts)
+    silent = {host.place.host for host in hosts if host.silent}
     if not spare and any(node.host in silent for node in draft.nodes):
         return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview says how to recover")
-    return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
+    return NextStep(f"runbook run {file}{_without_options(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
-def preview_command(draft: Draft, seen: Sequence[HostFacts], file: str) -> str:
+def preview_command(draft: Draft, hosts: Sequence[HostFacts], file: str) -> str:
     """Return the command that checks the plan, without the same hosts: a check of a dead host cannot pass."""
-    return f"runbook preview --check {file}{_without(_spare(draft, seen))}"
+    return f"runbook preview --check {file}{_without_options(_find_dispensable_nodes(draft, hosts))}"
 
 
-def _spare(draft: Draft, seen: Sequence[HostFacts]) -> list[str]:
+def _find_dispensable_nodes(draft: Draft, hosts: Sequence[HostFacts]) -> list[str]:
     """Return the nodes that did not answer, if they are a minority."""
-    silent = {s.place.host for s in seen if s.silent}
+    silent = {host.place.host for host in hosts if host.silent}
     dead = [node.name for node in draft.nodes if node.host in silent]
     return dead if len(dead) <= (len(draft.nodes) - 1) // 2 else []
 
 
-def _without(names: Sequence[str]) -> str:
+def _without_options(names: Sequence[str]) -> str:
     return "".join(f" --without {name}" for name in names)
 
 
-def members_of(seen: Sequence[HostFacts], source: Source) -> list[Known]:
+def members_of(hosts: Sequence[HostFacts], source: Source) -> list[Known]:
     """Return every known member once: from running members; else from etcd.yaml, dead members' data, the snapshot."""
-    answering_ids = {status.member_id for host in seen for status in (*host.statuses, *host.roster.everyone)}
+    answering_ids = {status.member_id for host in hosts for status in (*host.statuses, *host.roster.everyone)}
     by_id: dict[int, Known] = {}
-    for host in seen:
+    for host in hosts:
         origin = f"known from {host.setup.name}'s member list"
         for entry in host.roster.members:
             answers = entry.id in answering_ids
             member = Known(entry.name, entry.peer_urls, entry.client_urls, origin, answers, entry.is_learner)
             by_id.setdefault(entry.id, member)
     members = list(by_id.values())
-    configured = [Known(host.setup.name, host.setup.peer_urls) for host in seen if host.setup.member]
-    if members and all(_held(member, members) for member in configured):
+    configured = [Known(host.setup.name, host.setup.peer_urls) for host in hosts if host.setup.member]
+    if members and all(_is_among(member, members) for member in configured):
         return members
     # The lists may lack a member that started a new cluster alone.
-    for member in (*configured, *_remembered(seen, source)):
-        if not _held(member, members):
+    for member in (*configured, *_find_members_in_files(hosts, source)):
+        if not _is_among(member, members):
             members.append(member)
     return members
 
 
-def _remembered(seen: Sequence[HostFacts], source: Source) -> Iterator[Known]:
+def _find_members_in_files(hosts: Sequence[HostFacts], source: Source) -> Iterator[Known]:
     """Yield members that files name. Each may have been removed since, or may have joined after the others."""
-    for host in seen:
+    for host in hosts:
         for member in host.roster.written:
             yield Known(member.name, member.peer_urls, member.client_urls, f"known from the data of {host.setup.name}")
     for member in source.members:
         yield Known(member.name, member.peer_urls, member.client_urls, "known from the snapshot")
-    for host in seen:
+    for host in hosts:
         origin = f"known from {host.setup.name}'s {etcd_file(host)}, as of the time when {host.setup.name} joined"
         for name, urls in host.setup.initial_cluster.items():
             yield Known(name, urls, (), origin)
 
 
-def kube_nodes(seen: Sequence[HostFacts]) -> list[kubernetes.KubeNode]:
+def kube_nodes(hosts: Sequence[HostFacts]) -> list[kubernetes.KubeNode]:
     """Return the nodes that the first answering API server knows."""
-    return list(next((s.registered.nodes for s in seen if s.registered.nodes), ()))
+    return list(next((host.registered.nodes for host in hosts if host.registered.nodes), ()))
 
 
-def add_nodes(draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]]) -> None:
+def add_nodes(draft: Draft, hosts: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]]) -> None:
     """Add every member: first those of hosts that answered, then those of silent hosts, as far as the others know them.
 
     ``resolved``: the addresses of silent hosts, by host name.
     """
-    draft.nodes += [_make_member_node(host) for host in seen if host.setup.member]
-    members = members_of(seen, draft.source)
-    hostless_members = _add_silent_hosts(draft, seen, members, resolved)
+    draft.nodes += [_make_member_node(host) for host in hosts if host.setup.member]
+    members = members_of(hosts, draft.source)
+    hostless_members = _add_silent_hosts(draft, hosts, members, resolved)
     for member in hostless_members:
-        _stranger(draft, member)
-    _warn_of_missing_control_planes(draft, seen, hostless_members)
+        _warn_of_hostless_member(draft, member)
+    _warn_of_missing_control_planes(draft, hosts, hostless_members)
     _warn_of_learners(draft, members)
 
 
@@ -238,24 +238,28 @@ def _make_member_node(host: HostFacts) -> Node:
 
 
 def _add_silent_hosts(
-    draft: Draft, seen: Sequence[HostFacts], members: Sequence[Known], resolved: Mapping[str, Iterable[str]]
+    draft: Draft, hosts: Sequence[HostFacts], members: Sequence[Known], resolved: Mapping[str, Iterable[str]]
 ) -> list[Known]:
     """Add the silent hosts whose members are known, and warn of the others. Return the members without a host."""
-    silent = [host for host in seen if host.silent]
-    hostless = [member for member in members if not _held(member, draft.nodes)]
-    unlisted = [member for member in _remembered(seen, draft.source) if not _held(member, [*draft.nodes, *members])]
+    silent = [host for host in hosts if host.silent]
+    hostless = [member for member in members if not _is_among(member, draft.nodes)]
+    unlisted = [
+        member
+        for member in _find_members_in_files(hosts, draft.source)
+        if not _is_among(member, [*draft.nodes, *members])
+    ]
     for host in list(silent):
         places = {host.name, host.place.host, *resolved.get(host.name, ())}
-        if match := _find_member_at(places, [*hostless, *unlisted], seen):
-            _absent(draft, host, match, "" if match in hostless else f"; {UNLISTED}")
+        if match := _find_member_at(places, [*hostless, *unlisted], hosts):
+            _add_silent_member(draft, host, match, "" if match in hostless else f"; {UNLISTED}")
             hostless = [member for member in hostless if member is not match]
             silent.remove(host)
-        elif worker := _find_worker_at(places, seen):
+        elif worker := _find_worker_at(places, hosts):
             draft.warn("workers", f"--host {host.name}, the worker {worker.name}, did not answer: {host.silent}")
             silent.remove(host)
-    if len(silent) == 1 and len(hostless) == 1 and _may_be(silent[0], hostless[0], resolved):
+    if len(silent) == 1 and len(hostless) == 1 and _may_be_host_of(silent[0], hostless[0], resolved):
         guess = f"; runbook assumes that this host is {hostless[0].name}, because no other is left: please check"
-        _absent(draft, silent[0], hostless[0], guess)
+        _add_silent_member(draft, silent[0], hostless[0], guess)
         return []
     for host in silent:
         why = f"--host {host.name} is not in this plan: {host.silent}; no other host knows which member runs there"
@@ -263,12 +267,12 @@ def _add_silent_hosts(
     return hostless
 
 
-def _find_member_at(places: set[str], members: Sequence[Known], seen: Sequence[HostFacts]) -> Known | None:
-    return next((member for member in members if member.name and places & _places(member, seen)), None)
+def _find_member_at(places: set[str], members: Sequence[Known], hosts: Sequence[HostFacts]) -> Known | None:
+    return next((member for member in members if member.name and places & _possible_addresses(member, hosts)), None)
 
 
-def _find_worker_at(places: set[str], seen: Sequence[HostFacts]) -> kubernetes.KubeNode | None:
-    workers = (node for node in kube_nodes(seen) if not node.control_plane)
+def _find_worker_at(places: set[str], hosts: Sequence[HostFacts]) -> kubernetes.KubeNode | None:
+    workers = (node for node in kube_nodes(hosts) if not node.control_plane)
     return next((worker for worker in workers if places & {worker.name, *worker.addresses}), None)
 
 
@@ -276,11 +280,13 @@ def _names_and_addresses(nodes: Sequence[Node]) -> set[str]:
     return {place for node in nodes for place in (node.name, node.host, *map(host_of, node.peer_urls))}
 
 
-def _warn_of_missing_control_planes(draft: Draft, seen: Sequence[HostFacts], hostless_members: Sequence[Known]) -> None:
+def _warn_of_missing_control_planes(
+    draft: Draft, hosts: Sequence[HostFacts], hostless_members: Sequence[Known]
+) -> None:
     covered = _names_and_addresses(draft.nodes)
-    covered |= {name for host in seen if host.setup.unit for name in host.called}
+    covered |= {name for host in hosts if host.setup.unit for name in host.called}
     covered |= {member.name for member in hostless_members}
-    for node in kube_nodes(seen):
+    for node in kube_nodes(hosts):
         if node.control_plane and covered.isdisjoint((node.name, *node.addresses)):
             ready = "Ready" if node.ready else f"not Ready ({node.why})"
             who = f"control-plane node {node.name} ({listed(node.addresses)}), {ready}"
@@ -290,91 +296,91 @@ def _warn_of_missing_control_planes(draft: Draft, seen: Sequence[HostFacts], hos
 def _warn_of_learners(draft: Draft, members: Sequence[Known]) -> None:
     """Use the plan's names: a learner that has not started yet has no name in the cluster."""
     learners = [member for member in members if member.learner]
-    if names := [node.name for learner in learners for node in draft.nodes if _held(learner, [node])]:
+    if names := [node.name for learner in learners for node in draft.nodes if _is_among(learner, [node])]:
         draft.warn("nodes", f"learners become voting members in a restore: {listed(names)}")
 
 
-def _places(member: Known, seen: Sequence[HostFacts]) -> set[str]:
+def _possible_addresses(member: Known, hosts: Sequence[HostFacts]) -> set[str]:
     """Return a member's possible addresses: the hosts of its URLs, and the API's names and addresses of that node."""
-    hosts = {host_of(u) for u in (*member.peer_urls, *member.client_urls)}
-    nodes = (n for n in kube_nodes(seen) if n.name == member.name or hosts & set(n.addresses))
-    return {member.name, *hosts, *(place for n in nodes for place in (n.name, *n.addresses))} - {""}
+    url_hosts = {host_of(url) for url in (*member.peer_urls, *member.client_urls)}
+    nodes = (node for node in kube_nodes(hosts) if node.name == member.name or url_hosts & set(node.addresses))
+    return {member.name, *url_hosts, *(place for node in nodes for place in (node.name, *node.addresses))} - {""}
 
 
-def _held(member: Known, nodes: Iterable[Node | Known]) -> bool:
-    return any(n.name == member.name or set(n.peer_urls) & set(member.peer_urls) for n in nodes)
+def _is_among(member: Known, nodes: Iterable[Node | Known]) -> bool:
+    return any(node.name == member.name or set(node.peer_urls) & set(member.peer_urls) for node in nodes)
 
 
-def _may_be(s: HostFacts, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
+def _may_be_host_of(host: HostFacts, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
     """Whether a silent host may be the only member left. A name that does not resolve is more likely a typo."""
-    return bool(member.name and not member.living and tuple(resolved.get(s.name, ())))
+    return bool(member.name and not member.living and tuple(resolved.get(host.name, ())))
 
 
-def _absent(draft: Draft, s: HostFacts, member: Known, but: str) -> None:
+def _add_silent_member(draft: Draft, host: HostFacts, member: Known, remark: str) -> None:
     """Add a silent host, based on the others' information about it."""
-    good = all(not check_etcd_url(u) for u in member.peer_urls)
-    client = member.client_urls or (default_client_urls(member.peer_urls) if good else ())
-    draft.nodes.append(replace(s.node, name=member.name, peer_urls=member.peer_urls, client_urls=client))
-    lives = ", although its etcd answers" if member.living else ""
-    draft.warn(f"node {member.name}", f"{member.name} ({s.name}) did not answer{lives}: {s.silent}{but}")
+    has_valid_urls = all(not check_etcd_url(url) for url in member.peer_urls)
+    client_urls = member.client_urls or (default_client_urls(member.peer_urls) if has_valid_urls else ())
+    draft.nodes.append(replace(host.node, name=member.name, peer_urls=member.peer_urls, client_urls=client_urls))
+    etcd_remark = ", although its etcd answers" if member.living else ""
+    draft.warn(f"node {member.name}", f"{member.name} ({host.name}) did not answer{etcd_remark}: {host.silent}{remark}")
     draft.note(
         f"node {member.name}",
         f"name and URLs: {member.by}; paths and ports: assumed to be the same as on the other hosts",
     )
 
 
-def _stranger(draft: Draft, m: Known) -> None:
+def _warn_of_hostless_member(draft: Draft, member: Known) -> None:
     """Warn of a member on no given host: if it runs, there would be a second cluster next to the restored one."""
-    who = f"member {m.name or '(never started)'} at {listed(m.peer_urls)}"
-    place = next((host_of(u) for u in m.peer_urls), "") or "HOST"
-    add = f"run init again with --host {place} too"
+    who = f"member {member.name or '(never started)'} at {listed(member.peer_urls)}"
+    place = next((host_of(url) for url in member.peer_urls), "") or "HOST"
+    remedy = f"run init again with --host {place} too"
     draft.missing.append(place)
-    draft.lacks_living |= bool(m.living)
-    if m.living and not draft.restores:
-        text = f"{who} is running, but not given with --host; backups would stop while the given hosts are down: {add}"
-    elif m.living:
+    draft.lacks_living |= bool(member.living)
+    if member.living and not draft.restores:
         text = (
-            f"DANGER: {who} is running, but not given with --host; a restore without it would leave two clusters: {add}"
+            f"{who} is running, but not given with --host; backups would stop while the given hosts are down: {remedy}"
         )
-    elif m.living is False:
-        text = f"{who} does not answer, and is not given with --host: {add}, or make sure that it never starts again"
+    elif member.living:
+        text = f"DANGER: {who} is running, but not given with --host; a restore without it would leave two clusters: {remedy}"
+    elif member.living is False:
+        text = f"{who} does not answer, and is not given with --host: {remedy}, or make sure that it never starts again"
     else:
-        text = f"{who} is not given with --host ({m.by}): {add}, unless it was removed or is gone for good"
+        text = f"{who} is not given with --host ({member.by}): {remedy}, unless it was removed or is gone for good"
     draft.warn("nodes", text)
 
 
 def add_workers(
     draft: Draft,
-    seen: Sequence[HostFacts],
-    given: Sequence[HostFacts],
-    known: Mapping[str, bool],
+    hosts: Sequence[HostFacts],
+    typed_workers: Sequence[HostFacts],
+    has_host_key: Mapping[str, bool],
     stored: StoredNodes,
 ) -> None:
-    """Add nodes without the control-plane role, by address; ``given`` are workers on the command line.
+    """Add nodes without the control-plane role, by address; ``typed_workers`` are workers on the command line.
 
-    ``known``: whether known_hosts has a key for a name or an address.
+    ``has_host_key``: whether known_hosts has a key for a name or an address.
     """
-    for host in given:
+    for host in typed_workers:
         draft.workers.append(Worker(host.place.host, host.place.ssh))
         draft.warn(
             "workers",
             f"--host {host.name} is not a control plane ({no_control_plane(host)}), so this plan lists it as a worker",
         )
-    listed_nodes = _merge_node_lists(seen, stored)
+    listed_nodes = _merge_node_lists(hosts, stored)
     if not listed_nodes:
-        _note_unknown_workers(draft, seen)
+        _note_unknown_workers(draft, hosts)
     if stored.failures and not any(node.control_plane for node, _ in listed_nodes):
         why = "; ".join(map(printable, stored.failures))
         draft.warn("workers", f"the workers could not be read from the data ({why}): add them to spec.workers")
 
     covered = _names_and_addresses(draft.nodes)
-    covered |= {place for host in given for place in (host.hostname, host.place.host)}
+    covered |= {place for host in typed_workers for place in (host.hostname, host.place.host)}
     covered |= {place for api_host in draft.api_hosts for place in (api_host.name, api_host.host)}
     for node, origin in listed_nodes:
         if not node.control_plane and covered.isdisjoint((node.name, *node.addresses)):
             if node.internal:  # a machine may have had another name in older data
                 covered.add(node.internal)
-            _add_worker(draft, node, origin, known)
+            _add_worker(draft, node, origin, has_host_key)
 
 
 class _ListedNode(NamedTuple):
@@ -384,9 +390,9 @@ class _ListedNode(NamedTuple):
     origin: str
 
 
-def _merge_node_lists(seen: Sequence[HostFacts], stored: StoredNodes) -> list[_ListedNode]:
+def _merge_node_lists(hosts: Sequence[HostFacts], stored: StoredNodes) -> list[_ListedNode]:
     """The newest list comes first. A control plane that registers again has lost its label."""
-    lists = [("", host.registered.nodes) for host in seen]
+    lists = [("", host.registered.nodes) for host in hosts]
     lists += [(f"; known from {place}", nodes) for place, nodes in reversed(stored.found.items())]
     by_name: dict[str, _ListedNode] = {}
     for origin, nodes in lists:
@@ -395,8 +401,8 @@ def _merge_node_lists(seen: Sequence[HostFacts], stored: StoredNodes) -> list[_L
     return list(by_name.values())
 
 
-def _note_unknown_workers(draft: Draft, seen: Sequence[HostFacts]) -> None:
-    reasons = grouped((host.setup.name or host.name, host.registered.said) for host in seen if host.registered.said)
+def _note_unknown_workers(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+    reasons = grouped((host.setup.name or host.name, host.registered.said) for host in hosts if host.registered.said)
     why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
     draft.note("workers", f"unknown: no API server answered ({why})")
     draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
@@ -416,9 +422,9 @@ def etcd_file(host: HostFacts) -> str:
     return (member.unit or member.file_name) if member else "etcd.yaml"
 
 
-def no_control_plane(s: HostFacts) -> str:
+def no_control_plane(host: HostFacts) -> str:
     """Return why a host that answered is no control plane."""
-    return f"no etcd.yaml and no kube-apiserver.yaml in {s.setup.paths.manifests}"
+    return f"no etcd.yaml and no kube-apiserver.yaml in {host.setup.paths.manifests}"
 
 
 PUT_BACK = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
@@ -426,32 +432,30 @@ PUT_BACK = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2
 start an empty cluster."""
 
 
-def _put_aside(draft: Draft, s: HostFacts) -> None:
+def _warn_of_misplaced_manifest(draft: Draft, host: HostFacts) -> None:
     """Warn of a misplaced etcd.yaml, with the command that puts it back if that is safe."""
-    stray = s.setup.config.moved_to
-    place = f"{s.setup.paths.manifests}/etcd.yaml"
-    text = f"{place} is missing; this plan has the values from {stray}"
-    if s.data.lacks(s.setup.paths.data_dir):
-        text += (
-            f"; do not move that file back: without data in {s.setup.paths.data_dir}, etcd may start an empty cluster"
-        )
+    misplaced = host.setup.config.moved_to
+    place = f"{host.setup.paths.manifests}/etcd.yaml"
+    text = f"{place} is missing; this plan has the values from {misplaced}"
+    if host.data.lacks(host.setup.paths.data_dir):
+        text += f"; do not move that file back: without data in {host.setup.paths.data_dir}, etcd may start an empty cluster"
         text += "; `runbook triage` writes a plan that puts it back safely"
-        draft.warn("manifests", text, s.setup.name)
+        draft.warn("manifests", text, host.setup.name)
         return
-    draft.warn("manifests", f"{text}; move that file back first", s.setup.name)
-    if not s.setup.holder:  # a run that has locked the host knows where it moved the file
-        wal = s.setup.paths.wal_dir or f"{s.setup.paths.data_dir}/member/wal"
-        part = f"{s.setup.paths.manifests}/.etcd.yaml.part"
-        draft.put_back.append(ssh_command(s.node, "sh", "-c", PUT_BACK, wal, stray, part, place))
+    draft.warn("manifests", f"{text}; move that file back first", host.setup.name)
+    if not host.setup.holder:  # a run that has locked the host knows where it moved the file
+        wal = host.setup.paths.wal_dir or f"{host.setup.paths.data_dir}/member/wal"
+        part = f"{host.setup.paths.manifests}/.etcd.yaml.part"
+        draft.put_back.append(ssh_command(host.node, "sh", "-c", PUT_BACK, wal, misplaced, part, place))
 
 
-def _api_like(other: Node, node: Node) -> ApiServer:
+def _guess_api_server(other: Node, node: Node) -> ApiServer:
     """Guess where a silent node's API server listens: as on the other node, but on its own address."""
-    at = other.api_server
-    own = host_of("".join(node.peer_urls[:1]))
-    if not at.bind_address or is_loopback(at.bind_address):
-        return at
-    return replace(at, bind_address=own if parse_ip_address(own) else "")
+    api_server = other.api_server
+    address = host_of("".join(node.peer_urls[:1]))
+    if not api_server.bind_address or is_loopback(api_server.bind_address):
+        return api_server
+    return replace(api_server, bind_address=address if parse_ip_address(address) else "")
 
 
 def common_login(nodes: Sequence[Node]) -> Ssh:
@@ -460,16 +464,16 @@ def common_login(nodes: Sequence[Node]) -> Ssh:
     return Counter(logins).most_common(1)[0][0]
 
 
-def common(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def common(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
-    answering = {host.setup.name: host for host in seen if host.setup.member}
+    answering = {host.setup.name: host for host in hosts if host.setup.member}
     answering_nodes = [node for node in draft.nodes if node.name in answering]
     draft.ssh = common_login(draft.nodes)
     draft.paths = Counter(node.paths for node in answering_nodes).most_common(1)[0][0]
     draft.nodes = [
         node
         if node.name in answering
-        else replace(node, paths=draft.paths, api_server=_api_like(answering_nodes[0], node))
+        else replace(node, paths=draft.paths, api_server=_guess_api_server(answering_nodes[0], node))
         for node in draft.nodes
     ]
     for host in answering.values():
@@ -482,7 +486,7 @@ def _comment_on_paths(draft: Draft, host: HostFacts) -> None:
     if needs_static_pods and not setup.kubelet_config:
         draft.note("manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", setup.name)
     if not setup.has_etcd_manifest and not setup.unit:
-        _put_aside(draft, host)
+        _warn_of_misplaced_manifest(draft, host)
     if not (setup.kubeconfig or setup.etcd_only):
         text = "no admin.conf was found that root can read, but the checks after the restore need one"
         draft.warn("kubeconfig", text, setup.name)

@@ -18,11 +18,11 @@ from runbook.view.preview.quoting import grouped
 NEW_MACHINES = "`runbook init --fresh-hosts` restores on new machines"
 
 
-def lacks_users_keys(s: HostFacts) -> bool:
+def lacks_users_keys(host: HostFacts) -> bool:
     """Return True if the login has failed with root's ~/.ssh, which sudo has put in the place of the user's."""
-    if not (s.setup.trouble and invocation.sudo_user()) or s.place.ssh.identity_file:
+    if not (host.setup.trouble and invocation.sudo_user()) or host.place.ssh.identity_file:
         return False
-    return s.setup.trouble.cause in (Cause.LOGIN_REFUSED, Cause.KEY_UNKNOWN)
+    return host.setup.trouble.cause in (Cause.LOGIN_REFUSED, Cause.KEY_UNKNOWN)
 
 
 def as_user(command: str) -> NextStep:
@@ -30,40 +30,42 @@ def as_user(command: str) -> NextStep:
     return NextStep(invocation.without_sudo(command), f"as {invocation.sudo_user()}, without sudo: uses your SSH keys")
 
 
-def advice(s: HostFacts) -> Advice | None:
+def advice(host: HostFacts) -> Advice | None:
     """Return what to do about a failed login; None if the host was read, or is silent."""
-    trouble = s.setup.trouble
+    trouble = host.setup.trouble
     if not (trouble and is_failed_login(trouble)):
         return None
-    id_ = trouble.cause.reference
-    says = printable(trouble.text)
-    if lacks_users_keys(s):
-        return Advice(id_, says, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
+    reference = trouble.cause.reference
+    message = printable(trouble.text)
+    if lacks_users_keys(host):
+        return Advice(reference, message, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
     if trouble.cause is Cause.LOGIN_REFUSED:
         remedy = "name the right user with --host USER@HOST, or the right key with --identity-file"
-        return Advice(id_, says, remedy, ssh_command(s.node, "true"), "tries the same login")
+        return Advice(reference, message, remedy, ssh_command(host.node, "true"), "tries the same login")
     if trouble.cause is Cause.KEY_UNKNOWN:
-        return Advice(id_, says, "run triage on a terminal, which shows each host's fingerprint, and asks")
-    return Advice(id_, s.silent, MEANINGS[trouble.cause].advice)
+        return Advice(reference, message, "run triage on a terminal, which shows each host's fingerprint, and asks")
+    return Advice(reference, host.silent, MEANINGS[trouble.cause].advice)
 
 
-def refusal(seen: Sequence[HostFacts], again: str) -> Refused:
-    """Return the error. ``again`` is the command that was typed."""
-    headline, cause = describe_unread_hosts(s.setup.trouble for s in seen)
-    said = ((s.name, _describe_failure(s)) for s in seen)
-    message = "\n  ".join([f"{headline}:", *(f"{listed(words)}: {why}" for words, why in grouped(said))])
+def refusal(hosts: Sequence[HostFacts], typed_command: str) -> Refused:
+    """Return the error. ``typed_command`` is the command that was typed."""
+    headline, cause = describe_unread_hosts(host.setup.trouble for host in hosts)
+    failures = ((host.name, _describe_failure(host)) for host in hosts)
+    message = "\n  ".join([f"{headline}:", *(f"{listed(words)}: {why}" for words, why in grouped(failures))])
     if cause is None:
         return Refused(
             message,
             reference="no-host-answers",
             true=NO_PLAN,
             means=f"at least one control plane must answer; if all disks are gone for good, {NEW_MACHINES}",
-            next=tuple(ssh_command(s.node, "true") for s in seen[:1]),
+            next=tuple(ssh_command(host.node, "true") for host in hosts[:1]),
         )
     means = "this says nothing about etcd or its data"
-    if this_machine.is_control_plane() and not any(s.place.ssh.is_local for s in seen):
+    if this_machine.is_control_plane() and not any(host.place.ssh.is_local for host in hosts):
         means += "; for this machine itself, use --local instead of --host"
-    steps = _steps([s for s in seen if s.setup.trouble and s.setup.trouble.cause is cause], cause, again)
+    steps = _list_next_steps(
+        [host for host in hosts if host.setup.trouble and host.setup.trouble.cause is cause], cause, typed_command
+    )
     return Refused(message, reference=cause.reference, true=NO_PLAN, means=means, next=tuple(dict.fromkeys(steps)))
 
 
@@ -72,18 +74,18 @@ def _describe_failure(host: HostFacts) -> str:
     return printable(trouble.text) if trouble and trouble.compare else host.silent
 
 
-def _steps(seen: Sequence[HostFacts], cause: Cause, again: str) -> Iterator[NextStep]:
-    if any(map(lacks_users_keys, seen)):
-        yield as_user(again)
-    untrusted = [s.setup.trouble for s in seen if s.setup.trouble and s.setup.trouble.compare]
+def _list_next_steps(hosts: Sequence[HostFacts], cause: Cause, typed_command: str) -> Iterator[NextStep]:
+    if any(map(lacks_users_keys, hosts)):
+        yield as_user(typed_command)
+    untrusted = [host.setup.trouble for host in hosts if host.setup.trouble and host.setup.trouble.compare]
     if cause is Cause.KEY_UNKNOWN:
-        yield Again(again, "on a terminal, this shows each fingerprint, and asks")
+        yield Again(typed_command, "on a terminal, this shows each fingerprint, and asks")
     if untrusted:
         yield NextStep(FINGERPRINTS_COMMAND, "on the host's console: shows its real fingerprints")
     for trouble in untrusted:
         yield NextStep(trouble.compare, "shows the fingerprints that the host offers")
         yield NextStep(trouble.fix, "only if they match")
     if cause is Cause.SUDO_REFUSED:
-        yield Again(again, "as root, or on a terminal, where it asks for sudo's password")
+        yield Again(typed_command, "as root, or on a terminal, where it asks for sudo's password")
     elif not untrusted and cause is not Cause.KEY_REVOKED:
-        yield NextStep(ssh_command(seen[0].place, "true"), "tries the same login")
+        yield NextStep(ssh_command(hosts[0].place, "true"), "tries the same login")

@@ -47,8 +47,8 @@ class Backup:
     """Why the Nodes could not be read."""
 
 
-def read(url: str, again: str, cluster: str = "") -> Backup:
-    """Download the snapshot and its bundle. ``again`` is the command to type again. Raises UsageError and Refused."""
+def read(url: str, typed_command: str, cluster: str = "") -> Backup:
+    """Download the snapshot and its bundle. ``typed_command`` is the command to type again. Raises UsageError and Refused."""
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
     if source and source.recovery:
         source = source.base
@@ -61,23 +61,26 @@ def read(url: str, again: str, cluster: str = "") -> Backup:
             next=("runbook init --help",),
         )
     try:
-        store, found = located(source.source, cluster, needs_bundle=True)
+        store, selection = located(source.source, cluster, needs_bundle=True)
         download = Download(age_keys.of_environment())
-        with open_snapshot(backup_of(store, found), Use.READ, download=download) as copy, copy.path.open("rb") as file:
-            bundle = for_new_machines(store, found, file, copy.unpacked.files, _keys_for)
+        with (
+            open_snapshot(backup_of(store, selection), Use.READ, download=download) as copy,
+            copy.path.open("rb") as file,
+        ):
+            bundle = for_new_machines(store, selection, file, copy.unpacked.files, _keys_for)
             plane = control_plane.of(bundle)
             if obstacles := "; ".join(plane.obstacles()):
                 raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}")
             prefix = f"{plane.api.etcd_prefix}/secrets/"
             index = Index("the snapshot", opened(file), Wanted(prefix=prefix.encode()), ())
             secrets = {key.decode(errors="replace").removeprefix(prefix): index.stored(key)[0] for key in index.live}
-            backup = Backup(found.sidecar.cluster if found.sidecar else Draft.name, plane, (), secrets)
+            backup = Backup(selection.sidecar.cluster if selection.sidecar else Draft.name, plane, (), secrets)
             try:
                 return replace(backup, nodes=nodes_in(file, plane.api.etcd_prefix))
             except Refused as error:
                 return replace(backup, unread=error.message)
     except (NotBolt, *UNAVAILABLE) as error:
-        steps = [NextStep(again, "after fixing the problem")]
+        steps = [NextStep(typed_command, "after fixing the problem")]
         if isinstance(error, Locked):
             note = "FILE has the private key of one of the backup's recipients"
             steps.insert(0, NextStep(f"export {age_keys.IDENTITY}=FILE", note))
@@ -96,83 +99,87 @@ def _keys_for(name: str) -> Sequence[Any]:
     return keys
 
 
-def draft(backup: Backup, seen: Sequence[HostFacts], source: Source, again: str) -> Draft:
+def draft(backup: Backup, hosts: Sequence[HostFacts], source: Source, typed_command: str) -> Draft:
     """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
-    _refuse(backup, seen, again)
+    _require_fresh_hosts(backup, hosts, typed_command)
     plane = backup.plane
-    made = Draft(source=source, name=backup.cluster)
-    for s in seen:
-        address, *others = _addresses(s, plane)
-        node = plane.on(replace(s.node, name=s.hostname.lower()), address)
-        made.nodes.append(node)
+    draft = Draft(source=source, name=backup.cluster)
+    for host in hosts:
+        address, *others = _usable_addresses(host, plane)
+        node = plane.on(replace(host.node, name=host.hostname.lower()), address)
+        draft.nodes.append(node)
         if others:
-            which = f"the host also has {listed(others)}: check that the cluster should use {address}"
-            made.warn(f"node {node.name}", which, node.name)
-    made.ssh = common_login(made.nodes)
-    made.paths = made.nodes[0].paths
+            warning = f"the host also has {listed(others)}: check that the cluster should use {address}"
+            draft.warn(f"node {node.name}", warning, node.name)
+    draft.ssh = common_login(draft.nodes)
+    draft.paths = draft.nodes[0].paths
     stored = StoredNodes({"the snapshot": backup.nodes}, [backup.unread] if backup.unread else [])
-    drafting.add_workers(made, seen, (), worker_logins.known(seen, stored), stored)
-    old = [node for node in backup.nodes if node.control_plane]
-    lost = list(dict.fromkeys([plane.address, *(node.internal for node in old if parse_ip_address(node.internal))]))
-    made.fresh = FreshHosts(
-        _endpoint(made, plane, old),
+    drafting.add_workers(draft, hosts, (), worker_logins.known(hosts, stored), stored)
+    old_nodes = [node for node in backup.nodes if node.control_plane]
+    lost = list(
+        dict.fromkeys([plane.address, *(node.internal for node in old_nodes if parse_ip_address(node.internal))])
+    )
+    draft.fresh = FreshHosts(
+        _choose_endpoint(draft, plane, old_nodes),
         plane.endpoint,
         plane.files,
-        tuple(node.name for node in old),
+        tuple(node.name for node in old_nodes),
         old_servers=tuple(ApiServer(address, plane.listens.secure_port).socket for address in lost),
-        taint=not old or any(node.tainted for node in old),
+        taint=not old_nodes or any(node.tainted for node in old_nodes),
     )
-    new_addresses = {host_of(node.peer_urls[0]) for node in made.nodes}
+    new_addresses = {host_of(node.peer_urls[0]) for node in draft.nodes}
     if stale := plane.naming(sorted({*lost} - new_addresses)):
-        made.warn("files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones")
-    if lacks := needs.lacks(plane.bundle):
-        made.warn("files", f"the bundle lacks {listed(lacks)}: put that on each new machine before the run")
+        draft.warn(
+            "files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones"
+        )
+    if lacking := needs.lacks(plane.bundle):
+        draft.warn("files", f"the bundle lacks {listed(lacking)}: put that on each new machine before the run")
     if (user := plane.member.user) is not None:
-        made.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
-    settings.bump(made, seen)
+        draft.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
+    settings.bump(draft, hosts)
     if "RBAC" in plane.api.urls("authorization-mode"):
-        made.rbac = ["clusterrole/cluster-admin"]
+        draft.rbac = ["clusterrole/cluster-admin"]
     if secret := settings.oldest_secret(backup.secrets):
-        made.secrets = [secret]
-    return made
+        draft.secrets = [secret]
+    return draft
 
 
-def _refuse(backup: Backup, seen: Sequence[HostFacts], again: str) -> None:
-    names = Counter(s.hostname.lower() for s in seen)
-    for s in seen:
-        why = s.silent
-        if not why and (s.setup.member or s.setup.api or s.setup.manifests):
+def _require_fresh_hosts(backup: Backup, hosts: Sequence[HostFacts], typed_command: str) -> None:
+    names = Counter(host.hostname.lower() for host in hosts)
+    for host in hosts:
+        why = host.silent
+        if not why and (host.setup.member or host.setup.api or host.setup.manifests):
             why = "it has a control plane or static pods; for a cluster whose hosts still exist, type `runbook triage`"
-        elif not why and not _addresses(s, backup.plane):
+        elif not why and not _usable_addresses(host, backup.plane):
             why = f"it has no address of the same family as the old {backup.plane.address}"
-        elif not why and names[s.hostname.lower()] > 1:
-            why = f"another host has the name {s.hostname} too, and each Node needs its own"
+        elif not why and names[host.hostname.lower()] > 1:
+            why = f"another host has the name {host.hostname} too, and each Node needs its own"
         if why:
             raise Refused(
-                f"{s.name} cannot be used as a new machine: {why}",
+                f"{host.name} cannot be used as a new machine: {why}",
                 reference="host-not-fresh",
                 true=NO_PLAN,
                 means="every host must answer, and have nothing of a cluster",
-                next=(NextStep(again, "after fixing the problem"),),
+                next=(NextStep(typed_command, "after fixing the problem"),),
             )
 
 
-def _addresses(s: HostFacts, plane: ControlPlane) -> list[str]:
+def _usable_addresses(host: HostFacts, plane: ControlPlane) -> list[str]:
     """Return the typed address if the host has it, and else all that it has in the cluster's family."""
     family = getattr(parse_ip_address(plane.address), "version", 0)
-    in_family = [address for address in map(parse_ip_address, s.addresses) if address and address.version == family]
-    typed = [address for address in in_family if address == parse_ip_address(s.place.host)]
+    in_family = [address for address in map(parse_ip_address, host.addresses) if address and address.version == family]
+    typed = [address for address in in_family if address == parse_ip_address(host.place.host)]
     return [str(address) for address in typed or in_family]
 
 
-def _endpoint(made: Draft, plane: ControlPlane, old: Sequence[KubeNode]) -> str:
+def _choose_endpoint(draft: Draft, plane: ControlPlane, old_nodes: Sequence[KubeNode]) -> str:
     """A name or a virtual IP stays. The address of a lost machine cannot."""
-    lost = {plane.address, *(place for node in old for place in (node.name, *node.addresses))}
-    new = {place for node in made.nodes for place in (node.name, host_of(node.peer_urls[0]))}
+    lost = {plane.address, *(place for node in old_nodes for place in (node.name, *node.addresses))}
+    new = {place for node in draft.nodes for place in (node.name, host_of(node.peer_urls[0]))}
     if host_of(plane.endpoint) not in lost - new:
-        made.note("endpoint", "point this address to the new machines before the run, or write another one here")
+        draft.note("endpoint", "point this address to the new machines before the run, or write another one here")
         return plane.endpoint
-    first = ApiServer(host_of(made.nodes[0].peer_urls[0]), plane.listens.secure_port).socket
-    said = f"the old endpoint {plane.endpoint} was a lost machine, so this plan uses {first}"
-    made.warn("endpoint", f"{said}; if you have a load balancer, write its address into the plan")
+    first = ApiServer(host_of(draft.nodes[0].peer_urls[0]), plane.listens.secure_port).socket
+    reason = f"the old endpoint {plane.endpoint} was a lost machine, so this plan uses {first}"
+    draft.warn("endpoint", f"{reason}; if you have a load balancer, write its address into the plan")
     return first

@@ -68,26 +68,26 @@ class Made:
     warnings: tuple[str, ...]
 
 
-def login(given: LoginOptions) -> Ssh:
+def login(options: LoginOptions) -> Ssh:
     """Return the login of the command line. Raises UsageError for a file that cannot be read."""
-    identity_file = given.identity_file
-    jump = given.jump or ""
-    for option, path in (("--identity-file", identity_file), ("--known-hosts-file", given.known_hosts_file)):
+    identity_file = options.identity_file
+    jump = options.jump or ""
+    for option, path in (("--identity-file", identity_file), ("--known-hosts-file", options.known_hosts_file)):
         if path and path.expanduser() != Ssh().known_hosts_file.expanduser():  # that one has alternatives
             try:
                 path.expanduser().open("rb").close()
             except OSError as error:
                 means = "without that file, no login is possible"
-                look = listing(str(path.expanduser().absolute().parent))
+                list_files = listing(str(path.expanduser().absolute().parent))
                 raise UsageError(
                     f"{option} {path}: {error.strerror}",
                     reference="file-unreadable",
                     true=NOTHING,
                     means=means,
-                    next=(look,),
+                    next=(list_files,),
                 ) from error
     if identity_file:
-        _refuse_no_key(identity_file)
+        _require_private_key(identity_file)
     if fault := jump_fault(jump):
         raise UsageError(
             f"--jump {jump!r} {fault}; it should be [user@]host[:port]",
@@ -96,10 +96,10 @@ def login(given: LoginOptions) -> Ssh:
             means="--jump takes one jump host; configure a chain of jump hosts in ~/.ssh/config",
             next=(NextStep("runbook init --help", "then run init again with a valid jump host"),),
         )
-    return given.to_ssh()
+    return options.to_ssh()
 
 
-def _refuse_no_key(path: Path) -> None:
+def _require_private_key(path: Path) -> None:
     """Raises UsageError for a file that cannot log in anywhere. For a public key, an agent may have the private key."""
     full = path.expanduser().absolute()
     if is_private_key(full) or (full.suffix == ".pub" and "SSH_AUTH_SOCK" in os.environ):
@@ -200,67 +200,67 @@ class Request:
         return replace(self, hosts=tuple(hosts)).typed()
 
 
-def make(asked: Request) -> Made:
+def make(request: Request) -> Made:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
-    if asked.fresh_hosts:
-        return _for_fresh_hosts(asked)
-    seen, found = ask_hosts(asked)
-    return plan_from(asked, seen, found)
+    if request.fresh_hosts:
+        return _make_plan_for_fresh_hosts(request)
+    hosts, snapshot = ask_hosts(request)
+    return plan_from(request, hosts, snapshot)
 
 
-def _for_fresh_hosts(asked: Request) -> Made:
+def _make_plan_for_fresh_hosts(request: Request) -> Made:
     """The store comes first: from a lab's network, none can be reached."""
-    wanted = named(asked.snapshot, lambda other: replace(asked, snapshot=other).typed())
-    url = wanted.url
-    if wanted.path and not wanted.node:  # its bundle is beside it
-        file = Path(wanted.path).resolve()
+    argument = named(request.snapshot, lambda other: replace(request, snapshot=other).typed())
+    url = argument.url
+    if argument.path and not argument.node:  # its bundle is beside it
+        file = Path(argument.path).resolve()
         url = store_file_url(file.parent.as_uri(), file.name)
-        asked = replace(asked, snapshot=url)
-    backup = fresh_hosts.read(url, asked.typed(), asked.name)
-    seen, found = ask_hosts(asked)
-    draft = fresh_hosts.draft(backup, seen, found, asked.typed())
-    draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
-    draft.upload = asked.tools
-    draft.name = asked.name or draft.name
-    return _read_back(draft, seen, asked)
+        request = replace(request, snapshot=url)
+    backup = fresh_hosts.read(url, request.typed(), request.name)
+    hosts, snapshot = ask_hosts(request)
+    draft = fresh_hosts.draft(backup, hosts, snapshot, request.typed())
+    draft.workers = worker_logins.configured(draft.workers, hosts, request.hosts)
+    draft.upload = request.tools
+    draft.name = request.name or draft.name
+    return _render_restore_plan(draft, hosts, request)
 
 
-def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
+def ask_hosts(request: Request) -> tuple[tuple[HostFacts, ...], Source]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
     def retype(url: str) -> str:
-        return replace(asked, snapshot=url).typed()
+        return replace(request, snapshot=url).typed()
 
-    nodes_by_argument = _places(asked.hosts, asked.ssh, asked.to)
+    nodes_by_argument = _parse_hosts(request.hosts, request.ssh, request.to)
     rejected_snapshot = None
     try:
-        argument = named(asked.snapshot, retype, for_triage=asked.is_for_triage)
+        argument = named(request.snapshot, retype, for_triage=request.is_for_triage)
     except UsageError as error:
-        if not asked.is_for_triage:
+        if not request.is_for_triage:
             raise
         argument = Named()
         rejected_snapshot = unusable(error)
     plan = Plan("init", tuple(nodes_by_argument.values()))
     enter_lab(plan)
-    nodes = [_ported(node) for node in nodes_by_argument.values()]
+    nodes = [_with_configured_port(node) for node in nodes_by_argument.values()]
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
     reading = beside(lambda: source(argument))
-    seen = _survey_hosts(asked, plan, nodes, argument)
-    refuse_twins(seen, {node.name: word for word, node in nodes_by_argument.items()}, asked.to)
+    hosts = _survey_hosts(request, plan, nodes, argument)
+    refuse_twins(hosts, {node.name: word for word, node in nodes_by_argument.items()}, request.to)
     answering = (
         replace(host.node, name=host.setup.name or host.place.name, paths=host.setup.paths)
-        for host in seen
+        for host in hosts
         if not host.silent
     )
     shared_copy.take_keys_from(Plan("init", tuple(answering)))
     if rejected_snapshot:
-        return seen, rejected_snapshot
+        return hosts, rejected_snapshot
     try:
-        snapshot = argument.on_its_node(reading.result(), seen, retype)
-        return seen, settled(snapshot, seen, for_triage=asked.is_for_triage)
+        snapshot = argument.on_its_node(reading.result(), hosts, retype)
+        return hosts, settled(snapshot, hosts, for_triage=request.is_for_triage)
     except (Refused, UsageError) as error:
-        if asked.is_for_triage:  # the hosts may need no snapshot at all
-            return seen, unusable(error)
+        if request.is_for_triage:  # the hosts may need no snapshot at all
+            return hosts, unusable(error)
         if not error.next:
             error.true = NO_PLAN
             error.means = "this backup cannot be restored"
@@ -268,230 +268,241 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
         raise
 
 
-def _survey_hosts(asked: Request, plan: Plan, nodes: Sequence[Node], argument: Named) -> tuple[HostFacts, ...]:
+def _survey_hosts(request: Request, plan: Plan, nodes: Sequence[Node], argument: Named) -> tuple[HostFacts, ...]:
     connections = connect([Target(plan, RunInputs(run="init"), node) for node in nodes], READ_ONLY_CLAIM)
     try:
         with host_key_prompt.allow_prompts():
-            seen = surveying.survey(connections, nodes)
-        seen = surveying.added(connections, seen, *_needed(asked, argument))
-        if asked.is_restore_by_init:
-            seen = surveying.with_fitness(connections, seen)
-        return tuple(own_addresses.preferred(host, connections, connect) for host in seen)
+            hosts = surveying.survey(connections, nodes)
+        hosts = surveying.added(connections, hosts, *_choose_collectors(request, argument))
+        if request.is_restore_by_init:
+            hosts = surveying.with_fitness(connections, hosts)
+        return tuple(own_addresses.preferred(host, connections, connect) for host in hosts)
     finally:
         connections.close()
 
 
-def _needed(asked: Request, argument: Named) -> Iterator[Collector]:
+def _choose_collectors(request: Request, argument: Named) -> Iterator[Collector]:
     """Triage asks for the rest once it has a restore to plan."""
-    if not asked.is_for_triage:
+    if not request.is_for_triage:
         yield from surveying.FOR_A_PLAN
-    if argument.url or argument.node or not asked.restores:
+    if argument.url or argument.node or not request.restores:
         yield data.AUTHORITIES
     if argument.node and argument.path:
         yield data.named_file(argument.node, argument.path)
-    if not asked.is_for_triage:
+    if not request.is_for_triage:
         yield data.BACKUPS
 
 
-def hosts_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Draft:
+def hosts_from(request: Request, hosts: Sequence[HostFacts], snapshot: Source) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
-    again = partial(_with_hosts, asked, seen[0].place.ssh.user)
-    draft = judge(seen, found, _resolved(seen), upload=asked.tools, again=again)
-    settings.name_restore(draft, asked.name)
+    retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
+    draft = judge(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, again=retype)
+    settings.name_restore(draft, request.name)
     if not planfile.has_valid_hosts(plan_writer.hosts(draft, ())):
-        _read_back(draft, seen, asked)  # it says what is wrong
+        _render_restore_plan(draft, hosts, request)  # it says what is wrong
     return draft
 
 
-def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
+def plan_from(request: Request, hosts: Sequence[HostFacts], snapshot: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
-    stored = asked.node_reader.read(seen, found.url) if asked.is_restore_by_init else StoredNodes()
-    logins = worker_logins.known(seen, stored)
-    again = partial(_with_hosts, asked, seen[0].place.ssh.user)
-    draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.restores)
-    draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
-    for problem in surveying.lasting_problems(seen):
+    stored = request.node_reader.read(hosts, snapshot.url) if request.is_restore_by_init else StoredNodes()
+    logins = worker_logins.known(hosts, stored)
+    retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
+    draft = judge(
+        hosts, snapshot, _resolve_silent_hosts(hosts), logins, stored, request.tools, retype, restores=request.restores
+    )
+    draft.workers = worker_logins.configured(draft.workers, hosts, request.hosts)
+    for problem in surveying.lasting_problems(hosts):
         draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
-    draft.move(asked.moved)
-    draft.start_kubelet = asked.start_kubelet
-    if is_salvage(found.url):
+    draft.move(request.moved)
+    draft.start_kubelet = request.start_kubelet
+    if is_salvage(snapshot.url):
         draft.rbac = []
         draft.secrets = []
         draft.note("rbac", "a salvage may lack any object, so none is required")
-    if asked.after_a_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
+    if request.after_a_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
-    if not asked.restores:
-        settings.name_backup(draft, asked.name, seen, asked.out)
-        return _backup(draft, seen, asked)
-    settings.name_restore(draft, asked.name)
-    if not asked.is_for_undelete:
-        own_addresses.write_into(draft, seen)
-    _mind_snapshot(draft, found, seen)
-    return _read_back(draft, seen, asked)
+    if not request.restores:
+        settings.name_backup(draft, request.name, hosts, request.out)
+        return _render_backup_plan(draft, hosts, request)
+    settings.name_restore(draft, request.name)
+    if not request.is_for_undelete:
+        own_addresses.write_into(draft, hosts)
+    _warn_of_snapshot(draft, snapshot, hosts)
+    return _render_restore_plan(draft, hosts, request)
 
 
-def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostFacts]) -> None:
+def _warn_of_snapshot(draft: Draft, snapshot: Source, hosts: Sequence[HostFacts]) -> None:
     """Warn of problems with the snapshot, or of a missing one."""
-    if found.damage:
-        draft.warn("snapshot", found.damage)
-    elif not found.url:
-        newest = surveying.newest_backups(seen)
-        perhaps = f"; the newest file found on the hosts is {newest[0]}" if newest else ""
+    if snapshot.damage:
+        draft.warn("snapshot", snapshot.damage)
+    elif not snapshot.url:
+        newest = surveying.newest_backups(hosts)
+        hint = f"; the newest file found on the hosts is {newest[0]}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"
-        draft.warn("no snapshot", f"{todo}{perhaps}; `runbook triage` shows whether a disk has newer data")
-        for warning in missed_backups(seen):
+        draft.warn("no snapshot", f"{todo}{hint}; `runbook triage` shows whether a disk has newer data")
+        for warning in missed_backups(hosts):
             draft.warn("no snapshot", warning)
 
 
-def _complete(draft: Draft, asked: Request) -> str:
+def _command_with_missing_hosts(draft: Draft, request: Request) -> str:
     """Return the same command with the missing members as hosts."""
-    return _with_hosts(replace(asked, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing)
+    return _command_with_more_hosts(replace(request, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing)
 
 
-def _with_hosts(asked: Request, user: str, more: Sequence[str]) -> str:
-    return asked.to([*asked.hosts, *(f"{user}@{place}" for place in more)])
+def _command_with_more_hosts(request: Request, user: str, more: Sequence[str]) -> str:
+    return request.to([*request.hosts, *(f"{user}@{place}" for place in more)])
 
 
-def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
-    faults = "\n".join(f"  {p.path}: {p.message}" for p in error.problems)
+def _invalid_plan_error(error: planfile.PlanErrors, typed_command: str) -> Refused:
+    faults = "\n".join(f"  {problem.path}: {problem.message}" for problem in error.problems)
     return Refused(
         f"the settings found on the hosts do not make a valid plan:\n{visible(faults)}",
         reference="discovery-no-valid-plan",
         true=NO_PLAN,
         means="a value in a host's files is not allowed in a plan, or two values contradict each other",
-        next=(NextStep(again, "after correcting the value on the host, or with only the hosts of this cluster"),),
+        next=(
+            NextStep(typed_command, "after correcting the value on the host, or with only the hosts of this cluster"),
+        ),
     )
 
 
-def _backup(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
+def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: Request) -> Made:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
-    file = asked.out or Path("backup.yaml")
-    again = _complete(draft, asked)
+    file = request.out or Path("backup.yaml")
+    typed_command = _command_with_missing_hosts(draft, request)
     name = shlex.quote(str(file))
-    text = backup_writer.render(draft, seen, __version__, datetime.now(UTC), name, asked.protection)
+    text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, request.protection)
     try:
         _, problems = planfile.read_backup(text.encode(), file)
     except planfile.PlanErrors as error:
-        raise _invalid(error, again) from error
-    warnings = (*draft.warnings, *(f"{p.path}: {p.message}" for p in problems))
-    next_ = [
+        raise _invalid_plan_error(error, typed_command) from error
+    warnings = (*draft.warnings, *(f"{problem.path}: {problem.message}" for problem in problems))
+    steps = [
         NextStep(f"runbook snapshot save {name}", "takes, verifies and stores a snapshot"),
         NextStep(
             f"runbook snapshot schedule {name} --systemd -o units",
             "writes systemd unit files, and says how to start them",
         ),
     ]
-    if protection := asked.protection:
-        lacks = backup_writer.left_out(protection, draft, seen)
-        warnings += (*(f"the plan has no spec.{key}: {why}" for key, why in lacks.items()), protection.about_the_key())
+    if protection := request.protection:
+        unsupported = backup_writer.left_out(protection, draft, hosts)
+        warnings += (
+            *(f"the plan has no spec.{key}: {why}" for key, why in unsupported.items()),
+            protection.about_the_key(),
+        )
     else:
         edit = "set spec.store.url and spec.encrypt.recipients; with --store, init writes a complete plan"
-        next_.insert(0, NextStep(f"$EDITOR {name}", edit))
-    return Made(text, yaml.safe_load(text), draft, _with_missing(draft, again, next_), warnings)
+        steps.insert(0, NextStep(f"$EDITOR {name}", edit))
+    return Made(text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings)
 
 
-def _read_back(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
+def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Request) -> Made:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
-    name = shlex.quote(str(asked.out or "plan.yaml"))
-    again = _complete(draft, asked)
+    name = shlex.quote(str(request.out or "plan.yaml"))
+    typed_command = _command_with_missing_hosts(draft, request)
     draft.store = bucket.as_configured(StoreLocation(draft.source.url.partition("?")[0]))
-    text = render(draft, seen, __version__, datetime.now(UTC), name)
+    text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
-        plan, problems = planfile.read(text.encode(), asked.out or Path("plan.yaml"))
+        plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))
     except planfile.PlanErrors as error:
-        raise _invalid(error, again) from error
+        raise _invalid_plan_error(error, typed_command) from error
     if plan.nodes != draft.plan().nodes:
         raise RunbookError(
             "the written plan does not match the hosts' answers: this is a bug in runbook; please report it",
             reference="internal-error",
         )
-    warnings = (*draft.warnings, *(f"{p.path}: {p.message}" for p in problems))
+    warnings = (*draft.warnings, *(f"{problem.path}: {problem.message}" for problem in problems))
     starts = "only if etcd's data is in its data directory: the kubelet then starts etcd"
-    next_ = [NextStep(back, starts) for back in draft.put_back]
+    steps = [NextStep(put_back, starts) for put_back in draft.put_back]
     if not draft.source.url:
-        next_.append(NextStep(f"$EDITOR {name}", "set spec.snapshot.from to the snapshot"))
+        steps.append(NextStep(f"$EDITOR {name}", "set spec.snapshot.from to the snapshot"))
     checks = "runs all checks and shows every step; changes nothing"
-    next_ += [NextStep(preview_command(draft, seen, name), checks), NextStep(run_command(draft, seen, name))]
-    return Made(text, yaml.safe_load(text), draft, _with_missing(draft, again, next_), warnings)
+    steps += [NextStep(preview_command(draft, hosts, name), checks), NextStep(run_command(draft, hosts, name))]
+    return Made(text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings)
 
 
-def _with_missing(draft: Draft, again: str, steps: Sequence[NextStep]) -> tuple[NextStep, ...]:
+def _with_step_for_missing_hosts(draft: Draft, typed_command: str, steps: Sequence[NextStep]) -> tuple[NextStep, ...]:
     """Add the command with all hosts. It comes first if the plan lacks a member that runs."""
     adds = f"adds the missing {'hosts' if draft.api_hosts else 'members'}"
     if draft.lacks_living:
-        return (NextStep(again, adds), *steps)
+        return (NextStep(typed_command, adds), *steps)
     if draft.missing:
-        return (*steps, NextStep(again, f"{adds}, unless they are gone for good"))
+        return (*steps, NextStep(typed_command, f"{adds}, unless they are gone for good"))
     return tuple(steps)
 
 
-def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str]) -> dict[str, Node]:
+def _parse_hosts(words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]], str]) -> dict[str, Node]:
     """Parse the hosts on the command line, by argument. Raises UsageError, also for duplicates.
 
-    ``again`` returns the same command with other hosts.
+    ``retype`` returns the same command with other hosts.
     """
-    found: dict[str, Node] = {}
-    first: dict[tuple[str, int], str] = {}
-    parsed = [(word, _place(word, words, ssh, again)) for word in words]
-    for word, place in parsed:
-        if fault := check_login(place.ssh.user):
-            said = f"--host {word!r}: its user {place.ssh.user!r} {fault}; write the user as in NAME@DOMAIN@HOST"
-            raise _bad_host(said, word, words, again)
-        if fault := check_host(place.host):
-            raise _bad_host(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, again)
-        key = (normalize_host(place.host), 0 if place.ssh.is_local else place.ssh.port)
-        if key in first:
-            raise twice(first[key], word, "both have the same address and port", words, again)
-        first[key] = word
-        found[word] = place
-    names = [normalize_host(p.host) for p in found.values()]
-    for word, place in found.items():
-        if names.count(normalize_host(place.host)) > 1:
-            found[word] = replace(place, name=with_port(place.host, place.ssh.port))
-    return found
+    nodes: dict[str, Node] = {}
+    first_words: dict[tuple[str, int], str] = {}
+    parsed = [(word, _parse_host(word, words, ssh, retype)) for word in words]
+    for word, node in parsed:
+        if fault := check_login(node.ssh.user):
+            message = f"--host {word!r}: its user {node.ssh.user!r} {fault}; write the user as in NAME@DOMAIN@HOST"
+            raise _invalid_host_error(message, word, words, retype)
+        if fault := check_host(node.host):
+            raise _invalid_host_error(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, retype)
+        key = (normalize_host(node.host), 0 if node.ssh.is_local else node.ssh.port)
+        if key in first_words:
+            raise twice(first_words[key], word, "both have the same address and port", words, retype)
+        first_words[key] = word
+        nodes[word] = node
+    names = [normalize_host(node.host) for node in nodes.values()]
+    for word, node in nodes.items():
+        if names.count(normalize_host(node.host)) > 1:
+            nodes[word] = replace(node, name=with_port(node.host, node.ssh.port))
+    return nodes
 
 
-def _place(word: str, words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str]) -> Node:
+def _parse_host(word: str, words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]], str]) -> Node:
     """Parse one ``--host``. Raises UsageError."""
     if "," in word:
-        raise _bad_host(f"--host {word!r} names more than one host", word, words, again)
+        raise _invalid_host_error(f"--host {word!r} names more than one host", word, words, retype)
     try:
         return parse_targets([word], ssh)[0].node
     except UsageError as error:
-        raise _bad_host(error.message, word, words, again) from None
+        raise _invalid_host_error(error.message, word, words, retype) from None
 
 
-def _bad_host(message: str, word: str, words: Sequence[str], again: Callable[[Sequence[str]], str]) -> UsageError:
+def _invalid_host_error(
+    message: str, word: str, words: Sequence[str], retype: Callable[[Sequence[str]], str]
+) -> UsageError:
     """Return the error for an invalid ``--host``, with a corrected command as far as possible."""
-    several = [part.strip() for part in word.split(",") if part.strip()] if "," in word else []
-    user = several[0].rpartition("@")[0] if several else ""
-    better = [part if "@" in part or not user else f"{user}@{part}" for part in several] or ["HOST"]
+    parts = [part.strip() for part in word.split(",") if part.strip()] if "," in word else []
+    user = parts[0].rpartition("@")[0] if parts else ""
+    replacements = [part if "@" in part or not user else f"{user}@{part}" for part in parts] or ["HOST"]
     corrected: list[str] = []
     for typed_word in words:
-        corrected += better if typed_word == word else [typed_word]
-    note = "" if several else "replace HOST with the right host"
+        corrected += replacements if typed_word == word else [typed_word]
+    note = "" if parts else "replace HOST with the right host"
     return UsageError(
         message,
         reference="host-invalid",
         true=NOTHING,
         means="each --host names one host: [user@]HOST[:PORT]",
-        next=(NextStep(again(corrected), note),),
+        next=(NextStep(retype(corrected), note),),
     )
 
 
-def _ported(place: Node) -> Node:
+def _with_configured_port(node: Node) -> Node:
     """Add the port from ``~/.ssh/config`` if the command line has none: a plan states it explicitly."""
-    return place if place.ssh.port else replace(place, ssh=with_ssh_config(place.host, place.ssh, keep_user=True))
+    return node if node.ssh.port else replace(node, ssh=with_ssh_config(node.host, node.ssh, keep_user=True))
 
 
-def _resolved(seen: Sequence[HostFacts]) -> dict[str, set[str]]:
+def _resolve_silent_hosts(hosts: Sequence[HostFacts]) -> dict[str, set[str]]:
     """Resolve the addresses of silent hosts on this machine, with a time limit in case DNS is down."""
-    found: dict[str, set[str]] = {s.name: set() for s in seen if s.silent}
-    lookups = {s.name: beside(partial(login_addresses, s.place.host, s.place.ssh)) for s in seen if s.silent}
+    addresses: dict[str, set[str]] = {host.name: set() for host in hosts if host.silent}
+    lookups = {
+        host.name: beside(partial(login_addresses, host.place.host, host.place.ssh)) for host in hosts if host.silent
+    }
     for name, lookup in lookups.items():
         with contextlib.suppress(TimeoutError):
             places = lookup.result(LOOKUP)
             if any(map(parse_ip_address, places)):  # a name that does not resolve comes back alone
-                found[name] = places
-    return found
+                addresses[name] = places
+    return addresses

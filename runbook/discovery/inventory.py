@@ -38,10 +38,13 @@ def hosts_in(path: Path, group: str | None, *, etcd_first: bool = False) -> list
 
     ``group`` has the control planes, in the place of the usual groups.
     """
-    typed = (OPTION, str(path), GROUP_OPTION, group) if group else (OPTION, str(path))
+    typed_option = (OPTION, str(path), GROUP_OPTION, group) if group else (OPTION, str(path))
     try:
         inventory = _read(path.expanduser().absolute())
-        return [_word(inventory, name, typed) for name in _names(inventory, group, etcd_first)]
+        return [
+            _make_host_argument(inventory, name, typed_option)
+            for name in _choose_host_names(inventory, group, etcd_first)
+        ]
     except Unusable as error:
         raise UsageError(
             printable(f"--inventory {path}: {error}"),
@@ -58,28 +61,28 @@ def worker_in(words: Sequence[str], host: str) -> HostArgument | None:
     for path in paths:
         with contextlib.suppress(Unusable):
             inventory = _read(path.expanduser().absolute())
-            for name, own in inventory.hosts.items():
-                if host in (name, *map(own.get, ("ansible_host", "ansible_ssh_host", "ip", "access_ip"))):
-                    return _word(inventory, name, (OPTION, str(path)))
+            for name, variables in inventory.hosts.items():
+                if host in (name, *map(variables.get, ("ansible_host", "ansible_ssh_host", "ip", "access_ip"))):
+                    return _make_host_argument(inventory, name, (OPTION, str(path)))
     return None
 
 
-def _names(inventory: Inventory, given: str | None, etcd_first: bool) -> list[str]:
+def _choose_host_names(inventory: Inventory, group_name: str | None, etcd_first: bool) -> list[str]:
     groups = [name for name in inventory.groups if name not in ("all", "ungrouped", BASTION)]
-    everyone = [host for host in inventory.hosts if host != BASTION]
+    all_hosts = [host for host in inventory.hosts if host != BASTION]
 
     def hosts_of(usual: Sequence[str]) -> list[str]:
         chosen = [group for name in usual for group in groups if group.lower().replace("-", "_") == name]
         return [host for group in chosen for host in inventory.members(group)]
 
-    if given is None:
-        control_planes = hosts_of(CONTROL_PLANE) if groups else everyone
-    elif given == "all":
-        control_planes = everyone
+    if group_name is None:
+        control_planes = hosts_of(CONTROL_PLANE) if groups else all_hosts
+    elif group_name == "all":
+        control_planes = all_hosts
     else:
-        control_planes = inventory.members(given) if given in inventory.groups else []
+        control_planes = inventory.members(group_name) if group_name in inventory.groups else []
         if not control_planes:
-            raise Unusable(f"it has no host in the group {given!r}; its groups are {listed(groups or ['all'])}")
+            raise Unusable(f"it has no host in the group {group_name!r}; its groups are {listed(groups or ['all'])}")
     names = list(dict.fromkeys(hosts_of(ETCD) + control_planes if etcd_first else control_planes + hosts_of(ETCD)))
     if not names:
         others = f"; name the control planes' group with {GROUP_OPTION}: {listed(groups)}" if groups else ""
@@ -89,33 +92,33 @@ def _names(inventory: Inventory, given: str | None, etcd_first: bool) -> list[st
     return names
 
 
-def _word(inventory: Inventory, name: str, typed: tuple[str, ...]) -> HostArgument:
+def _make_host_argument(inventory: Inventory, name: str, typed_option: tuple[str, ...]) -> HostArgument:
     variables = _variables(inventory, name)
-    if _value(variables, "ansible_connection") == "local":
+    if _first_value(variables, "ansible_connection") == "local":
         return local_host_argument()
-    key = _value(variables, "ansible_ssh_private_key_file", "ansible_private_key_file")
-    arguments = " ".join(_replaced(variables, f"ansible_ssh_{kind}_args") for kind in ("common", "extra"))
-    jump = _jump(arguments)
+    key = _first_value(variables, "ansible_ssh_private_key_file", "ansible_private_key_file")
+    arguments = " ".join(_expand_variable(variables, f"ansible_ssh_{kind}_args") for kind in ("common", "extra"))
+    jump = _parse_jump_host(arguments)
     if not jump and BASTION in inventory.hosts:
         jump = _destination(_variables(inventory, BASTION))
     if fault := jump_fault(jump):
         raise Unusable(f"{name}: the jump host {jump!r} {fault}")
     login = LoginOptions(identity_file=Path(key) if key else None, jump=jump or None)
-    return HostArgument(_destination(variables), typed, login)
+    return HostArgument(_destination(variables), typed_option, login)
 
 
-def _jump(arguments: str) -> str:
+def _parse_jump_host(arguments: str) -> str:
     """Return the jump host in ssh's arguments; "" also for a ProxyCommand with options that a jump host cannot have."""
-    if found := _JUMP.search(arguments):
-        return found[1]
+    if match := _JUMP.search(arguments):
+        return match[1]
     proxy = _PROXY.search(arguments)
     words = " ".join(proxy.groups()).split() if proxy else []
     match [word for word in words if word != "-q"]:
         case [host]:
             return host
         case ["-p", port, host] | [host, "-p", port]:
-            user, at, name = host.rpartition("@")
-            return user + at + with_port(name, port)
+            user, separator, name = host.rpartition("@")
+            return user + separator + with_port(name, port)
     return ""
 
 
@@ -125,7 +128,9 @@ def _variables(inventory: Inventory, name: str) -> Variables:
 
 def _destination(variables: Variables) -> str:
     name = variables["inventory_hostname"]
-    host, user, port = (_value(variables, f"ansible_ssh_{key}", f"ansible_{key}") for key in ("host", "user", "port"))
+    host, user, port = (
+        _first_value(variables, f"ansible_ssh_{key}", f"ansible_{key}") for key in ("host", "user", "port")
+    )
     host = host or name
     if fault := host_fault(host):
         raise Unusable(f"{name}: the address {host!r} {fault}")
@@ -136,19 +141,19 @@ def _destination(variables: Variables) -> str:
     return format_destination(host, user, int(port or 0))
 
 
-def _value(variables: Variables, *keys: str) -> str:
+def _first_value(variables: Variables, *keys: str) -> str:
     """Return the first of these variables that is set. Even `ansible-inventory` leaves templates as they are."""
     key = next((key for key in keys if variables.get(key)), "")
-    text = _replaced(variables, key)
+    text = _expand_variable(variables, key)
     if key and (not text or "{{" in text or "{%" in text):
         raise Unusable(f"{variables['inventory_hostname']}: {key} is a template, encrypted, or not a plain value")
     return text
 
 
-def _replaced(variables: Variables, key: str) -> str:
+def _expand_variable(variables: Variables, key: str) -> str:
     """Return a variable's text, with the value of each plain ``{{ name }}`` in it."""
 
     def plain(name: str) -> str:
         return str(variables[name]) if isinstance(variables.get(name), str | int) else ""
 
-    return _VARIABLE.sub(lambda found: plain(found[1]) or found[0], plain(key))
+    return _VARIABLE.sub(lambda match: plain(match[1]) or match[0], plain(key))

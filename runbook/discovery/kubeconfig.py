@@ -54,10 +54,10 @@ class Context:
 
 def hosts_in(path: Path, tell: Callable[[str], object]) -> list[str]:
     """Return the addresses, and ``tell`` where they are from. Raises UsageError."""
-    context = _current(path.expanduser())
+    context = _read_current_context(path.expanduser())
     why = "no Node has that role"
     try:
-        nodes = kubernetes.nodes(_listing(context))
+        nodes = kubernetes.nodes(_list_nodes(context))
     except (OSError, ValueError, ParseError, http.client.HTTPException, subprocess.TimeoutExpired) as error:
         nodes = ()
         why = printable(str(error))
@@ -69,12 +69,12 @@ def hosts_in(path: Path, tell: Callable[[str], object]) -> list[str]:
     # On a control plane, kubeadm's port is the machine's own API server. Any other may be a tunnel to another cluster.
     is_own = urlsplit(context.cluster["server"]).port == 6443 and this_machine.is_control_plane()
     if this_machine.is_loopback(context.host) and not is_own:
-        raise _unusable(path, f"{failed}, and its address {context.host} does not say which host it runs on")
+        raise _unusable_error(path, f"{failed}, and its address {context.host} does not say which host it runs on")
     tell(f"Trying {context.host}, which may be a load balancer, because {failed}.")
     return [context.host]
 
 
-def _unusable(path: Path, why: str) -> UsageError:
+def _unusable_error(path: Path, why: str) -> UsageError:
     return UsageError(
         printable(f"--kubeconfig {path}: {why}"),
         reference="kubeconfig-unusable",
@@ -83,7 +83,7 @@ def _unusable(path: Path, why: str) -> UsageError:
     )
 
 
-def _current(path: Path) -> Context:
+def _read_current_context(path: Path) -> Context:
     """Read the file. No error quotes it, because it holds a key."""
     try:
         with path.open("rb") as file:
@@ -94,27 +94,27 @@ def _current(path: Path) -> Context:
         users = _entries_by_name(document, "user")
         name = document.get("current-context") or (next(iter(contexts)) if len(contexts) == 1 else "")
         if name not in contexts:
-            raise _unusable(path, "it has no current context; choose one with `kubectl config use-context`")
+            raise _unusable_error(path, "it has no current context; choose one with `kubectl config use-context`")
         cluster = clusters[contexts[name]["cluster"]]
         if "://" not in cluster["server"]:
             cluster["server"] = "https://" + cluster["server"]
         url = urlsplit(cluster["server"])
         if url.port == 0 or not url.hostname or host_fault(url.hostname):
-            raise _unusable(path, "its server is not a valid address")
+            raise _unusable_error(path, "its server is not a valid address")
         return Context(path, url.hostname, cluster, users.get(contexts[name].get("user"), {}))
     except OSError as error:
-        raise _unusable(path, error.strerror or str(error)) from error
+        raise _unusable_error(path, error.strerror or str(error)) from error
     except yaml.MarkedYAMLError as error:
-        raise _unusable(path, _syntax_error(text, error)) from None
+        raise _unusable_error(path, _describe_syntax_error(text, error)) from None
     except (yaml.YAMLError, RecursionError, ValueError, KeyError, TypeError, AttributeError):
-        raise _unusable(path, "this is not a kubeconfig whose context names a cluster with a server") from None
+        raise _unusable_error(path, "this is not a kubeconfig whose context names a cluster with a server") from None
 
 
 def _entries_by_name(document: Any, kind: str) -> dict[Any, dict[str, Any]]:
     return {entry["name"]: dict(entry.get(kind) or {}) for entry in document.get(f"{kind}s") or ()}
 
 
-def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
+def _describe_syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
     """Say where it is. PyYAML's own words would quote the line."""
     if not (mark := error.problem_mark):
         return "it is not valid YAML"
@@ -124,26 +124,28 @@ def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
     return f"it is not valid YAML at {place}"
 
 
-def _listing(context: Context) -> str:
+def _list_nodes(context: Context) -> str:
     """Return the Nodes as JSON. A certificate or a token needs no kubectl."""
     cluster = context.cluster
     user = context.user
     url = urlsplit(context.cluster["server"])
     port = url.port or 443
-    through = _proxy(context, port)
+    proxy_url = _find_proxy(context, port)
     special = (user.get("exec"), user.get("auth-provider"), cluster.get("tls-server-name"))
     # http.client knows only plain proxies, and some versions send them an IPv6 address without its brackets.
-    is_proxy_unsupported = through and (through.scheme != "http" or ":" in context.host)
+    is_proxy_unsupported = proxy_url and (proxy_url.scheme != "http" or ":" in context.host)
     if any(special) or url.scheme != "https" or is_proxy_unsupported:
-        return _from_kubectl(context.file)
+        return _list_nodes_with_kubectl(context.file)
     token = str(user.get("token") or context.content(user, "tokenFile").decode()).strip()
     if not token.isprintable():  # http.client would quote it
         raise ValueError("the token has a line break")
-    first_hop = (through.hostname or "", through.port or 80) if through else (context.host, port)
-    connection = http.client.HTTPSConnection(*first_hop, timeout=TIMEOUT, context=_tls(context))
-    if through:
-        login = base64.b64encode(unquote(f"{through.username}:{through.password or ''}").encode()).decode()
-        connection.set_tunnel(context.host, port, {"Proxy-Authorization": f"Basic {login}"} if through.username else {})
+    first_hop = (proxy_url.hostname or "", proxy_url.port or 80) if proxy_url else (context.host, port)
+    connection = http.client.HTTPSConnection(*first_hop, timeout=TIMEOUT, context=_make_tls_context(context))
+    if proxy_url:
+        login = base64.b64encode(unquote(f"{proxy_url.username}:{proxy_url.password or ''}").encode()).decode()
+        connection.set_tunnel(
+            context.host, port, {"Proxy-Authorization": f"Basic {login}"} if proxy_url.username else {}
+        )
     try:
         headers = {"Authorization": f"Bearer {token}"} if token else {}
         connection.request("GET", url.path.rstrip("/") + NODES, headers=headers)
@@ -152,27 +154,27 @@ def _listing(context: Context) -> str:
                 raise ValueError(f"{answer.status} {answer.reason}")
             return answer.read(LARGEST).decode()
     except OSError as error:
-        if through:
-            raise ConnectionError(f"through the proxy {through.hostname}: {error}") from error
+        if proxy_url:
+            raise ConnectionError(f"through the proxy {proxy_url.hostname}: {error}") from error
         raise
     finally:
         connection.close()
 
 
-def _proxy(context: Context, port: int) -> SplitResult | None:
+def _find_proxy(context: Context, port: int) -> SplitResult | None:
     """The kubeconfig's own proxy has no exemptions. No error quotes the URL, which may have a password."""
-    own = context.cluster.get("proxy-url")
-    text = str(own or proxy.from_environment(context.host, port, os.environ))
+    configured = context.cluster.get("proxy-url")
+    text = str(configured or proxy.from_environment(context.host, port, os.environ))
     if not text:
         return None
     with contextlib.suppress(ValueError):
         url = urlsplit(text)
         if url.hostname and url.port != 0:
             return url
-    raise ValueError(f"{'its proxy-url' if own else 'HTTPS_PROXY'} is not a valid URL")
+    raise ValueError(f"{'its proxy-url' if configured else 'HTTPS_PROXY'} is not a valid URL")
 
 
-def _tls(context: Context) -> ssl.SSLContext:
+def _make_tls_context(context: Context) -> ssl.SSLContext:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if context.cluster.get("insecure-skip-tls-verify") is True:
         tls.check_hostname = False
@@ -189,12 +191,12 @@ def _tls(context: Context) -> ssl.SSLContext:
     return tls
 
 
-def _from_kubectl(file: Path) -> str:
+def _list_nodes_with_kubectl(file: Path) -> str:
     program = shutil.which("kubectl")
     if not program:
         raise ValueError("this kubeconfig needs kubectl, which is not installed")
     argv = [program, f"--kubeconfig={file}", f"--request-timeout={TIMEOUT:.0f}s", "get", "--raw", NODES]
-    done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=PLUGIN_TIMEOUT, check=False)
-    if done.returncode:
-        raise ValueError(stderr_summary(done.stderr))
-    return done.stdout.decode()
+    process = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=PLUGIN_TIMEOUT, check=False)
+    if process.returncode:
+        raise ValueError(stderr_summary(process.stderr))
+    return process.stdout.decode()

@@ -29,32 +29,34 @@ class Named:
 
 
 def resolved(
-    named: Named, login: LoginOptions, tell: Callable[[str], object], *, etcd_first: bool = False
+    options: Named, login: LoginOptions, tell: Callable[[str], object], *, etcd_first: bool = False
 ) -> tuple[str, ...]:
     """Return the hosts as words. A file adds only the machines that are not named yet. Raises UsageError."""
-    if named != Named():
+    if options != Named():
         demo_guard.require_outside_demo()
-    words = [local_host_argument(), *named.hosts] if named.local else [*named.hosts]
-    if named.inventory:
-        words += _new(inventory.hosts_in(named.inventory, named.inventory_group, etcd_first=etcd_first), words)
-    if named.kubeconfig:
+    words = [local_host_argument(), *options.hosts] if options.local else [*options.hosts]
+    if options.inventory:
+        words += _drop_known(
+            inventory.hosts_in(options.inventory, options.inventory_group, etcd_first=etcd_first), words
+        )
+    if options.kubeconfig:
         enter_lab_of(login.to_ssh().known_hosts_file)
         user = next((word.rpartition("@")[0] for word in words if "@" in word), "")
-        hosts = kubeconfig.hosts_in(named.kubeconfig, tell)
+        hosts = kubeconfig.hosts_in(options.kubeconfig, tell)
         destinations = [
             local_host_argument() if this_machine.is_loopback(host) else format_destination(host, user)
             for host in hosts
         ]
-        words += _new(destinations, words)
+        words += _drop_known(destinations, words)
     return tuple(words)
 
 
-def _new(found: Sequence[str], words: Sequence[str]) -> list[str]:
-    known = {place for word in words for place in _places(word)}
-    return [word for word in dict.fromkeys(found) if not (known and known & _places(word))]
+def _drop_known(candidates: Sequence[str], words: Sequence[str]) -> list[str]:
+    known = {place for word in words for place in _resolve_endpoints(word)}
+    return [word for word in dict.fromkeys(candidates) if not (known and known & _resolve_endpoints(word))]
 
 
-def _places(word: str) -> set[tuple[str, int]]:
+def _resolve_endpoints(word: str) -> set[tuple[str, int]]:
     """Return the addresses and ports that a word leads to. A port of this machine may be a tunnel to another one."""
     node = parse_targets([word], Ssh())[0].node
     here = {(this_machine.name(), 22)}

@@ -18,27 +18,27 @@ NOTHING = "no host was contacted, and no file was written"
 MEANS = "runbook checks the output file before it contacts any host"
 
 
-def may_write(out: Path | None, force: bool, again: Again) -> None:
+def may_write(out: Path | None, force: bool, retype: Again) -> None:
     """Check the output path before any host is asked. Raises UsageError."""
     if out is None:
         return
-    place = out.absolute().parent
+    directory = out.absolute().parent
     if out.is_dir():
-        next_ = again(out / "plan.yaml")
+        retyped = retype(out / "plan.yaml")
         raise UsageError(
             f"-o {out}: this is a directory; name a file in it",
             reference="file-unwritable",
             true=NOTHING,
             means=MEANS,
-            next=(next_,),
+            next=(retyped,),
         )
-    if not place.is_dir():
-        if os.path.lexists(place):
-            fault = f"{place} is not a directory"
-            step = NextStep(again(Path(out.name)), "writes into the current directory")
+    if not directory.is_dir():
+        if os.path.lexists(directory):
+            fault = f"{directory} is not a directory"
+            step = NextStep(retype(Path(out.name)), "writes into the current directory")
         else:
-            fault = f"the directory {place} does not exist"
-            step = NextStep(f"mkdir -p {shlex.quote(str(place))}", "then the same command again")
+            fault = f"the directory {directory} does not exist"
+            step = NextStep(f"mkdir -p {shlex.quote(str(directory))}", "then the same command again")
         raise UsageError(f"-o {out}: {fault}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(step,))
     if os.path.lexists(out) and not force:
         raise UsageError(
@@ -47,21 +47,21 @@ def may_write(out: Path | None, force: bool, again: Again) -> None:
             true=f"{NOTHING}; {out} is unchanged",
             means="the plan may have been edited, so init overwrites it only with --force",
             next=(
-                NextStep(f"{again(out)} --force", "overwrites it"),
-                NextStep(again(free_name(out)), "keeps both files"),
+                NextStep(f"{retype(out)} --force", "overwrites it"),
+                NextStep(retype(free_name(out)), "keeps both files"),
             ),
         )
-    if not os.access(place, os.W_OK | os.X_OK):
-        raise _unwritable(out, f"{place} is not writable", again, NOTHING, MEANS)
+    if not os.access(directory, os.W_OK | os.X_OK):
+        raise _unwritable_error(out, f"{directory} is not writable", retype, NOTHING, MEANS)
 
 
-def write(out: Path, text: str, force: bool, again: Again) -> None:
+def write(out: Path, text: str, force: bool, retype: Again) -> None:
     """Write the file completely or not at all; do not overwrite one that appeared meanwhile. Raises UsageError."""
-    named = False
+    has_reserved = False
     try:
         if not force:
             out.open("x").close()  # reserves the name
-            named = True
+            has_reserved = True
         replace_file(out, text.encode(), None)
     except FileExistsError:
         raise UsageError(
@@ -70,25 +70,25 @@ def write(out: Path, text: str, force: bool, again: Again) -> None:
             true=f"no host is changed; another process created {out}",
             means="the plan is printed, but not saved in a file",
             next=(
-                NextStep(again(free_name(out)), "asks the hosts again, and writes another file"),
-                NextStep(f"{again(out)} --force", "overwrites it"),
+                NextStep(retype(free_name(out)), "asks the hosts again, and writes another file"),
+                NextStep(f"{retype(out)} --force", "overwrites it"),
             ),
         ) from None
     except OSError as error:
-        if named:
+        if has_reserved:
             out.unlink(missing_ok=True)
         means = "the plan is printed, but not saved in a file"
         why = f"it cannot be written: {error.strerror}"
-        raise _unwritable(out, why, again, "no host is changed, and no file was written", means) from error
+        raise _unwritable_error(out, why, retype, "no host is changed, and no file was written", means) from error
 
 
-def _unwritable(out: Path, why: str, again: Again, true: str, means: str) -> UsageError:
-    place = shlex.quote(str(out.absolute().parent))
-    next_ = (
-        f"ls -ld {place}; df -h {place}",
-        NextStep(again(Path("FILE")), "replace FILE with a path that you can write to"),
+def _unwritable_error(out: Path, why: str, retype: Again, true: str, means: str) -> UsageError:
+    directory = shlex.quote(str(out.absolute().parent))
+    steps = (
+        f"ls -ld {directory}; df -h {directory}",
+        NextStep(retype(Path("FILE")), "replace FILE with a path that you can write to"),
     )
-    return UsageError(f"-o {out}: {why}", reference="file-unwritable", true=true, means=means, next=next_)
+    return UsageError(f"-o {out}: {why}", reference="file-unwritable", true=true, means=means, next=steps)
 
 
 def free_name(out: Path) -> Path:

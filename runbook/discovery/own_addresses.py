@@ -19,13 +19,13 @@ from runbook.survey.facts.machine import Machine
 Connect = Callable[[Sequence[Target], Claim], Hosts]
 
 
-def preferred(host: HostFacts, hosts: Hosts, connect: Connect) -> HostFacts:
+def preferred(host: HostFacts, connections: Hosts, connect: Connect) -> HostFacts:
     """Return the host with its own address instead of a virtual one, if a login there finds the same machine."""
     config = host.setup.config
     machine = host.machine or Machine()
     resolved = ""
     if question := virtual_ips.question(host.node, config, machine):
-        resolved = hosts.ask({host.name: [question]})[host.name][0].out
+        resolved = connections.ask({host.name: [question]})[host.name][0].out
     login = virtual_ips.of_login(host.node, config, machine, resolved)
     if not login:
         return host
@@ -47,8 +47,8 @@ def preferred(host: HostFacts, hosts: Hosts, connect: Connect) -> HostFacts:
     return replace(host, setup=replace(host.setup, virtual_login=note, own_address=login.own_address))
 
 
-def write_into(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def write_into(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Give a restore the own addresses at which no login works yet, too. Its dry run says how to mend the login."""
-    addresses = {host.place.host: host.setup.own_address for host in seen if host.setup.own_address}
+    addresses = {host.place.host: host.setup.own_address for host in hosts if host.setup.own_address}
     for nodes in (draft.nodes, draft.api_hosts):
         nodes[:] = [replace(node, host=addresses.get(node.host, node.host)) for node in nodes]

@@ -20,26 +20,30 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.requests import NO_TOOL
 
-_MOST_COPIES = 99
+_MAX_COPIES = 99
 """As in the schema."""
 PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
 
-def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, again: str) -> str:
-    """Return the plan's text. ``version`` is the program's, ``again`` the name that the file will have."""
+def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at: datetime, file_name: str) -> str:
+    """Return the plan's text. ``version`` is the program's, ``file_name`` the name that the file will have."""
     notes = draft.notes
-    endpoints = (s.kubeadm.get("controlPlaneEndpoint", "") for s in seen)
-    clients = [f"clients reach the API at {e}, which does not answer during the outage" for e in endpoints if e]
+    endpoints = (host.kubeadm.get("controlPlaneEndpoint", "") for host in surveyed)
+    clients = [
+        f"clients reach the API at {endpoint}, which does not answer during the outage"
+        for endpoint in endpoints
+        if endpoint
+    ]
     spec = {
-        "snapshot": _snapshot(draft.source, draft.store, seen, notes("snapshot")),
-        "cluster": _cluster(draft),
-        **hosts(draft, seen),
+        "snapshot": _render_snapshot(draft.source, draft.store, surveyed, notes("snapshot")),
+        "cluster": _render_cluster(draft),
+        **hosts(draft, surveyed),
         "restore": {
             "owner": Commented(draft.owner, notes("owner")),
             **({"startKubelet": True} if draft.start_kubelet else {}),
-            **({"readdress": [_settings(one) for one in draft.readdress]} if draft.readdress else {}),
-            **({"freshHosts": _fresh_hosts(draft, draft.fresh)} if draft.fresh else {}),
+            **({"readdress": [_render_settings(move) for move in draft.readdress]} if draft.readdress else {}),
+            **({"freshHosts": _render_fresh_hosts(draft, draft.fresh)} if draft.fresh else {}),
         },
         "timeouts": {
             "stop": "120s",
@@ -59,7 +63,7 @@ def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, 
     }
     return format_document(
         {
-            "apiVersion": Commented("runbook/v1", [*_head(draft, seen, version, at, again)]),
+            "apiVersion": Commented("runbook/v1", [*_header_comments(draft, surveyed, version, written_at, file_name)]),
             "kind": "EtcdRestore",
             "metadata": {"name": Commented(draft.name, notes("name"))},
             "spec": spec,
@@ -67,7 +71,7 @@ def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, 
     )
 
 
-def _cluster(draft: Draft) -> dict[str, Any]:
+def _render_cluster(draft: Draft) -> dict[str, Any]:
     """The default bump is left out, because a number in a plan never grows."""
     token = Commented("$RUN", behind="the run's id, so that old and new members never mix")
     if draft.bump == Cluster.bump_revision:
@@ -76,10 +80,10 @@ def _cluster(draft: Draft) -> dict[str, Any]:
     return {"token": token, "bumpRevision": Commented(draft.bump, draft.notes("bump")), "markCompacted": True}
 
 
-def hosts(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
+def hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
     """Return the keys of ``spec`` that describe the hosts."""
     return {
-        "nodes": nodes(draft, seen),
+        "nodes": nodes(draft, surveyed),
         "workers": Commented(
             workers(draft),
             draft.notes("workers"),
@@ -87,31 +91,33 @@ def hosts(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
         ),
         "ssh": ssh(draft),
         "etcd": etcd(draft),
-        "controlPlane": control_plane(draft, seen),
+        "controlPlane": control_plane(draft, surveyed),
         "tools": tools(draft),
         "paths": paths(draft),
     }
 
 
-def _fresh_hosts(draft: Draft, how: FreshHosts) -> dict[str, Any]:
+def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]:
     return {
-        "endpoint": Commented(how.endpoint, draft.notes("endpoint")),
-        "oldEndpoint": how.old_endpoint,
-        "oldServers": list(how.old_servers),
-        "removeNodes": Commented(list(how.remove_nodes), behind="the lost control planes; their labels are not copied"),
-        "taint": Commented(how.taint, behind="as the old control planes had it"),
-        "files": Commented(list(how.files), draft.notes("files"), behind="from the bundle"),
+        "endpoint": Commented(fresh_hosts.endpoint, draft.notes("endpoint")),
+        "oldEndpoint": fresh_hosts.old_endpoint,
+        "oldServers": list(fresh_hosts.old_servers),
+        "removeNodes": Commented(
+            list(fresh_hosts.remove_nodes), behind="the lost control planes; their labels are not copied"
+        ),
+        "taint": Commented(fresh_hosts.taint, behind="as the old control planes had it"),
+        "files": Commented(list(fresh_hosts.files), draft.notes("files"), behind="from the bundle"),
     }
 
 
-def nodes(draft: Draft, seen: Sequence[HostFacts]) -> Commented:
+def nodes(draft: Draft, surveyed: Sequence[HostFacts]) -> Commented:
     """Return ``spec.nodes``."""
-    return Commented([_node(draft, node, seen) for node in draft.nodes], draft.notes("nodes"))
+    return Commented([_render_node(draft, node, surveyed) for node in draft.nodes], draft.notes("nodes"))
 
 
 def workers(draft: Draft) -> list[Commented]:
     """Return ``spec.workers``."""
-    return [_worker(draft, worker) for worker in draft.workers]
+    return [_render_worker(draft, worker) for worker in draft.workers]
 
 
 def etcd(draft: Draft) -> Commented:
@@ -120,16 +126,16 @@ def etcd(draft: Draft) -> Commented:
     return Commented({"runsAs": draft.runs_as.etcd, **({"unit": unit} if unit else {})}, draft.notes("etcd"))
 
 
-def control_plane(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
+def control_plane(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
     """Return ``spec.controlPlane``."""
-    hosts = [_node(draft, node, seen) for node in draft.api_hosts]
-    apart = {"hosts": Commented(hosts, draft.notes("api hosts"))} if hosts else {}
-    return {"runsAs": draft.runs_as.control_plane, **apart}
+    hosts = [_render_node(draft, node, surveyed) for node in draft.api_hosts]
+    api_hosts = {"hosts": Commented(hosts, draft.notes("api hosts"))} if hosts else {}
+    return {"runsAs": draft.runs_as.control_plane, **api_hosts}
 
 
 def ssh(draft: Draft) -> dict[str, Any]:
     """Return ``spec.ssh``."""
-    identity = _plain(draft.ssh.identity_file)
+    identity = _render_value(draft.ssh.identity_file)
     return {
         "user": draft.ssh.user,
         "port": draft.ssh.port,
@@ -156,38 +162,45 @@ def tools(draft: Draft) -> Commented:
 
 def paths(draft: Draft) -> dict[str, Any]:
     """Return ``spec.paths``."""
-    return {key: Commented(value, draft.notes(key)) for key, value in _settings(draft.paths).items()}
+    return {key: Commented(value, draft.notes(key)) for key, value in _render_settings(draft.paths).items()}
 
 
-def origin(kind: str, does: str, seen: Sequence[HostFacts], version: str, at: datetime) -> Iterator[str]:
+def origin(kind: str, purpose: str, surveyed: Sequence[HostFacts], version: str, written_at: datetime) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
     yield from editor_comments(kind)
-    yield f"{does}. Written by `runbook init` {version}, {at:%Y-%m-%d %H:%M} UTC, from these hosts:"
-    for s in seen:
-        yield f"- {s.place.ssh.user}@{s.name}: {_said(s)}"
+    yield f"{purpose}. Written by `runbook init` {version}, {written_at:%Y-%m-%d %H:%M} UTC, from these hosts:"
+    for host in surveyed:
+        yield f"- {host.place.ssh.user}@{host.name}: {_describe_host(host)}"
     yield "All values are from these hosts, unless a comment says otherwise. Review them, then:"
 
 
-def _head(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, again: str) -> Iterator[str]:
-    yield from origin(RESTORE, "Restores etcd", seen, version, at)
-    yield from ("", f"  {preview_command(draft, seen, again)}", f"  {run_command(draft, seen, again)}", "")
+def _header_comments(
+    draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at: datetime, file_name: str
+) -> Iterator[str]:
+    yield from origin(RESTORE, "Restores etcd", surveyed, version, written_at)
+    yield from (
+        "",
+        f"  {preview_command(draft, surveyed, file_name)}",
+        f"  {run_command(draft, surveyed, file_name)}",
+        "",
+    )
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 
-def _said(s: HostFacts) -> str:
+def _describe_host(host: HostFacts) -> str:
     """Describe one host in a line."""
-    if s.silent:
-        return f"did not answer: {s.silent}"
-    api = "API server answers" if s.registered.nodes else f"API server does not answer ({s.registered.said})"
-    api += f", Kubernetes {s.setup.api.version if s.setup.api and s.setup.api.version else 'unknown'}"
-    if not s.setup.member:
-        return api if s.api_only else "no control plane"
-    tag = s.setup.member.version or "no tag"
-    said = s.member.said if s.member else "the host stopped answering"
-    how = "could not be asked" if said == NO_TOOL else "does not answer"
-    etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({said})"
-    description = f"{s.setup.name}; {etcd}, {s.setup.member.unit or f'image {tag}'}"
-    return description if s.setup.etcd_only else f"{description}; {api}"
+    if host.silent:
+        return f"did not answer: {host.silent}"
+    api = "API server answers" if host.registered.nodes else f"API server does not answer ({host.registered.said})"
+    api += f", Kubernetes {host.setup.api.version if host.setup.api and host.setup.api.version else 'unknown'}"
+    if not host.setup.member:
+        return api if host.api_only else "no control plane"
+    tag = host.setup.member.version or "no tag"
+    error = host.member.said if host.member else "the host stopped answering"
+    outcome = "could not be asked" if error == NO_TOOL else "does not answer"
+    etcd = f"etcd {etcd_version(host)} answers" if host.statuses else f"etcd {outcome} ({error})"
+    description = f"{host.setup.name}; {etcd}, {host.setup.member.unit or f'image {tag}'}"
+    return description if host.setup.etcd_only else f"{description}; {api}"
 
 
 def reaching(store: StoreLocation | None) -> dict[str, str]:
@@ -196,8 +209,8 @@ def reaching(store: StoreLocation | None) -> dict[str, str]:
     return {key: value for key, value in known.items() if value}
 
 
-def _snapshot(
-    source: Source, store: StoreLocation | None, seen: Sequence[HostFacts], notes: Sequence[str]
+def _render_snapshot(
+    source: Source, store: StoreLocation | None, surveyed: Sequence[HostFacts], notes: Sequence[str]
 ) -> dict[str, Any]:
     above = list(source.hints)
     if not source.url:
@@ -205,7 +218,7 @@ def _snapshot(
             "REPLACE this name: no --snapshot was given. Use file:///path or a path relative to this file (on your "
             "machine), host://NODE/path (on that node's disk), or a store's URL",
             *above,
-            *_describe_backups(seen),
+            *_describe_backups(surveyed),
         ]
     unknown = (
         "from the snapshot's metadata file"
@@ -218,12 +231,12 @@ def _snapshot(
         "sha256": Commented(source.sha256, behind="" if source.sha256 else unknown),
         "allowMissingTrailer": Commented(source.is_database, raw),
         **({"store": reaching(store)} if reaching(store) else {}),
-        **({"newerCopies": _newer_copies(source.newer_copies)} if source.newer_copies else {}),
+        **({"newerCopies": _render_newer_copies(source.newer_copies)} if source.newer_copies else {}),
     }
 
 
-def _describe_backups(seen: Sequence[HostFacts]) -> Iterator[str]:
-    for host in seen:
+def _describe_backups(surveyed: Sequence[HostFacts]) -> Iterator[str]:
+    for host in surveyed:
         if not host.setup.name:
             continue
         for backup in host.backups.backups()[:3]:
@@ -231,42 +244,42 @@ def _describe_backups(seen: Sequence[HostFacts]) -> Iterator[str]:
             yield f"seen: host://{host.label}{backup.path}, {size(backup.size)}, {written:%Y-%m-%d %H:%M} UTC"
 
 
-def _newer_copies(copies: Sequence[NewerCopy]) -> Commented:
+def _render_newer_copies(copies: Sequence[NewerCopy]) -> Commented:
     """No file name and no number of files may make the plan invalid."""
     entries = []
-    for one in copies[:_MOST_COPIES]:
-        place = one_line(one.source)
+    for copy in copies[:_MAX_COPIES]:
+        place = one_line(copy.source)
         if check_line(place):
             place = f"{place[:200]}…{place[-200:]}"
         known = {
             "source": place,
-            "revision": one.revision,
-            "lastWrite": one.last_write,
-            "otherCluster": one.other_cluster,
+            "revision": copy.revision,
+            "lastWrite": copy.last_write,
+            "otherCluster": copy.other_cluster,
         }
         entries.append({key: value for key, value in known.items() if value})
     more = f"; so do {len(copies) - len(entries)} more" if len(copies) > len(entries) else ""
     return Commented(entries, [f"these have writes that this restore loses{more}"])
 
 
-def _node(draft: Draft, node: Node, seen: Sequence[HostFacts]) -> Commented:
-    own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
-    own["apiServer"] = _differing(node.api_server, ApiServer())
-    host = next((host for host in seen if _is_host_of(host, node)), None)
+def _render_node(draft: Draft, node: Node, surveyed: Sequence[HostFacts]) -> Commented:
+    overrides = {"ssh": _differing_settings(node.ssh, draft.ssh), "paths": _differing_settings(node.paths, draft.paths)}
+    overrides["apiServer"] = _differing_settings(node.api_server, ApiServer())
+    host = next((host for host in surveyed if _is_host_of(host, node)), None)
     value = {
         "name": node.name,
         "host": node.host,
         **({"peerURLs": node.peer_urls, "clientURLs": node.client_urls} if node not in draft.api_hosts else {}),
-        **{key: settings for key, settings in own.items() if settings},
+        **{key: settings for key, settings in overrides.items() if settings},
     }
-    return Commented(value, [*draft.notes(f"node {node.name}"), *_flags(host)])
+    return Commented(value, [*draft.notes(f"node {node.name}"), *_describe_api_flags(host)])
 
 
 def _is_host_of(host: HostFacts, node: Node) -> bool:
     return node.name in (host.name, host.setup.name) or (host.api_only and host.place.host == node.host)
 
 
-def _flags(host: HostFacts | None) -> Iterator[str]:
+def _describe_api_flags(host: HostFacts | None) -> Iterator[str]:
     """Yield the API server's flags that matter to a restore."""
     for flag in ("etcd-servers", "encryption-provider-config"):
         value = host.setup.api.flag(flag) if host and host.setup.api else ""
@@ -274,23 +287,25 @@ def _flags(host: HostFacts | None) -> Iterator[str]:
             yield f"kube-apiserver --{flag}={value}"
 
 
-def _worker(draft: Draft, worker: Worker) -> Commented:
-    own = _differing(worker.ssh, draft.ssh)
-    return Commented({"host": worker.host, "ssh": own} if own else worker.host, draft.notes(f"worker {worker.host}"))
+def _render_worker(draft: Draft, worker: Worker) -> Commented:
+    overrides = _differing_settings(worker.ssh, draft.ssh)
+    return Commented(
+        {"host": worker.host, "ssh": overrides} if overrides else worker.host, draft.notes(f"worker {worker.host}")
+    )
 
 
-def _settings(value: Any) -> dict[str, Any]:
+def _render_settings(value: Any) -> dict[str, Any]:
     """Return a settings object with the keys of a plan."""
-    return {key: _plain(setting) for key, setting in values_by_key(value).items()}
+    return {key: _render_value(setting) for key, setting in values_by_key(value).items()}
 
 
-def _plain(value: Any) -> Any:
+def _render_value(value: Any) -> Any:
     if isinstance(value, float):
         return format_duration(value)
     return value if isinstance(value, int) else str(value or "")
 
 
-def _differing(value: Any, usual: Any) -> dict[str, Any]:
+def _differing_settings(value: Any, usual: Any) -> dict[str, Any]:
     """Return the settings that differ from the common ones."""
-    common = _settings(usual)
-    return {key: mine for key, mine in _settings(value).items() if mine != common[key]}
+    common = _render_settings(usual)
+    return {key: setting for key, setting in _render_settings(value).items() if setting != common[key]}

@@ -38,7 +38,7 @@ class Protection:
         """Return the arguments that say the same again."""
         pairs = [("--store", self.store.url), ("--endpoint", self.store.endpoint), ("--region", self.store.region)]
         pairs += [("--key", str(self.key or "")), ("--metrics", str(self.metrics))]
-        pairs += [("--recipient", one) for one in (self.recipients[:-1] if self.key else self.recipients)]
+        pairs += [("--recipient", recipient) for recipient in (self.recipients[:-1] if self.key else self.recipients)]
         return [word for pair in pairs if pair[1] for word in pair]
 
     def create(self) -> None:
@@ -55,8 +55,8 @@ class Protection:
                     flush_to_disk(file.fileno())
                 sync_name(self.key)
         except OSError as error:
-            said = f"cannot create {error.filename or self.key}: {error.strerror}"
-            raise UsageError(said, reference="file-unwritable", true=NO_PLAN, next=_HELP) from error
+            message = f"cannot create {error.filename or self.key}: {error.strerror}"
+            raise UsageError(message, reference="file-unwritable", true=NO_PLAN, next=_HELP) from error
 
     def about_the_key(self) -> str:
         """Return what a person must do about the key."""
@@ -82,24 +82,28 @@ def of(
     """Check the options, and fill in their defaults, ``beside`` the plan. Nothing is written. Raises UsageError."""
     if key or not recipients:
         key = _absolute(key or beside / KEY)
-    collector = next((Path(one) for one in _COLLECTORS if os.access(one, os.W_OK)), beside / "metrics")
-    made = Protection(place(store), key, recipients, _absolute(metrics or collector))
+    collector = next(
+        (Path(directory) for directory in _COLLECTORS if os.access(directory, os.W_OK)), beside / "metrics"
+    )
+    protection = Protection(place(store), key, recipients, _absolute(metrics or collector))
     try:
-        for one in recipients:
-            age_keys.recipient(one)
+        for recipient in recipients:
+            age_keys.recipient(recipient)
         if key is None:
-            return made
+            return protection
         if os.path.lexists(key):
             public = age_keys.public_key_of(key)
-            return replace(made, recipients=(*(one for one in recipients if one != public), public))
+            return replace(
+                protection, recipients=(*(recipient for recipient in recipients if recipient != public), public)
+            )
         if key.name.startswith(("age1", "AGE-SECRET")):
             raise age_keys.NoKey("--key takes a file; give a public key with --recipient")
-        if key.as_uri().startswith(f"{made.store.url}/"):
+        if key.as_uri().startswith(f"{protection.store.url}/"):
             raise age_keys.NoKey(f"the private key {key} would be in every copy of the store: name another with --key")
     except (age_keys.NoKey, OSError) as error:
         raise UsageError(str(error), reference="identity-invalid", true=NO_PLAN, next=_HELP) from error
-    new = pyrage.x25519.Identity.generate()
-    return replace(made, recipients=(*recipients, str(new.to_public())), new_key=str(new))
+    identity = pyrage.x25519.Identity.generate()
+    return replace(protection, recipients=(*recipients, str(identity.to_public())), new_key=str(identity))
 
 
 def _absolute(path: Path) -> Path:

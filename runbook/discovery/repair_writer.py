@@ -27,13 +27,13 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
 
     ``nodes_down`` names a cause for which the repair should not wait for its Nodes.
     """
-    first = {name for repair in repairs if not repair.changes_hosts for name in repair.required_hosts}
-    nodes = sorted(draft.nodes, key=lambda node: node.name not in first)
-    api_hosts = sorted(draft.api_hosts, key=lambda node: node.name not in first)
+    first_hosts = {name for repair in repairs if not repair.changes_hosts for name in repair.required_hosts}
+    nodes = sorted(draft.nodes, key=lambda node: node.name not in first_hosts)
+    api_hosts = sorted(draft.api_hosts, key=lambda node: node.name not in first_hosts)
     draft = replace(draft, nodes=nodes, api_hosts=api_hosts)
     layout = {} if stacked else {"etcd": plan_writer.etcd(draft), "controlPlane": plan_writer.control_plane(draft, ())}
     spec = {
-        "repair": [_entry(repair) for repair in repairs],
+        "repair": [_render_repair(repair) for repair in repairs],
         "nodes": plan_writer.nodes(draft, ()),
         **({"workers": plan_writer.workers(draft)} if draft.readdress else {}),
         "ssh": plan_writer.ssh(draft),
@@ -50,29 +50,31 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     return format_document({"apiVersion": version, "kind": REPAIR, "metadata": {"name": draft.name}, "spec": spec})
 
 
-def _entry(repair: Repair) -> dict[str, Any]:
+def _render_repair(repair: Repair) -> dict[str, Any]:
     values = {key: value for key, value in values_by_key(repair).items() if value}
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
 
 
-def for_undelete(asked: Request, entries: Sequence[Undelete]) -> str:
+def for_undelete(request: Request, entries: Sequence[Undelete]) -> str:
     """Ask the hosts, and return a plan with those that answer. Raises UsageError, Refused and HostLocked."""
-    path, mark, query = asked.snapshot.partition("?")
-    of_plan = "://" not in path and path.endswith((".yaml", ".yml"))
-    if copy := KeptCopy.named_by(asked.snapshot):
+    path, mark, query = request.snapshot.partition("?")
+    is_plan_file = "://" not in path and path.endswith((".yaml", ".yml"))
+    if copy := KeptCopy.named_by(request.snapshot):
         path = str(copy.path)
         mark = ""
         query = ""
-    seen, found = ask_hosts(replace(asked, snapshot="") if of_plan or copy else asked)
-    source = with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if of_plan or copy else found.url
-    draft = plan_from(asked, seen, found).draft
-    answered = [one.place.host for one in seen if not one.silent]
+    hosts, snapshot = ask_hosts(replace(request, snapshot="") if is_plan_file or copy else request)
+    source = (
+        with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if is_plan_file or copy else snapshot.url
+    )
+    draft = plan_from(request, hosts, snapshot).draft
+    answered = [host.place.host for host in hosts if not host.silent]
 
-    def read(nodes: list[Node]) -> list[Node]:
+    def keep_answering(nodes: list[Node]) -> list[Node]:
         return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes
 
-    draft = replace(draft, nodes=read(draft.nodes), api_hosts=read(draft.api_hosts), said={})
+    draft = replace(draft, nodes=keep_answering(draft.nodes), api_hosts=keep_answering(draft.api_hosts), said={})
     written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
-    repairs = [replace(one, source=source if asked.snapshot else "") for one in entries]
+    repairs = [replace(entry, source=source if request.snapshot else "") for entry in entries]
     stacked = not (draft.api_hosts or draft.runs_as.etcd_unit)
     return render(repairs, draft, f"Creates deleted objects again. {written}", stacked=stacked)

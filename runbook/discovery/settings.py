@@ -33,33 +33,39 @@ KUBEADM_CERTS = "kube-system/kubeadm-certs"
 """kubeadm deletes this Secret two hours after ``kubeadm init --upload-certs``."""
 
 
-def owner(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def owner(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Give the restored data to etcd's user, if that is the same on all hosts. Root can use anybody's data."""
-    accounts = [s.setup.member.account for s in seen if s.setup.member]
+    accounts = [host.setup.member.account for host in hosts if host.setup.member]
     wanted = {account.owner if account.is_limited else "keep" for account in accounts}
     if len(wanted) == 1 and wanted != {"keep"} and not formats.check_owner(accounts[0].owner):
         draft.owner = accounts[0].owner
         draft.note("owner", f"etcd runs as this user, as its {'unit' if draft.runs_as.etcd_unit else 'manifest'} says")
         return
-    disk = {s.setup.name: s.data.stats.get(s.setup.paths.data_dir) for s in seen if s.setup.member}
-    owners = listed(dict.fromkeys(f"{d.owner} {d.mode}" for d in disk.values() if d))
+    stats = {host.setup.name: host.data.stats.get(host.setup.paths.data_dir) for host in hosts if host.setup.member}
+    owners = listed(dict.fromkeys(f"{stat.owner} {stat.mode}" for stat in stats.values() if stat))
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")
 
 
-def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Keep the default bump, or increase it if the last known revision requires that."""
-    revisions = [status.revision for s in seen for status in (*s.statuses, *s.roster.everyone)]
-    revisions += [s.registered.revision for s in seen if s.registered.nodes]
-    living = max(revisions, default=None)
-    dead = max((s.data.revision for s in seen if s.data.revision is not None), default=None)
-    last = max((r for r in (living, dead) if r is not None), default=None)
+    revisions = [status.revision for host in hosts for status in (*host.statuses, *host.roster.everyone)]
+    revisions += [host.registered.revision for host in hosts if host.registered.nodes]
+    live_revision = max(revisions, default=None)
+    stored_revision = max((host.data.revision for host in hosts if host.data.revision is not None), default=None)
+    last_revision = max(
+        (revision for revision in (live_revision, stored_revision) if revision is not None), default=None
+    )
     snapshot = draft.source.revision
     reached = snapshot or draft.source.least_revision
-    if last is None or last < (snapshot or 0):
+    if last_revision is None or last_revision < (snapshot or 0):
         clock = beyond(time.time())
         restored = [restore.revision for restore in earlier_restores(draft.name, draft.nodes)]
         highest = max([reached, *restored, *(copy.revision for copy in draft.source.newer_copies)])
-        why = "no etcd reported its revision" if last is None else f"etcd is at revision {last}, behind the snapshot"
+        why = (
+            "no etcd reported its revision"
+            if last_revision is None
+            else f"etcd is at revision {last_revision}, behind the snapshot"
+        )
         if highest < clock:
             draft.bump = round_up_bump(clock - reached)
             below = "any that clients may have seen"
@@ -68,16 +74,16 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
             below = f"the highest known one, {highest}"
         draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
         return
-    if reached + draft.bump <= last + MARGIN:
-        draft.bump = enough(last, reached)
-    seen_as = "the running cluster has" if living is not None else "the data of the stopped members has at least"
+    if reached + draft.bump <= last_revision + MARGIN:
+        draft.bump = enough(last_revision, reached)
+    basis = "the running cluster has" if live_revision is not None else "the data of the stopped members has at least"
     what = f"snapshot {reached} + bump = {reached + draft.bump}" if reached else f"{draft.bump} alone"
-    draft.note("bump", f"{seen_as} revision {last}; {what} is higher")
+    draft.note("bump", f"{basis} revision {last_revision}; {what} is higher")
 
 
-def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def tools(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
-    member_hosts = [host for host in seen if host.setup.member]
+    member_hosts = [host for host in hosts if host.setup.member]
     for tool in ETCD_TOOLS:
         _set_tool_path(draft, tool, member_hosts)
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
@@ -120,34 +126,38 @@ def _comment_on_etcdutl(draft: Draft, host: HostFacts) -> None:
         draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server_version}: {do}", host.setup.name)
 
 
-def etcd_version(s: HostFacts) -> str:
+def etcd_version(host: HostFacts) -> str:
     """Return the version that the member reports, or else the image's tag."""
-    living = next((e.version for e in s.statuses if e.version), "")
-    return living or (s.setup.member.version.partition("-")[0] if s.setup.member else "")
+    reported = next((status.version for status in host.statuses if status.version), "")
+    return reported or (host.setup.member.version.partition("-")[0] if host.setup.member else "")
 
 
-def certificate(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def certificate(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn if etcd refuses its own certificate from a client, and also if it accepts no other."""
-    for s in seen:
-        if s.setup.has_other_pair:
-            text = f"etcd rejects its own certificate from clients ({s.setup.rejection})"
-            draft.warn("etcdCert", f"{text}; this plan uses a client certificate instead", s.setup.name)
-        elif s.setup.rejection:
-            text = f"etcd rejects {s.setup.paths.etcd_cert} from clients ({s.setup.rejection})"
+    for host in hosts:
+        if host.setup.has_other_pair:
+            text = f"etcd rejects its own certificate from clients ({host.setup.rejection})"
+            draft.warn("etcdCert", f"{text}; this plan uses a client certificate instead", host.setup.name)
+        elif host.setup.rejection:
+            text = f"etcd rejects {host.setup.paths.etcd_cert} from clients ({host.setup.rejection})"
             text += ", and no other certificate was found that etcd accepts"
-            draft.warn("etcdCert", f"{text}: set spec.paths.etcdCert and etcdKey", s.setup.name)
+            draft.warn("etcdCert", f"{text}: set spec.paths.etcdCert and etcdKey", host.setup.name)
 
 
-def verify(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Choose objects to verify in the restored cluster. They must be in the snapshot, or the check fails."""
-    modes = [s.setup.api.flag("authorization-mode") for s in seen if s.setup.api]
+    modes = [host.setup.api.flag("authorization-mode") for host in hosts if host.setup.api]
     if any("RBAC" in mode.split(",") for mode in modes):
         draft.rbac = ["clusterrole/cluster-admin"]
     else:
         draft.note("rbac", "no API server with RBAC in --authorization-mode was found")
-    secrets = {name: revision for s in seen for name, revision in s.secrets.items()}
+    secrets = {name: revision for host in hosts for name, revision in host.secrets.items()}
     if not (oldest := oldest_secret(secrets)):
-        why = "no lasting Secret was found" if any(s.roster.members for s in seen) else "no etcd could list the Secrets"
+        why = (
+            "no lasting Secret was found"
+            if any(host.roster.members for host in hosts)
+            else "no etcd could list the Secrets"
+        )
         draft.note("secrets", f"{why}; add one that is in the snapshot, as namespace/name")
         return
     if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:
@@ -160,11 +170,11 @@ def verify(draft: Draft, seen: Sequence[HostFacts]) -> None:
 
 def oldest_secret(revisions: Mapping[str, int]) -> str:
     """Return the lasting Secret with the lowest revision, as ``namespace/name``; "" if there is none."""
-    lasting = (name for name in revisions if name.count("/") == 1 and not _fades(name))
+    lasting = (name for name in revisions if name.count("/") == 1 and not _is_temporary(name))
     return min(lasting, key=lambda name: (revisions[name], name), default="")
 
 
-def _fades(name: str) -> bool:
+def _is_temporary(name: str) -> bool:
     return name == KUBEADM_CERTS or name.partition("/")[2].startswith(FADING)
 
 
@@ -179,20 +189,20 @@ def name_restore(draft: Draft, given: str) -> None:
         draft.warn("name", f"this name selects among the store's clusters, but the hosts' snapshots are named {stored}")
 
 
-def name_backup(draft: Draft, given: str, seen: Sequence[HostFacts], out: Path | None) -> None:
+def name_backup(draft: Draft, given: str, hosts: Sequence[HostFacts], out: Path | None) -> None:
     """Snapshots, units and metrics are named after the plan, so two clusters must not get the same name."""
     if given:
         _rename(draft, given, "from --name")
-    elif out and (former := _former(draft, out)):
+    elif out and (former := _find_former_name(draft, out)):
         _rename(draft, former, "from the plan that this one has replaced")
     else:
         peers = " ".join(sorted(url for node in draft.nodes for url in node.peer_urls))
-        mark = next(iter(fingerprints_of(seen).values()), hashlib.sha256(peers.encode()).hexdigest())
+        fingerprint = next(iter(fingerprints_of(hosts).values()), hashlib.sha256(peers.encode()).hexdigest())
         why = "the ending tells this cluster from others; snapshots, units and metrics are named after it"
-        _rename(draft, cluster_names.distinct(draft.name, mark), why)
+        _rename(draft, cluster_names.distinct(draft.name, fingerprint), why)
 
 
-def _former(draft: Draft, file: Path) -> str:
+def _find_former_name(draft: Draft, file: Path) -> str:
     """Return the name of these members' plan in a file that is overwritten; "" if it has none, or a generated one."""
     with contextlib.suppress(RunbookError, OSError):
         if file.is_file():

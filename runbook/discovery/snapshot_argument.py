@@ -44,120 +44,124 @@ class Named:
     is_bare: bool = field(default=False, compare=False)
     """Whether it was typed without an option. A store then means all of its data, with the shipped log."""
 
-    def on_its_node(self, found: Source, seen: Sequence[HostFacts], again: Callable[[str], str]) -> Source:
+    def on_its_node(self, snapshot: Source, hosts: Sequence[HostFacts], retype: Callable[[str], str]) -> Source:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
 
         If no host answers, the member names are unknown. That is not the argument's fault, so it is not refused.
-        ``again`` returns the same command with another snapshot.
+        ``retype`` returns the same command with another snapshot.
         """
-        if not self.node or all(s.silent for s in seen):
-            return found
+        if not self.node or all(host.silent for host in hosts):
+            return snapshot
         rest = self.url.removeprefix(f"host://{self.node}") or self.path
-        there = next((s for s in seen if self.node in (s.name, s.setup.name, s.place.host)), None)
-        there = there or next((s for s in seen if s.is_called(self.node)), None)
-        if there is None:
-            names = ", ".join(s.setup.name or s.name for s in seen if not s.silent)
-            silent = ", ".join(s.name for s in seen if s.silent)
-            urls = [(s, f"host://{s.setup.name or s.name}{rest}") for s in seen if not s.silent]
+        holder = next((host for host in hosts if self.node in (host.name, host.setup.name, host.place.host)), None)
+        holder = holder or next((host for host in hosts if host.is_called(self.node)), None)
+        if holder is None:
+            names = ", ".join(host.setup.name or host.name for host in hosts if not host.silent)
+            silent = ", ".join(host.name for host in hosts if host.silent)
+            urls = [(host, f"host://{host.setup.name or host.name}{rest}") for host in hosts if not host.silent]
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} is not one of the hosts ({names})"
                 f"{f'; these did not answer, so their names are unknown: {silent}' if silent else ''}",
                 reference="snapshot-node-unknown",
                 true="no host is changed, and no plan was written",
                 means="after host://, write the member's name, or the host as given with --host",
-                next=tuple(NextStep(again(url), f"if it is on {s.setup.name or s.name}") for s, url in urls),
+                next=tuple(NextStep(retype(url), f"if it is on {host.setup.name or host.name}") for host, url in urls),
             )
-        if there.api_only:
+        if holder.api_only:
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} has no etcd member",
                 reference="snapshot-node-unknown",
                 true="no host is changed, and no plan was written",
                 means="a plan can take its snapshot from a member's host, but not from an API server's",
-                next=(NextStep(again("FILE"), "after you have copied the snapshot to this machine"),),
+                next=(NextStep(retype("FILE"), "after you have copied the snapshot to this machine"),),
             )
-        name = there.setup.name or self.node
-        if url := self._through_store(there, f"host://{name}{rest}"):
-            return stored_snapshot.looked_up(url, seen, with_log=self.is_bare)
-        self._lies_there(there, name, seen, again)
-        self._is_one(there, name, again)
+        name = holder.setup.name or self.node
+        if url := self._store_url(holder, f"host://{name}{rest}"):
+            return stored_snapshot.looked_up(url, hosts, with_log=self.is_bare)
+        self._require_file(holder, name, hosts, retype)
+        self._require_snapshot(holder, name, retype)
         # `etcdutl snapshot status` does not compare the checksum, and hashing a large file would take too long here
         damage = f"the checksum of {self.path} on {name} is not verified yet: run `runbook preview --check`"
-        if there.named_file.revision is None:
+        if holder.named_file.revision is None:
             damage += "; the revision is unknown, because reading it needs etcdutl on the host"
-        return Source(f"host://{name}{self.path}", revision=there.named_file.revision, damage=damage, unread=True)
+        return Source(f"host://{name}{self.path}", revision=holder.named_file.revision, damage=damage, unread=True)
 
-    def _through_store(self, there: HostFacts, url: str) -> str:
+    def _store_url(self, holder: HostFacts, url: str) -> str:
         """Return the URL for a directory or a packed file, whatever its name; "" for a plain file."""
         if self.url:
             return f"{url.rstrip('/')}?{LATEST}" if url.endswith("/") else url
-        stat = there.named_file.stats.get(self.path)
+        stat = holder.named_file.stats.get(self.path)
         if stat and stat.kind == "directory" and not check_snapshot_url(f"{url}/"):
             return f"{url}?{LATEST}"
         place, _, name = url.rpartition("/")
-        odd = there.named_file.other_kind
-        return store_file_url(place, name) if odd and odd.packed in READABLE else ""
+        other_kind = holder.named_file.other_kind
+        return store_file_url(place, name) if other_kind and other_kind.packed in READABLE else ""
 
-    def _lies_there(self, there: HostFacts, name: str, seen: Sequence[HostFacts], again: Callable[[str], str]) -> None:
+    def _require_file(
+        self, holder: HostFacts, name: str, hosts: Sequence[HostFacts], retype: Callable[[str], str]
+    ) -> None:
         """Raises UsageError if the host reports that the file does not exist; a missing answer is ignored."""
-        stat = there.named_file.stats.get(self.path)
-        if self.path not in there.named_file.stats or (stat and stat.kind == "regular file"):
+        stat = holder.named_file.stats.get(self.path)
+        if self.path not in holder.named_file.stats or (stat and stat.kind == "regular file"):
             return
-        others = newest_backups(seen)
+        others = newest_backups(hosts)
         candidates = (
             f"possible snapshots on the hosts: {', '.join(others)}"
             if others
             else "no other possible snapshot was found"
         )
         folder = self.path if stat and stat.kind == "directory" else os.path.dirname(self.path)
-        look = NextStep(ssh_command(there.place, "ls", "-l", folder), "lists the files")
+        list_files = NextStep(ssh_command(holder.place, "ls", "-l", folder), "lists the files")
         raise UsageError(
-            f"--snapshot host://{self.node}{self.path}: {_instead(stat, name, there.place.host)}",
+            f"--snapshot host://{self.node}{self.path}: {_describe_non_file(stat, name, holder.place.host)}",
             reference="snapshot-not-found",
             true="no host is changed, and no plan was written",
-            means="; ".join(("there is no snapshot at that path", candidates, *missed_backups(seen))),
-            next=(look, *(NextStep(again(url), "if this is the right one") for url in others)),
+            means="; ".join(("there is no snapshot at that path", candidates, *missed_backups(hosts))),
+            next=(list_files, *(NextStep(retype(url), "if this is the right one") for url in others)),
         )
 
-    def _is_one(self, there: HostFacts, name: str, again: Callable[[str], str]) -> None:
+    def _require_snapshot(self, holder: HostFacts, name: str, retype: Callable[[str], str]) -> None:
         """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
-        odd = there.named_file.other_kind
-        if odd is None:
+        other_kind = holder.named_file.other_kind
+        if other_kind is None:
             return
-        next_ = [
-            NextStep(ssh_command(there.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
+        steps = [
+            NextStep(ssh_command(holder.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
         ]
-        if odd.packed:
-            command, unpacked = unpacking(self.path, odd.packed)
+        if other_kind.packed:
+            command, unpacked = unpacking(self.path, other_kind.packed)
             url = f"host://{name}{unpacked}" if unpacked else f"host://{name}{os.path.dirname(self.path)}/FILE"
-            then = NextStep(again(url), "" if unpacked else "replace FILE with the name of the unpacked file")
-            next_ = [NextStep(ssh_command(there.place, *command)), then] if command else [then]
+            retry_step = NextStep(retype(url), "" if unpacked else "replace FILE with the name of the unpacked file")
+            steps = [NextStep(ssh_command(holder.place, *command)), retry_step] if command else [retry_step]
         raise Refused(
-            f"--snapshot host://{self.node}{self.path}: {odd.found}. {odd.do}",
+            f"--snapshot host://{self.node}{self.path}: {other_kind.found}. {other_kind.do}",
             reference="snapshot-invalid",
             true="no host is changed, and no plan was written",
-            means="the backup may be good, but must be unpacked first" if odd.packed else "the file is not a snapshot",
-            next=tuple(next_),
+            means="the backup may be good, but must be unpacked first"
+            if other_kind.packed
+            else "the file is not a snapshot",
+            next=tuple(steps),
         )
 
 
-def settled(found: Source, seen: Sequence[HostFacts], *, for_triage: bool) -> Source:
+def settled(snapshot: Source, hosts: Sequence[HostFacts], *, for_triage: bool) -> Source:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
-    if found.shared:  # the store was asked before the hosts had answered
-        with_log = bool(found.store and found.store.option == "latest")
-        found = stored_snapshot.looked_up(found.url, seen, with_log=with_log)
-    if for_triage and found.absent:
-        return Source(damage=found.damage, store=found.store)
-    is_local = found.url.startswith("file://")
-    if found.absent and found.url.startswith(("file://", "host://")) and found.url.endswith(PACKED_SUFFIXES):
-        raise Refused(found.damage, reference="snapshot-not-found")
-    if not (found.unread and is_store_reference(found.url)) or (for_triage and not is_local):
-        return found
+    if snapshot.shared:  # the store was asked before the hosts had answered
+        with_log = bool(snapshot.store and snapshot.store.option == "latest")
+        snapshot = stored_snapshot.looked_up(snapshot.url, hosts, with_log=with_log)
+    if for_triage and snapshot.absent:
+        return Source(damage=snapshot.damage, store=snapshot.store)
+    is_local = snapshot.url.startswith("file://")
+    if snapshot.absent and snapshot.url.startswith(("file://", "host://")) and snapshot.url.endswith(PACKED_SUFFIXES):
+        raise Refused(snapshot.damage, reference="snapshot-not-found")
+    if not (snapshot.unread and is_store_reference(snapshot.url)) or (for_triage and not is_local):
+        return snapshot
     try:
-        return stored_snapshot.read(found, seen)
+        return stored_snapshot.read(snapshot, hosts)
     except Refused as error:
         if not for_triage:
             raise
-        return replace(unusable(error), store=found.store and replace(found.store, newest=None))
+        return replace(unusable(error), store=snapshot.store and replace(snapshot.store, newest=None))
 
 
 def unusable(error: RunbookError) -> Source:
@@ -165,7 +169,7 @@ def unusable(error: RunbookError) -> Source:
     return Source(damage=f"--snapshot is not used: {error.message.removeprefix('--snapshot ')}")
 
 
-def _instead(stat: Stat | None, name: str, host: str) -> str:
+def _describe_non_file(stat: Stat | None, name: str, host: str) -> str:
     """Describe what a host has in place of the snapshot."""
     if stat is None:
         return f"{name} ({host}) has no such file"
@@ -174,34 +178,36 @@ def _instead(stat: Stat | None, name: str, host: str) -> str:
     return f"on {name}, this is not a file but a {stat.kind}"
 
 
-def named(word: str, again: Callable[[str], str], *, for_triage: bool = False) -> Named:
+def named(word: str, retype: Callable[[str], str], *, for_triage: bool = False) -> Named:
     """Parse ``--snapshot``. Raises UsageError for a value that no plan can hold, or a missing file.
 
-    ``again`` returns the same command with another snapshot.
+    ``retype`` returns the same command with another snapshot.
     """
-    return replace(_parsed(word, again, for_triage), is_bare="?" not in word) if word else Named()
+    return replace(_parse(word, retype, for_triage), is_bare="?" not in word) if word else Named()
 
 
-def _parsed(word: str, again: Callable[[str], str], for_triage: bool) -> Named:
-    retry_step = NextStep(again("FILE"), "replace FILE with the right path or URL")
+def _parse(word: str, retype: Callable[[str], str], for_triage: bool) -> Named:
+    retry_step = NextStep(retype("FILE"), "replace FILE with the right path or URL")
     if for_triage and (word.startswith("member://") or "until=" in word.partition("?")[2]):
-        raise _usage(word, "has member:// or until=, which triage chooses itself", "name only a snapshot", retry_step)
+        raise _usage_error(
+            word, "has member:// or until=, which triage chooses itself", "name only a snapshot", retry_step
+        )
     word = _normalize(word, for_triage)
     is_data_directory = word.startswith("file://") and word.endswith("/")
     if is_store_reference(word) or word.startswith("member://") or is_data_directory:
         if fault := check_snapshot_url(word):
-            raise _usage(word, fault, "that URL is not allowed in a plan", retry_step)
+            raise _usage_error(word, fault, "that URL is not allowed in a plan", retry_step)
         on_host = re.match(r"host://([^/]+)", word)
         return Named(node=on_host[1] if on_host else "", url=word)
     if on_host := re.fullmatch(r"host://([^/]+)(/.*)", word):
         if fault := check_snapshot_url(word):
-            raise _usage(word, fault, "that name is not allowed in a plan", retry_step)
+            raise _usage_error(word, fault, "that name is not allowed in a plan", retry_step)
         return Named(path=on_host[2], node=on_host[1])
     path = unquote(word.removeprefix("file://")) if word.startswith("file://") else word
     if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", path):
         fault = check_snapshot_url(word) or "is not a local file"
         means = "runbook reads snapshots on this machine, on a node's disk, and in stores"
-        raise _usage(word, fault, means, retry_step)
+        raise _usage_error(word, fault, means, retry_step)
     return _parse_local_path(word, os.path.abspath(os.path.expanduser(path)), for_triage)
 
 
@@ -224,12 +230,12 @@ def _parse_local_path(word: str, path: str, for_triage: bool) -> Named:
         return Named(url=f"{Path(path).as_uri()}?{LATEST}")
     if os.path.isdir(path):
         means = "name a snapshot, or the directory that has it"
-        raise _usage(word, "is a directory without backups", means, listing(path))
+        raise _usage_error(word, "is a directory without backups", means, listing(path))
     if not os.path.isfile(path):
         means = "there is no such file on this machine; no host was searched for it"
-        raise _usage(word, "does not exist", means, listing(os.path.dirname(path)))
+        raise _usage_error(word, "does not exist", means, listing(os.path.dirname(path)))
     if fault := check_snapshot_url(f"file://{quote(path)}"):
-        raise _usage(word, fault, "that name is not allowed in a plan", listing(os.path.dirname(path)))
+        raise _usage_error(word, fault, "that name is not allowed in a plan", listing(os.path.dirname(path)))
     return Named(path)
 
 
@@ -240,7 +246,7 @@ def listing(folder: str) -> str:
     return NextStep(f"ls -l {shlex.quote(folder)}", "lists the files")
 
 
-def _usage(word: str, fault: str, means: str, next_: str) -> UsageError:
+def _usage_error(word: str, fault: str, means: str, step: str) -> UsageError:
     how = "use a file on this machine, host://NODE/path, or a store's URL"
     true = "no host was contacted, and no file was written"
     return UsageError(
@@ -248,7 +254,7 @@ def _usage(word: str, fault: str, means: str, next_: str) -> UsageError:
         reference="snapshot-argument-invalid",
         true=true,
         means=means,
-        next=(next_,),
+        next=(step,),
     )
 
 

@@ -33,16 +33,16 @@ from runbook.survey.facts import HostFacts, etcd_prefix
 
 _Nodes = tuple[KubeNode, ...]
 _Read = Callable[[], _Nodes]
-_TROUBLE = (SourceError, *UNAVAILABLE)
+_READ_ERRORS = (SourceError, *UNAVAILABLE)
 
 
 @dataclass
 class NodeReader:
     """Reads each place once, however many plans one command writes."""
 
-    _begun: dict[str, Future[_Nodes]] = field(default_factory=dict)
+    _readings: dict[str, Future[_Nodes]] = field(default_factory=dict)
 
-    def read(self, seen: Sequence[HostFacts], url: str) -> StoredNodes:
+    def read(self, hosts: Sequence[HostFacts], url: str) -> StoredNodes:
         """Return the Nodes of the snapshot if it is a local file, and the newest other Nodes if no API server has them.
 
         The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
@@ -51,13 +51,13 @@ class NodeReader:
         deadline = time.monotonic() + WAITS.stored_nodes
 
         def take(place: str, read: _Read) -> _Nodes:
-            if place not in self._begun:
-                self._begun[place] = beside(read)
+            if place not in self._readings:
+                self._readings[place] = beside(read)
             try:
-                nodes = self._begun[place].result(max(0.0, deadline - time.monotonic()))
+                nodes = self._readings[place].result(max(0.0, deadline - time.monotonic()))
             except TimeoutError:
                 result.failures.append(f"{place}: not read within {duration(WAITS.stored_nodes)}")
-            except _TROUBLE as error:
+            except _READ_ERRORS as error:
                 result.failures.append(f"{place}: {error.message if isinstance(error, RunbookError) else error}")
             else:
                 if nodes:
@@ -65,69 +65,70 @@ class NodeReader:
                 return nodes
             return ()
 
-        local, remote = _source(seen, url)
+        local, remote = _source(hosts, url)
         for place, read in local:
             take(place, read)
-        if not any(_of_a_cluster(s.registered.nodes) for s in seen):
-            for place, read in (*_members(seen), *remote):
-                if time.monotonic() >= deadline or _of_a_cluster(take(place, read)):
+        if not any(_has_control_plane(host.registered.nodes) for host in hosts):
+            for place, read in (*_list_member_databases(hosts), *remote):
+                if time.monotonic() >= deadline or _has_control_plane(take(place, read)):
                     break
         return result
 
 
-def _of_a_cluster(nodes: _Nodes) -> bool:
+def _has_control_plane(nodes: _Nodes) -> bool:
     """Kubeadm labels the control planes. Kubelets that register with a wiped member's empty cluster do not."""
     return any(node.control_plane for node in nodes)
 
 
-def _members(seen: Sequence[HostFacts]) -> Iterator[tuple[str, _Read]]:
+def _list_member_databases(hosts: Sequence[HostFacts]) -> Iterator[tuple[str, _Read]]:
     """Yield the members' databases, the newest first."""
-    for s in sorted(seen, key=_newest_revision, reverse=True):
-        path = f"{s.setup.paths.data_dir}/member/snap/db"
-        stat = s.data.stats.get(path)
+    for host in sorted(hosts, key=_newest_revision, reverse=True):
+        path = f"{host.setup.paths.data_dir}/member/snap/db"
+        stat = host.data.stats.get(path)
         if stat and stat.kind == "regular file":
-            yield f"the data of {s.setup.name}", partial(_on_host, s, etcd_prefix(seen), path)
+            yield f"the data of {host.setup.name}", partial(_on_host, host, etcd_prefix(hosts), path)
 
 
 def _newest_revision(host: HostFacts) -> int:
     return max([host.data.revision or 0, *(status.revision for status in host.statuses)])
 
 
-def _source(seen: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
+def _source(hosts: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
     """Return the file behind a plan's URL: as a list of local files, or as a list of files elsewhere."""
-    prefix = etcd_prefix(seen)
+    prefix = etcd_prefix(hosts)
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
     if source and source.recovery and source.recovery.directory:
         path = Path(source.recovery.directory, "member/snap/db")
-        return [(str(path), partial(_local, path, prefix))], []
+        return [(str(path), partial(_read_local, path, prefix))], []
     if source and source.recovery and (directory := source.recovery.member_dir):
-        hosts = [s for s in seen if s.setup.name and source.recovery.member in (s.setup.name, FRESHEST)]
+        holders = [host for host in hosts if host.setup.name and source.recovery.member in (host.setup.name, FRESHEST)]
         return [], [
-            (f"{directory} on {s.setup.name}", partial(_on_host, s, prefix, f"{directory}/snap/db")) for s in hosts
+            (f"{directory} on {host.setup.name}", partial(_on_host, host, prefix, f"{directory}/snap/db"))
+            for host in holders
         ]
     if source and source.recovery:
         source = source.base
     if source is None:
         return [], []
     if source.store or held_copy.named(source.source):
-        return [], [(source.source, partial(_in_store, source.source, prefix))]
+        return [], [(source.source, partial(_read_in_store, source.source, prefix))]
     if source.node:
-        hosts = [s for s in seen if s.setup.name == source.node]
-        return [], [(source.source, partial(_on_host, s, prefix, str(source.path))) for s in hosts]
-    return [(str(source.path), partial(_local, source.path, prefix))], []
+        holders = [host for host in hosts if host.setup.name == source.node]
+        return [], [(source.source, partial(_on_host, host, prefix, str(source.path))) for host in holders]
+    return [(str(source.path), partial(_read_local, source.path, prefix))], []
 
 
-def _local(path: Path, prefix: str) -> _Nodes:
+def _read_local(path: Path, prefix: str) -> _Nodes:
     with path.open("rb") as file:
         return nodes_in(file, prefix)
 
 
-def _on_host(s: HostFacts, prefix: str, path: str) -> _Nodes:
-    with scratch.room(0) as file, contextlib.closing(HostDisk(target(s))) as disk:
+def _on_host(host: HostFacts, prefix: str, path: str) -> _Nodes:
+    with scratch.room(0) as file, contextlib.closing(HostDisk(target(host))) as disk:
         disk.download_keys(path, f"{prefix}/minions/", file)
         return nodes_in(file, prefix)
 
 
-def _in_store(url: str, prefix: str) -> _Nodes:
+def _read_in_store(url: str, prefix: str) -> _Nodes:
     with downloaded(url) as file:
         return nodes_in(file, prefix)

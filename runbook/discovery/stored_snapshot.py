@@ -37,9 +37,9 @@ STORE_TIMEOUT = 20.0
 
 
 @contextlib.contextmanager
-def store_at(url: str, seen: Sequence[HostFacts]) -> Iterator[Store]:
+def store_at(url: str, hosts: Sequence[HostFacts]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
-    nodes = tuple(replace(s.node, name=s.label, paths=s.setup.paths) for s in seen if not s.silent)
+    nodes = tuple(replace(host.node, name=host.label, paths=host.setup.paths) for host in hosts if not host.silent)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
     with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext(), store.one_listing():
@@ -52,30 +52,30 @@ def reference_of(url: str) -> SnapshotReference:
     return parse_reference(url) if is_store_reference(url) else SnapshotReference(place, name)
 
 
-def looked_up(url: str, seen: Sequence[HostFacts] = (), *, with_log: bool = False) -> Source:
+def looked_up(url: str, hosts: Sequence[HostFacts] = (), *, with_log: bool = False) -> Source:
     """Read the store's list and sidecars, but no snapshot. ``with_log``: a store's URL includes any shipped log."""
-    found = _looked_up(url, seen, with_log)
+    snapshot = _look_up(url, hosts, with_log)
     option = "latest" if with_log else url.partition("?")[2]
-    return replace(found, store=found.store and replace(found.store, option=option))
+    return replace(snapshot, store=snapshot.store and replace(snapshot.store, option=option))
 
 
-def _looked_up(url: str, seen: Sequence[HostFacts], with_log: bool) -> Source:
-    how = parse_recovery(url)
-    if how and not how.from_store:
+def _look_up(url: str, hosts: Sequence[HostFacts], with_log: bool) -> Source:
+    recovery = parse_recovery(url)
+    if recovery and not recovery.from_store:
         return Source(url)
-    if how and how.until:  # only the name matters: the run finds the base
-        latest = looked_up(f"{url.partition('?')[0]}?latest", seen)
+    if recovery and recovery.until:  # only the name matters: the run finds the base
+        latest = looked_up(f"{url.partition('?')[0]}?latest", hosts)
         return Source(url, cluster=latest.cluster, shared=latest.shared)
     reference = parse_reference(snapshot_part(url))
 
-    def look() -> Source:
-        with store_at(reference.store_url, seen) as store:
+    def ask_store() -> Source:
+        with store_at(reference.store_url, hosts) as store:
             if reference.name:
-                return _of_file(url, store, reference)
-            return _of_hosts(url, store, reference, seen, with_log)
+                return _look_up_file(url, store, reference)
+            return _look_up_for_hosts(url, store, reference, hosts, with_log)
 
     try:
-        return beside(look).result(STORE_TIMEOUT)
+        return beside(ask_store).result(STORE_TIMEOUT)
     except (StoreTrouble, TimeoutError) as error:
         why = str(error) or f"no answer within {STORE_TIMEOUT:g} s"
         is_gone = isinstance(error, NoneFits) or getattr(error, "reason", "") == NO_DIRECTORY
@@ -85,46 +85,49 @@ def _looked_up(url: str, seen: Sequence[HostFacts], with_log: bool) -> Source:
         return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
-def _of_hosts(
-    url: str, store: Store, reference: SnapshotReference, seen: Sequence[HostFacts], with_log: bool
+def _look_up_for_hosts(
+    url: str, store: Store, reference: SnapshotReference, hosts: Sequence[HostFacts], with_log: bool
 ) -> Source:
     """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
-    listed = catalogue.read_newest(store, datetime.now(UTC), reference.moment)
-    name = cluster_names.of_hosts(listed.items, fingerprints_of(seen))
-    own = cluster_names.of_cluster(listed.items, name)
-    if own is not None:
-        return replace(_of_store(url, store, reference, replace(listed, items=tuple(own)), with_log), cluster=name)
-    found = _of_store(url, store, reference, listed, with_log)
-    unclear = f"{store.url} has {cluster_names.several(listed.items)}; {cluster_names.CHOOSE}"
-    return replace(found, shared=True, damage=found.damage or unclear)
+    listing = catalogue.read_newest(store, datetime.now(UTC), reference.moment)
+    name = cluster_names.of_hosts(listing.items, fingerprints_of(hosts))
+    cluster_items = cluster_names.of_cluster(listing.items, name)
+    if cluster_items is not None:
+        return replace(
+            _look_up_in_store(url, store, reference, replace(listing, items=tuple(cluster_items)), with_log),
+            cluster=name,
+        )
+    snapshot = _look_up_in_store(url, store, reference, listing, with_log)
+    unclear = f"{store.url} has {cluster_names.several(listing.items)}; {cluster_names.CHOOSE}"
+    return replace(snapshot, shared=True, damage=snapshot.damage or unclear)
 
 
-def _of_store(
-    url: str, store: Store, reference: SnapshotReference, listed: catalogue.Catalogue, with_log: bool
+def _look_up_in_store(
+    url: str, store: Store, reference: SnapshotReference, listing: catalogue.Catalogue, with_log: bool
 ) -> Source:
-    if not listed.newest() and only_others_count(shelf := Shelf.of(store), listed):
+    if not listing.newest() and only_others_count(shelf := Shelf.of(store), listing):
         return _describe_foreign_backups(url, store, shelf)
-    good = [item.sidecar for item in listed.items if item.good and item.sidecar]
-    times = [one.taken for one in good]
-    times += [entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:]]
-    state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
-    if with_log and any(one.name in listed.logs for one in good):
+    sidecars = [item.sidecar for item in listing.items if item.good and item.sidecar]
+    times = [sidecar.taken for sidecar in sidecars]
+    times += [entry.at for sidecar in sidecars for entry in listing.logs.get(sidecar.name, ())[-1:]]
+    state = StoreState(store.url, max(times, default=None), failed=_describe_failed_backup(listing))
+    if with_log and any(sidecar.name in listing.logs for sidecar in sidecars):
         url = f"{reference.store_url}?latest"
     try:
-        if good and parse_recovery(url):
-            last = max(good, key=lambda one: one.taken)
-            found = Source(url, damage=_strange_owner(store, last.name), recipients=last.stored.recipients)
-            found = replace(found, least_revision=last.revision)
+        if sidecars and parse_recovery(url):
+            last = max(sidecars, key=lambda sidecar: sidecar.taken)
+            snapshot = Source(url, damage=_describe_strange_owner(store, last.name), recipients=last.stored.recipients)
+            snapshot = replace(snapshot, least_revision=last.revision)
         else:
-            found = replace(
-                _of_file(url, store, reference, listed),
-                unread=not reference.name and any(map(names.may_be_backup, listed.foreign)),
+            snapshot = replace(
+                _look_up_file(url, store, reference, listing),
+                unread=not reference.name and any(map(names.may_be_backup, listing.foreign)),
             )
     except StoreTrouble as error:
-        found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
+        snapshot = Source(url, damage=f"{url} was not checked: {error}", absent=not sidecars)
         if isinstance(error, NoneFits) and reference.moment and Shelf.of(store).backups:
-            found = Source(url, unread=True)
-    return replace(_with_missing_disks(found, store) if good else found, store=state)
+            snapshot = Source(url, unread=True)
+    return replace(_with_missing_disks(snapshot, store) if sidecars else snapshot, store=state)
 
 
 def _describe_foreign_backups(url: str, store: Store, shelf: Shelf) -> Source:
@@ -139,26 +142,28 @@ def _with_missing_disks(source: Source, store: Store) -> Source:
     return replace(source, damage="; ".join(filter(None, (source.damage, *store.missing_disks()))))
 
 
-def _strange_owner(store: Store, name: str) -> str:
-    return "; ".join(one.saw for one in in_store.strange_owner(store, name))
+def _describe_strange_owner(store: Store, name: str) -> str:
+    return "; ".join(warning.saw for warning in in_store.strange_owner(store, name))
 
 
-def _failed(listed: catalogue.Catalogue) -> str:
+def _describe_failed_backup(listing: catalogue.Catalogue) -> str:
     """Name the newest snapshot if it is unusable. One that lacks only its sidecar may be on its way."""
-    dated = [item for item in listed.items if not item.misdated]
+    dated = [item for item in listing.items if not item.misdated]
     last = max(dated, key=lambda item: item.sidecar.taken if item.sidecar else item.entry.at, default=None)
     if last and not last.entry.size:
         return f"{last.name} (the file is empty)"
     return f"{last.name} ({last.why})" if last and last.sidecar and last.why else ""
 
 
-def _of_file(url: str, store: Store, reference: SnapshotReference, listed: catalogue.Catalogue | None = None) -> Source:
-    found = find(store, reference, datetime.now(UTC), own_only=bool(listed and listed.items), listed=listed)
-    if found.sidecar is None:
+def _look_up_file(
+    url: str, store: Store, reference: SnapshotReference, listing: catalogue.Catalogue | None = None
+) -> Source:
+    selection = find(store, reference, datetime.now(UTC), own_only=bool(listing and listing.items), listed=listing)
+    if selection.sidecar is None:
         unknown = f"{url} has no metadata file (.json), so its revision is unknown until it is downloaded"
         return Source(url, damage=unknown, unread=True)
-    source = of_sidecar(url, found.sidecar, is_latest=not reference.name)
-    return source if reference.name else replace(source, damage=_strange_owner(store, found.name))
+    source = of_sidecar(url, selection.sidecar, is_latest=not reference.name)
+    return source if reference.name else replace(source, damage=_describe_strange_owner(store, selection.name))
 
 
 def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source:
@@ -177,41 +182,52 @@ def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source
     )
 
 
-def read(source: Source, seen: Sequence[HostFacts]) -> Source:
+def read(source: Source, hosts: Sequence[HostFacts]) -> Source:
     """Read the backup that an ``unread`` source means now. Raises Refused if it is unusable."""
     reference = reference_of(source.url)
     members = [
-        replace(s.node, peer_urls=s.setup.peer_urls, client_urls=s.setup.client_urls) for s in seen if s.setup.member
+        replace(host.node, peer_urls=host.setup.peer_urls, client_urls=host.setup.client_urls)
+        for host in hosts
+        if host.setup.member
     ]
     try:
-        with store_at(reference.store_url, seen) as store:
-            found = find(store, reference, datetime.now(UTC), source.cluster, wanted=Wanted(members))
-            if not found.entry:
+        with store_at(reference.store_url, hosts) as store:
+            selection = find(store, reference, datetime.now(UTC), source.cluster, wanted=Wanted(members))
+            if not selection.entry:
                 return source
-            backup = Backup(store, found.entry)
+            backup = Backup(store, selection.entry)
             opened = open_snapshot(backup, Use.READ, download=Download(may_be_anything=True))
     except NoneFits as error:
         raise Refused(str(error), reference="snapshot-invalid") from error
     except (StoreTrouble, OSError) as error:
         return replace(source, damage=f"{source.url} was not checked: {error}")
     held_copy.also_known_as(backup.place, source.url)
-    doubts = [one.saw for one in found.chosen.warnings()] if found.chosen else []
-    made = replace(source_of(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)
+    doubts = [warning.saw for warning in selection.chosen.warnings()] if selection.chosen else []
+    snapshot = replace(source_of(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)
     if reference.name:
-        return made
-    skipped = found.chosen.reading.skipped(found.chosen.ranking) if found.chosen else ()
-    failed = next((f"{one.backup.entry.name} ({one.copy.unusable})" for one in skipped if not one.unrelated), "")
+        return snapshot
+    skipped = selection.chosen.reading.skipped(selection.chosen.ranking) if selection.chosen else ()
+    failed = next(
+        (
+            f"{candidate.backup.entry.name} ({candidate.copy.unusable})"
+            for candidate in skipped
+            if not candidate.unrelated
+        ),
+        "",
+    )
     state = source.store
     if state and reference.latest:
-        state = replace(state, newest=found.taken, failed=failed)
-    return replace(made, sha256="", hints=(f"currently this is {found.name}",), store=state, unread=True)
+        state = replace(state, newest=selection.taken, failed=failed)
+    return replace(snapshot, sha256="", hints=(f"currently this is {selection.name}",), store=state, unread=True)
 
 
 def source_of(opened: Opened, doubts: Sequence[str] = ()) -> Source:
     """Return the source that names exactly this backup."""
     facts = opened.facts
     warnings = [*doubts, *opened.warnings()]
-    members = tuple(Written(m.name, m.peer_urls, m.client_urls) for m in reversed(opened.content.members))
+    members = tuple(
+        Written(member.name, member.peer_urls, member.client_urls) for member in reversed(opened.content.members)
+    )
     hints = ("sha256 is that of the unpacked snapshot",) if opened.unpacked.packing else ()
     return Source(
         opened.url,

@@ -37,7 +37,7 @@ Pair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
 
 
-def _inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
+def _collect_inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
     answers = yield {str(index): command for index, command in enumerate(etcd_tools.inventory(visit.target))}
     return tuple(answers.values())
 
@@ -46,30 +46,34 @@ FOR_A_PLAN = (
     cluster.NODES_OF_EACH,
     data.DATA,
     data.SECRETS,
-    Collector("inventory", "the programs", Cost.CLUSTER, _inventory, cluster.has_member),
+    Collector("inventory", "the programs", Cost.CLUSTER, _collect_inventory, cluster.has_member),
 )
 
 
 def survey(hosts: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
     """Return what each host runs, and whom it knows. The hosts keep their names from the command line."""
-    first = collect(hosts, [Visit(target(HostFacts(one))) for one in places], (setup.SETUP, setup.UNITS))
+    first = collect(hosts, [Visit(target(HostFacts(place))) for place in places], (setup.SETUP, setup.UNITS))
     unread = {gap.host: HostSetup(gap.why) for gap in first.not_checked}
-    seen = added(hosts, [replace(s, setup=unread.get(s.name, s.setup)) for s in first.hosts], MACHINE)
-    of_etcd = (cluster.STATUS, cluster.ROSTER)
-    seen = added(hosts, seen, *of_etcd, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM)
-    return added(hosts, seen, *of_etcd) if any(s.setup.has_other_pair for s in seen) else seen
+    seen = added(hosts, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE)
+    etcd_collectors = (cluster.STATUS, cluster.ROSTER)
+    seen = added(
+        hosts, seen, *etcd_collectors, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM
+    )
+    return added(hosts, seen, *etcd_collectors) if any(host.setup.has_other_pair for host in seen) else seen
 
 
-def added(hosts: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
+def added(connections: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
     """Return the hosts with the facts of further collectors."""
-    visits = [Visit(target(s, len(seen)), s.setup.config) for s in seen if not s.silent]
-    facts = collect(hosts, visits, collectors, known=Facts(tuple(seen)))
-    found = {s.name: s for s in facts.hosts}
+    visits = [Visit(target(host, len(seen)), host.setup.config) for host in seen if not host.silent]
+    facts = collect(connections, visits, collectors, known=Facts(tuple(seen)))
+    by_name = {host.name: host for host in facts.hosts}
     for gap in facts.not_checked:
-        s = found[gap.host]
+        host = by_name[gap.host]
         # Half an answer would read as "no addresses". Triage asks for those again.
-        found[s.name] = replace(s, machine=None) if gap.id == MACHINE.field else replace(s, unseen=(*s.unseen, gap))
-    return tuple(found.values())
+        by_name[host.name] = (
+            replace(host, machine=None) if gap.id == MACHINE.field else replace(host, unseen=(*host.unseen, gap))
+        )
+    return tuple(by_name.values())
 
 
 @dataclass
@@ -80,110 +84,129 @@ class ForPlans:
 
     def added_to(self, seen: Sequence[HostFacts]) -> list[HostFacts]:
         """Return the hosts with those facts."""
-        if new := [s for s in seen if s.name not in self._known]:
-            with contextlib.closing(connect([target(s) for s in new], READ_ONLY_CLAIM)) as hosts:
-                self._known |= {s.name: s for s in added(hosts, new, *FOR_A_PLAN)}
-        return [self._known[s.name] for s in seen]
+        if new := [host for host in seen if host.name not in self._known]:
+            with contextlib.closing(connect([target(host) for host in new], READ_ONLY_CLAIM)) as connections:
+                self._known |= {host.name: host for host in added(connections, new, *FOR_A_PLAN)}
+        return [self._known[host.name] for host in seen]
 
 
-def target(s: HostFacts, count: int = 1) -> Target:
+def target(host: HostFacts, count: int = 1) -> Target:
     """Return the host as a target, with the paths and URLs of its own files; ``count`` hosts in all."""
-    own = s.setup
-    address = next(iter(s.addresses), "")
-    urls = own.client_urls or (f"https://{with_port(loopback_for(address), 2379)}",)
-    services = (ETCD,) if own.etcd_only and own.unit else COMPONENTS
-    node = replace(s.node, paths=own.paths, client_urls=urls, api_server=own.api_server, services=services)
-    tools = Tools(own.tools.get("etcdctl", "etcdctl"), own.tools.get("etcdutl", "etcdutl"))
-    return Target(Plan("init", (node,) * count, tools=tools, runs_as=own.runs_as), RunInputs(run="init"), node)
+    host_setup = host.setup
+    address = next(iter(host.addresses), "")
+    urls = host_setup.client_urls or (f"https://{with_port(loopback_for(address), 2379)}",)
+    services = (ETCD,) if host_setup.etcd_only and host_setup.unit else COMPONENTS
+    node = replace(
+        host.node, paths=host_setup.paths, client_urls=urls, api_server=host_setup.api_server, services=services
+    )
+    tools = Tools(host_setup.tools.get("etcdctl", "etcdctl"), host_setup.tools.get("etcdutl", "etcdutl"))
+    return Target(Plan("init", (node,) * count, tools=tools, runs_as=host_setup.runs_as), RunInputs(run="init"), node)
 
 
-def _control_planes(seen: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
+def _list_control_planes(seen: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
     """A run may have stopped a host that it has locked, so that one is left out."""
-    found = []
-    for s in seen:
-        services = (*([ETCD] if s.setup.member else []), *(API_AND_CONTROLLERS if s.setup.api else ()))
-        if services and not s.setup.holder:
-            found.append((s, replace(target(s).node, services=services, peer_urls=s.setup.peer_urls)))
-    return found
+    control_planes = []
+    for host in seen:
+        services = (*([ETCD] if host.setup.member else []), *(API_AND_CONTROLLERS if host.setup.api else ()))
+        if services and not host.setup.holder:
+            control_planes.append((host, replace(target(host).node, services=services, peer_urls=host.setup.peer_urls)))
+    return control_planes
 
 
-def with_fitness(hosts: Hosts, seen: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
+def with_fitness(connections: Hosts, seen: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
     """Add the facts that show whether the services would start again."""
     visits = [
-        Visit(replace(target(s, len(seen)), host=node), s.setup.config, answered=dict(s.setup.answered))
-        for s, node in _control_planes(seen)
+        Visit(replace(target(host, len(seen)), host=node), host.setup.config, answered=dict(host.setup.answered))
+        for host, node in _list_control_planes(seen)
     ]
-    return collect(hosts, visits, (KUBELET, SERVICES), known=Facts(tuple(seen))).hosts
+    return collect(connections, visits, (KUBELET, SERVICES), known=Facts(tuple(seen))).hosts
 
 
 def lasting_problems(seen: Sequence[HostFacts]) -> list[Problem]:
     """Return what a restore would not cure, by the facts of :func:`with_fitness`."""
-    hosts = (HostFacts(at, s.machine, kubelet=s.kubelet, services=s.services) for s, at in _control_planes(seen))
-    return fitness.lasting_problems(Facts(tuple(hosts)))
+    control_planes = (
+        HostFacts(node, host.machine, kubelet=host.kubelet, services=host.services)
+        for host, node in _list_control_planes(seen)
+    )
+    return fitness.lasting_problems(Facts(tuple(control_planes)))
 
 
 def fingerprints_of(seen: Iterable[HostFacts]) -> dict[str, str]:
     """Return the fingerprints of the CAs that most members' hosts have, as in a sidecar; etcd's comes first."""
-    read = (
-        certificates.fingerprints(target(s).node, s.certificates) for s in seen if s.setup.member and s.certificates
+    by_host = (
+        certificates.fingerprints(target(host).node, host.certificates)
+        for host in seen
+        if host.setup.member and host.certificates
     )
-    counted = Counter(tuple(one.items()) for one in read if one)
-    ordered = sorted(counted, key=lambda one: (counted[one], len(one), one))
+    counted = Counter(tuple(fingerprints.items()) for fingerprints in by_host if fingerprints)
+    ordered = sorted(counted, key=lambda fingerprints: (counted[fingerprints], len(fingerprints), fingerprints))
     return dict(ordered[-1]) if ordered else {}
 
 
 def missed_backups(seen: Iterable[HostFacts]) -> list[str]:
     """Return a warning for each reason why the members' hosts may have more backups than are suggested."""
-    members = (s for s in seen if s.setup.member)
-    return [text for s in members for text in (*s.backups.strangers(s.label), *s.backups.gaps(s.label))]
+    members = (host for host in seen if host.setup.member)
+    return [text for host in members for text in (*host.backups.strangers(host.label), *host.backups.gaps(host.label))]
 
 
 def newest_backups(seen: Iterable[HostFacts]) -> tuple[str, ...]:
     """Return the URLs of the three newest files that the members' hosts have in the usual places."""
-    found = ((one.at, f"host://{s.label}{one.path}") for s in seen if s.setup.member for one in s.backups.backups())
-    return tuple(url for _, url in sorted(found, reverse=True)[:3])
+    backups = (
+        (backup.at, f"host://{host.label}{backup.path}")
+        for host in seen
+        if host.setup.member
+        for backup in host.backups.backups()
+    )
+    return tuple(url for _, url in sorted(backups, reverse=True)[:3])
 
 
-def _client_pair(visit: Visit) -> Collecting[HostSetup]:
+def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
     """Choose by the answers of a running etcd; for a dead one, by its manifest and the certificates."""
-    own = visit.own.setup
+    host_setup = visit.own.setup
     if visit.own.statuses:
         answer = (yield {"request": side_by_side(root_request(visit.target))})["request"]
         if not etcd.DENIED.search(answer.err):
-            return own
-    tried = pairs(own.paths)
-    if own.api:
-        api_pair = (own.api.file("etcd-certfile"), own.api.file("etcd-keyfile"))
+            return host_setup
+    tried = pairs(host_setup.paths)
+    if host_setup.api:
+        api_pair = (host_setup.api.file("etcd-certfile"), host_setup.api.file("etcd-keyfile"))
         if all(api_pair):
             tried = list(dict.fromkeys([*tried, api_pair]))
-    files = [Credential(role=ETCD_CLIENT, path=path, key=key, ca=own.paths.etcd_ca, needed=True) for path, key in tried]
-    got = yield {"tls": handshakes(visit.target, tried), "files": certificates.question(files)}
+    files = [
+        Credential(role=ETCD_CLIENT, path=path, key=key, ca=host_setup.paths.etcd_ca, needed=True)
+        for path, key in tried
+    ]
+    results = yield {"tls": handshakes(visit.target, tried), "files": certificates.question(files)}
     objections = {}
     with contextlib.suppress(untrusted.ParseError):
-        seen = certificates.read(files, got["files"])
-        objections = {pair: _why(pair, own.member, seen) for pair in tried}
-    answers = verdicts(got["tls"])
-    good = next((pair for pair in tried for t in answers if t == Tried("accepted", pair[0], t.why)), None)
-    refused = next((t.why for t in answers if t.verdict in ("refused", "denied")), "")
-    if not (good or refused):
-        good = next((pair for pair, why in objections.items() if not why), None)
-    if good == tried[0]:
-        return own
-    if good:
-        certificate, key = good
-        own = replace(own, paths=replace(own.paths, etcd_cert=certificate, etcd_key=key), has_other_pair=True)
-    return replace(own, rejection=objections.get(tried[0]) or refused)
+        parsed = certificates.read(files, results["files"])
+        objections = {pair: _find_objection(pair, host_setup.member, parsed) for pair in tried}
+    attempts = verdicts(results["tls"])
+    accepted = next(
+        (pair for pair in tried for attempt in attempts if attempt == Tried("accepted", pair[0], attempt.why)), None
+    )
+    refused = next((attempt.why for attempt in attempts if attempt.verdict in ("refused", "denied")), "")
+    if not (accepted or refused):
+        accepted = next((pair for pair, why in objections.items() if not why), None)
+    if accepted == tried[0]:
+        return host_setup
+    if accepted:
+        certificate, key = accepted
+        host_setup = replace(
+            host_setup, paths=replace(host_setup.paths, etcd_cert=certificate, etcd_key=key), has_other_pair=True
+        )
+    return replace(host_setup, rejection=objections.get(tried[0]) or refused)
 
 
 def _has_tls(visit: Visit) -> bool:
     return bool(visit.own.setup.member) and visit.target.node.has_tls
 
 
-def _why(pair: Pair, member: MemberConfig | None, seen: Certificates) -> str:
+def _find_objection(pair: Pair, member: MemberConfig | None, parsed: Certificates) -> str:
     """Return the objection to a pair, judged by the files alone."""
-    file = next(one for one in seen.files if (one.path, one.key) == pair)
-    own = (str(flaw) for flaw in flaws(seen) if flaw.file == file and flaw.cause is not EXPIRES_SOON)
-    return next(own, "") or objection(file, member)
+    file = next(credential for credential in parsed.files if (credential.path, credential.key) == pair)
+    file_flaws = (str(flaw) for flaw in flaws(parsed) if flaw.file == file and flaw.cause is not EXPIRES_SOON)
+    return next(file_flaws, "") or objection(file, member)
 
 
-CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _client_pair, _has_tls)
+CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _choose_client_pair, _has_tls)

@@ -39,10 +39,10 @@ SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server"
 
 
 def judge(
-    seen: Sequence[HostFacts],
+    hosts: Sequence[HostFacts],
     source: Source,
     resolved: Mapping[str, Iterable[str]] | None = None,
-    known: Mapping[str, bool] | None = None,
+    has_host_key: Mapping[str, bool] | None = None,
     stored: StoredNodes | None = None,
     upload: str = "",
     again: api_hosts.Again = lambda hosts: " --host ".join(("runbook init", *hosts)),
@@ -51,67 +51,70 @@ def judge(
 ) -> Draft:
     """Return the draft of a plan. Raises Refused if none can be made, HostLocked if another run is the reason.
 
-    ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has;
+    ``resolved``: the addresses of silent hosts, by host name; ``has_host_key``: which names and addresses known_hosts has;
     ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
-    made = Draft(source=source, upload=upload, restores=restores)
+    draft = Draft(source=source, upload=upload, restores=restores)
     stored = stored or StoredNodes()
-    others = seen
-    _locked([s for s in seen if s.setup.holder and _in_outage(s)], "that run has stopped the services there")
-    if api_hosts.is_external(seen) or api_hosts.lacks_one(seen, stored):
-        apis = api_hosts.among(seen)
-        others = [s for s in seen if s not in apis]
-        _require_usable_external_etcd(seen, others, again)
-        api_hosts.refuse_half(seen, stored, again, restores=restores)
+    others = hosts
+    _require_no_locks(
+        [host for host in hosts if host.setup.holder and _is_in_outage(host)], "that run has stopped the services there"
+    )
+    if api_hosts.is_external(hosts) or api_hosts.lacks_one(hosts, stored):
+        apis = api_hosts.among(hosts)
+        others = [host for host in hosts if host not in apis]
+        _require_usable_external_etcd(hosts, others, again)
+        api_hosts.refuse_half(hosts, stored, again, restores=restores)
         if restores:
-            others = api_hosts.add(made, seen, resolved or {}, stored)
-    _refuse(others, again)
-    given = [s for s in others if not s.silent and not s.setup.member]
-    for s in seen:
-        if s.setup.holder:
-            made.warn(
-                "top", f"another run has locked {s.name}: {describe_lock_holder(s.setup.holder)}; {LOCKED_MEANING}"
+            others = api_hosts.add(draft, hosts, resolved or {}, stored)
+    _require_usable_members(others, again)
+    typed_workers = [host for host in others if not host.silent and not host.setup.member]
+    for host in hosts:
+        if host.setup.holder:
+            draft.warn(
+                "top",
+                f"another run has locked {host.name}: {describe_lock_holder(host.setup.holder)}; {LOCKED_MEANING}",
             )
-        if s.setup.virtual_login:
-            made.warn("nodes", s.setup.virtual_login)
-    _supervisors(made, seen)
-    mind_clones(made, seen)
-    drafting.add_nodes(made, others, resolved or {})
-    drafting.common(made, seen)
-    api_hosts.name_other_members(made, seen)
-    api_hosts.share_paths(made)
-    drafting.add_workers(made, seen, given, known or {}, stored)
-    settings.owner(made, seen)
-    settings.bump(made, seen)
-    settings.tools(made, seen)
-    settings.certificate(made, seen)
-    settings.verify(made, seen)
-    _clusters(made, seen)
-    _lists(made, seen)
-    _name(made, seen)
-    return made
+        if host.setup.virtual_login:
+            draft.warn("nodes", host.setup.virtual_login)
+    _choose_supervisors(draft, hosts)
+    mind_clones(draft, hosts)
+    drafting.add_nodes(draft, others, resolved or {})
+    drafting.common(draft, hosts)
+    api_hosts.name_other_members(draft, hosts)
+    api_hosts.share_paths(draft)
+    drafting.add_workers(draft, hosts, typed_workers, has_host_key or {}, stored)
+    settings.owner(draft, hosts)
+    settings.bump(draft, hosts)
+    settings.tools(draft, hosts)
+    settings.certificate(draft, hosts)
+    settings.verify(draft, hosts)
+    _warn_of_different_clusters(draft, hosts)
+    _comment_on_members(draft, hosts)
+    _choose_name(draft, hosts)
+    return draft
 
 
 def _require_usable_external_etcd(
-    seen: Sequence[HostFacts], without_api: Sequence[HostFacts], again: api_hosts.Again
+    hosts: Sequence[HostFacts], without_api: Sequence[HostFacts], retype: api_hosts.Again
 ) -> None:
     without_services = [host for host in without_api if not (host.silent or host.setup.member)]
     if any(host.setup.holder for host in without_services):
-        _nothing(without_services, ())
-    _unusable_units([host for host in seen if not host.silent])
-    if not any(host.setup.member for host in seen) and any(map(_others, without_services)):
-        _refuse(without_api, again)
+        _raise_for_missing_etcd(without_services, ())
+    _require_usable_units([host for host in hosts if not host.silent])
+    if not any(host.setup.member for host in hosts) and any(map(_find_other_distributions, without_services)):
+        _require_usable_members(without_api, retype)
 
 
-def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
+def _choose_supervisors(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Set the supervisors, and name any other etcd beside a member. Raises Refused if the hosts differ."""
-    etcds = {s.name: s.setup.member.unit for s in seen if s.setup.member}
-    apis = {s.name: s.setup.api.unit for s in seen if s.setup.api}
-    unit = next(iter(etcds.values()))
-    as_units = any(apis.values())
-    if len(set(etcds.values())) > 1 or len(set(apis.values())) > 1 or (as_units and not unit):
-        ways = [(name, f"etcd is {etcd_unit or 'a static pod'}") for name, etcd_unit in etcds.items()]
-        ways += [(name, f"the API server is {api_unit or 'a static pod'}") for name, api_unit in apis.items()]
+    etcd_units = {host.name: host.setup.member.unit for host in hosts if host.setup.member}
+    api_units = {host.name: host.setup.api.unit for host in hosts if host.setup.api}
+    unit = next(iter(etcd_units.values()))
+    is_api_unit = any(api_units.values())
+    if len(set(etcd_units.values())) > 1 or len(set(api_units.values())) > 1 or (is_api_unit and not unit):
+        ways = [(name, f"etcd is {etcd_unit or 'a static pod'}") for name, etcd_unit in etcd_units.items()]
+        ways += [(name, f"the API server is {api_unit or 'a static pod'}") for name, api_unit in api_units.items()]
         raise Refused(
             "the hosts run their services in different ways: "
             + "; ".join(f"{listed(words)}: {way}" for words, way in grouped(ways)),
@@ -120,61 +123,61 @@ def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
             means="all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd",
             next=(Prose("check that all hosts belong to one cluster, and that none has lost a manifest"),),
         )
-    made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
-    for s in seen:
-        if not s.setup.unit:
+    draft.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if is_api_unit else STATIC_POD, unit)
+    for host in hosts:
+        if not host.setup.unit:
             continue
-        for other in units.members(s.setup.units):
+        for other in units.members(host.setup.units):
             if other.unit != unit:
                 text = f"{other.unit} is another etcd, such as one for events; runbook leaves it alone"
-                made.note("etcd", text, s.setup.name)
+                draft.note("etcd", text, host.setup.name)
 
 
-def _refuse(seen: Sequence[HostFacts], again: api_hosts.Again) -> None:
-    heard = [s for s in seen if not s.silent]
-    if not heard:
-        raise failed_logins.refusal(seen, again(()))
-    _unreadable(heard)
-    _unusable_units(heard)
-    headless = [s for s in heard if s.setup.api and not s.setup.member]
-    if headless or not any(s.setup.member for s in heard):
-        _k3s(seen)
-        _nothing(heard, headless)
-    _unreachable([s for s in heard if s.setup.member])
+def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Again) -> None:
+    answering = [host for host in hosts if not host.silent]
+    if not answering:
+        raise failed_logins.refusal(hosts, retype(()))
+    _require_clear_settings(answering)
+    _require_usable_units(answering)
+    without_member = [host for host in answering if host.setup.api and not host.setup.member]
+    if without_member or not any(host.setup.member for host in answering):
+        _require_no_k3s(hosts)
+        _raise_for_missing_etcd(answering, without_member)
+    _require_reachable_addresses([host for host in answering if host.setup.member])
     names: dict[str, str] = {}
-    for s in heard:
-        if not s.setup.member:
+    for host in answering:
+        if not host.setup.member:
             continue
-        other = names.setdefault(s.setup.name, s.name)
-        if other != s.name:
+        other = names.setdefault(host.setup.name, host.name)
+        if other != host.name:
             raise Refused(
-                f"{other} and {s.name} are two machines, but both {etcd_file(s)} files have --name={s.setup.name}",
+                f"{other} and {host.name} are two machines, but both {etcd_file(host)} files have --name={host.setup.name}",
                 reference="member-name-twice",
                 true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",
                 next=(
                     NextStep(
                         "runbook init --host HOST --host HOST",
-                        f"all control planes, but only one of {other} and {s.name}",
+                        f"all control planes, but only one of {other} and {host.name}",
                     ),
                 ),
             )
 
 
-def _unreadable(heard: Sequence[HostFacts]) -> None:
+def _require_clear_settings(answering: Sequence[HostFacts]) -> None:
     """Refuse an etcd.yaml that does not clearly state what the plan needs."""
     unclear: list[tuple[HostFacts, str]] = []
-    for s in heard:
-        if s.setup.member:
-            unclear += [(s, why) for why in s.setup.member.unclear]
-        elif s.setup.not_etcd:
-            unclear.append((s, s.setup.not_etcd))
+    for host in answering:
+        if host.setup.member:
+            unclear += [(host, why) for why in host.setup.member.unclear]
+        elif host.setup.not_etcd:
+            unclear.append((host, host.setup.not_etcd))
     if unclear:
         first_host, _ = unclear[0]
-        edit = _edit(first_host)
+        edit = _command_to_open_settings(first_host)
         name = etcd_file(first_host)
         raise Refused(
-            f"{name} is ambiguous: " + "; ".join(f"{s.name}: {why}" for s, why in unclear),
+            f"{name} is ambiguous: " + "; ".join(f"{host.name}: {why}" for host, why in unclear),
             reference="etcd-manifest-unreadable",
             true=NO_PLAN,
             means=f"runbook reads a member's name, URLs and directories from its {name} and its configuration file",
@@ -182,17 +185,19 @@ def _unreadable(heard: Sequence[HostFacts]) -> None:
         )
 
 
-def _unusable_units(heard: Sequence[HostFacts]) -> None:
+def _require_usable_units(answering: Sequence[HostFacts]) -> None:
     """Refuse hosts on which a unit seems to run etcd, but not in a way that runbook can stop and read."""
-    urls = [url for s in heard for url in (*s.setup.etcd_servers, *chain(*s.setup.initial_cluster.values()))]
+    urls = [
+        url for host in answering for url in (*host.setup.etcd_servers, *chain(*host.setup.initial_cluster.values()))
+    ]
     named = {host_of(url) for url in urls}
-    without_member = [s for s in heard if not (s.setup.member or s.api_only)]
-    suspects = [s for s in without_member if s.setup.api or not named or named & s.called]
-    found = [(s, unit, why) for s in suspects for unit, why in units.obstacles(s.setup.units).items()]
-    if found:
-        first_host, first_unit, _ = found[0]
+    without_member = [host for host in answering if not (host.setup.member or host.api_only)]
+    suspects = [host for host in without_member if host.setup.api or not named or named & host.called]
+    obstacles = [(host, unit, why) for host in suspects for unit, why in units.obstacles(host.setup.units).items()]
+    if obstacles:
+        first_host, first_unit, _ = obstacles[0]
         raise Refused(
-            "etcd's systemd service cannot be used: " + "; ".join(f"{s.name}: {why}" for s, _, why in found),
+            "etcd's systemd service cannot be used: " + "; ".join(f"{host.name}: {why}" for host, _, why in obstacles),
             reference="etcd-unit-unusable",
             true=NO_PLAN,
             means="runbook knows etcd as the process of a systemd service, and reads its settings from the unit files",
@@ -200,30 +205,30 @@ def _unusable_units(heard: Sequence[HostFacts]) -> None:
         )
 
 
-def _edit(s: HostFacts) -> str:
-    if s.setup.member and s.setup.member.unit:
-        return ssh_command(s.node, "systemctl", "cat", s.setup.member.unit)
-    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/{etcd_file(s)}")
+def _command_to_open_settings(host: HostFacts) -> str:
+    if host.setup.member and host.setup.member.unit:
+        return ssh_command(host.node, "systemctl", "cat", host.setup.member.unit)
+    return ssh_command(host.node, "vi", f"{host.setup.paths.manifests}/{etcd_file(host)}")
 
 
-def _unreachable(members: Sequence[HostFacts]) -> None:
+def _require_reachable_addresses(members: Sequence[HostFacts]) -> None:
     """Refuse advertised addresses that lead every host to itself."""
     wrong: list[tuple[HostFacts, str]] = []
-    for s in members:
+    for host in members:
         for flag in ("advertise-client-urls", "initial-advertise-peer-urls"):
-            it = s.setup.member.settings.get(flag) if s.setup.member else None
+            setting = host.setup.member.settings.get(flag) if host.setup.member else None
             # A single member need not be reachable for others, but no plan can hold "every address" (0.0.0.0).
             if len(members) == 1 and flag == "advertise-client-urls":
                 continue
-            bad = is_self_url if len(members) > 1 else check_etcd_url
-            if it and s.setup.member and any(bad(url) for url in s.setup.member.urls(flag)):
-                wrong.append((s, f"{it.by} is {it.value}"))
+            is_unusable = is_self_url if len(members) > 1 else check_etcd_url
+            if setting and host.setup.member and any(is_unusable(url) for url in host.setup.member.urls(flag)):
+                wrong.append((host, f"{setting.by} is {setting.value}"))
     if wrong:
         first_host, _ = wrong[0]
-        edit = _edit(first_host)
+        edit = _command_to_open_settings(first_host)
         raise Refused(
             "members advertise addresses that other hosts cannot reach: "
-            + "; ".join(f"{s.name}: {why}" for s, why in wrong),
+            + "; ".join(f"{host.name}: {why}" for host, why in wrong),
             reference="member-address-unreachable",
             true=NO_PLAN,
             means="after a restore, the members must reach each other at these addresses",
@@ -231,12 +236,12 @@ def _unreachable(members: Sequence[HostFacts]) -> None:
         )
 
 
-def _k3s(seen: Sequence[HostFacts]) -> None:
+def _require_no_k3s(hosts: Sequence[HostFacts]) -> None:
     """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
-    servers = [(s.node, it) for s in seen if (it := k3s_server.parsed(s.setup.rancher))]
-    if not servers or any(s.setup.member or s.setup.api or s.setup.holder for s in seen):
+    servers = [(host.node, server) for host in hosts if (server := k3s_server.parsed(host.setup.rancher))]
+    if not servers or any(host.setup.member or host.setup.api or host.setup.holder for host in hosts):
         return
-    order = k3s_restore.order(servers, [s.name for s in seen if s.silent])
+    order = k3s_restore.order(servers, [host.name for host in hosts if host.silent])
     names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
     verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "only if you must restore: see above")
     raise Refused(
@@ -250,40 +255,46 @@ def _k3s(seen: Sequence[HostFacts]) -> None:
     )
 
 
-def _in_outage(s: HostFacts) -> bool:
+def _is_in_outage(host: HostFacts) -> bool:
     """Return True if a unit is held, or if the host of a unit is a control plane without its API server."""
-    parked = bool(s.setup.unit and s.setup.kubeconfig) and not s.setup.api
-    return parked or any(one.is_held for one in s.setup.units.values())
+    parked = bool(host.setup.unit and host.setup.kubeconfig) and not host.setup.api
+    return parked or any(unit.is_held for unit in host.setup.units.values())
 
 
-def _locked(held: Sequence[HostFacts], why: str) -> None:
+def _require_no_locks(locked_hosts: Sequence[HostFacts], why: str) -> None:
     """Raise HostLocked if there are such hosts."""
-    if held:
-        who = "; ".join(
-            f"another run has locked {s.name}: {describe_lock_holder(s.setup.holder)}" for s in held if s.setup.holder
+    if locked_hosts:
+        holders = "; ".join(
+            f"another run has locked {host.name}: {describe_lock_holder(host.setup.holder)}"
+            for host in locked_hosts
+            if host.setup.holder
         )
-        one = next((s for s in held if s.setup.holder and s.setup.holder.run), held[0])
-        run, workspace = (one.setup.holder.run, one.setup.holder.workspace) if one.setup.holder else ("", "")
-        adopt = adopt_command(one.node, run, workspace)
-        next_ = (f"runbook status {run}".strip(), NextStep(adopt, "only if the machine that started that run is lost"))
+        first_host = next(
+            (host for host in locked_hosts if host.setup.holder and host.setup.holder.run), locked_hosts[0]
+        )
+        run, workspace = (
+            (first_host.setup.holder.run, first_host.setup.holder.workspace) if first_host.setup.holder else ("", "")
+        )
+        adopt = adopt_command(first_host.node, run, workspace)
+        steps = (f"runbook status {run}".strip(), NextStep(adopt, "only if the machine that started that run is lost"))
         raise HostLocked(
-            f"{who}; {why}",
+            f"{holders}; {why}",
             reference="host-locked",
             true=NO_PLAN,
             means=LOCKED_MEANING,
-            next=next_,
+            next=steps,
         )
 
 
-def _nothing(heard: Sequence[HostFacts], headless: Sequence[HostFacts]) -> None:
+def _raise_for_missing_etcd(answering: Sequence[HostFacts], without_member: Sequence[HostFacts]) -> None:
     """Refuse control planes without an etcd.yaml, and report what they have instead."""
-    _locked(
-        [s for s in heard if s.setup.holder and not s.setup.member],
+    _require_no_locks(
+        [host for host in answering if host.setup.holder and not host.setup.member],
         "no etcd.yaml was found there, and that run may have moved it",
     )
-    kinds = dict.fromkeys(kind for s in heard for kind in _others(s))
-    instead = [f"{s.name}: {_instead(s)}" for s in (headless or heard)]
-    if kinds and not headless:
+    kinds = dict.fromkeys(kind for host in answering for kind in _find_other_distributions(host))
+    instead = [f"{host.name}: {_describe_host_without_etcd(host)}" for host in (without_member or answering)]
+    if kinds and not without_member:
         names = listed(kinds)
         managed = next((other for other in distributions.OTHERS if other.provider and other.name in kinds), None)
         means = f"{managed.provider} runs the control plane of {managed.name}, including etcd" if managed else ""
@@ -303,130 +314,134 @@ def _nothing(heard: Sequence[HostFacts], headless: Sequence[HostFacts]) -> None:
     )
 
 
-def _others(s: HostFacts) -> list[str]:
-    signs = [other.name for other in distributions.recognised(s.setup.signs)]
-    services = [kind for name, kind in SERVICES.items() if name in s.setup.active]
+def _find_other_distributions(host: HostFacts) -> list[str]:
+    signs = [other.name for other in distributions.recognised(host.setup.signs)]
+    services = [kind for name, kind in SERVICES.items() if name in host.setup.active]
     return list(dict.fromkeys([*signs, *services]))
 
 
-def _instead(s: HostFacts) -> str:
+def _describe_host_without_etcd(host: HostFacts) -> str:
     """Describe a host that has no usable etcd.yaml."""
-    if s.setup.unusable:
-        return s.setup.unusable
-    if s.setup.api:
-        kinds = listed(_others(s))
-        return f"{s.setup.paths.manifests} has kube-apiserver.yaml, but no etcd.yaml{kinds and f'; signs of {kinds}'}"
-    signs = listed(s.setup.signs)
-    return f"{no_control_plane(s)}{f'; found {signs}' if signs else ''}; is this host a worker?"
+    if host.setup.unusable:
+        return host.setup.unusable
+    if host.setup.api:
+        kinds = listed(_find_other_distributions(host))
+        return (
+            f"{host.setup.paths.manifests} has kube-apiserver.yaml, but no etcd.yaml{kinds and f'; signs of {kinds}'}"
+        )
+    signs = listed(host.setup.signs)
+    return f"{no_control_plane(host)}{f'; found {signs}' if signs else ''}; is this host a worker?"
 
 
-def _clusters(made: Draft, seen: Sequence[HostFacts]) -> None:
+def _warn_of_different_clusters(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn of members that are in different clusters: after a partial restore, or a member that started a new one."""
-    by_id = grouped((s.setup.name, f"{e.cluster_id:x}") for s in seen for e in s.statuses)
+    by_id = grouped((host.setup.name, f"{status.cluster_id:x}") for host in hosts for status in host.statuses)
     if len(by_id) > 1:
         groups = "; ".join(f"{listed(names)} in {cluster}" for names, cluster in by_id)
-        made.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
+        draft.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
 
 
-def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
+def _comment_on_members(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
-    member_hosts = [host for host in seen if host.setup.member]
+    member_hosts = [host for host in hosts if host.setup.member]
     member_addresses = {name for host in member_hosts for name in host.called}
-    if made.runs_as.etcd_unit:
-        member_addresses |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
+    if draft.runs_as.etcd_unit:
+        member_addresses |= {*draft.missing, *(host_of(url) for node in draft.nodes for url in node.client_urls)}
     for host in member_hosts:
-        _warn_of_dangerous_settings(made, host)
+        _warn_of_dangerous_settings(draft, host)
     if not any(host.roster.members for host in member_hosts):
-        _comment_on_missing_member_list(made, member_hosts)
+        _comment_on_missing_member_list(draft, member_hosts)
     listed_urls = {member.name: set(member.peer_urls) for host in member_hosts for member in host.roster.members}
     for host in member_hosts:
         if host.foreign:
-            _comment_on_etcd_servers(made, host, member_addresses)
+            _comment_on_etcd_servers(draft, host, member_addresses)
         if listed_urls:
-            _compare_with_member_list(made, host, listed_urls)
+            _compare_with_member_list(draft, host, listed_urls)
 
 
-def _warn_of_dangerous_settings(made: Draft, host: HostFacts) -> None:
+def _warn_of_dangerous_settings(draft: Draft, host: HostFacts) -> None:
     member = host.setup.member
     if not member:
         return
     file = listed(member.place_of(FORCE).files) if member.unit and member.forces_new_cluster else etcd_file(host)
     for danger in member.dangers:
-        made.warn(f"node {host.setup.name}", f"{file}: {danger}; `run` refuses that", host.setup.name)
+        draft.warn(f"node {host.setup.name}", f"{file}: {danger}; `run` refuses that", host.setup.name)
 
 
-def _comment_on_missing_member_list(made: Draft, member_hosts: Sequence[HostFacts]) -> None:
+def _comment_on_missing_member_list(draft: Draft, member_hosts: Sequence[HostFacts]) -> None:
     reasons = grouped(
         (host.setup.name, host.roster.said or (host.member and host.member.said) or "not asked")
         for host in member_hosts
     )
     why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
     lacks_etcdctl = any(host.member and host.member.said == NO_TOOL for host in member_hosts)
-    comment = made.warn if lacks_etcdctl else made.note
+    comment = draft.warn if lacks_etcdctl else draft.note
     comment("nodes", f"no etcd could list the cluster's members ({why}): check that this plan has all of them")
 
 
-def _comment_on_etcd_servers(made: Draft, host: HostFacts, member_addresses: set[str]) -> None:
+def _comment_on_etcd_servers(draft: Draft, host: HostFacts, member_addresses: set[str]) -> None:
     name = host.setup.name
     text = f"kube-apiserver has --etcd-servers={','.join(host.setup.etcd_servers)}, not only the host's own member"
     if not all(host_of(url) in member_addresses for url in host.foreign):
         text += "; `runbook run` accepts only this cluster's members, or their load balancer"
-        made.warn(f"node {name}", text, name)
+        draft.warn(f"node {name}", text, name)
     elif not host.setup.unit:
-        made.note(f"node {name}", text, name)
+        draft.note(f"node {name}", text, name)
 
 
-def _compare_with_member_list(made: Draft, host: HostFacts, listed_urls: Mapping[str, set[str]]) -> None:
+def _compare_with_member_list(draft: Draft, host: HostFacts, listed_urls: Mapping[str, set[str]]) -> None:
     name = host.setup.name
     peer_urls = set(host.setup.peer_urls)
     if name not in listed_urls:
         if not any(peer_urls & urls for urls in listed_urls.values()):
-            made.warn(f"node {name}", UNLISTED, name)
+            draft.warn(f"node {name}", UNLISTED, name)
     elif listed_urls[name] != peer_urls:
         in_cluster = listed(sorted(listed_urls[name]))
         text = f"peer URLs: the cluster has {in_cluster}, but {etcd_file(host)} has {listed(host.setup.peer_urls)}"
-        made.warn(f"node {name}", text, name)
+        draft.warn(f"node {name}", text, name)
 
 
-def _name(made: Draft, seen: Sequence[HostFacts]) -> None:
+def _choose_name(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Use the cluster's name for the plan, if it is valid as a run's name."""
-    names = [(s.kubeadm.get("clusterName", ""), "kubeadm's clusterName") for s in seen]
-    names += [(s.setup.cluster_name, f"the cluster's name in {s.setup.paths.kubeconfig}") for s in seen]
+    names = [(host.kubeadm.get("clusterName", ""), "kubeadm's clusterName") for host in hosts]
+    names += [(host.setup.cluster_name, f"the cluster's name in {host.setup.paths.kubeconfig}") for host in hosts]
     for given, where in names:
         name = given.replace(".", "-")  # Kubespray's default is cluster.local
         if name and not check_plan_name(name):
-            made.name = name
-            made.note("name", f"from {where}; the run, its directories and its token are named after it")
+            draft.name = name
+            draft.note("name", f"from {where}; the run, its directories and its token are named after it")
             return
-    made.note("name", "a default, because the cluster's name is unknown or not a DNS label")
+    draft.note("name", "a default, because the cluster's name is unknown or not a DNS label")
 
 
-def one_machine(a: HostFacts, b: HostFacts) -> bool:
+def one_machine(first: HostFacts, second: HostFacts) -> bool:
     """Whether both hosts answered, and no answer distinguishes them."""
-    if a.silent or b.silent or (a.setup.name, a.hostname) != (b.setup.name, b.hostname):
+    if first.silent or second.silent or (first.setup.name, first.hostname) != (second.setup.name, second.hostname):
         return False
-    if a.setup.boot and b.setup.boot and a.setup.boot != b.setup.boot:
+    if first.setup.boot and second.setup.boot and first.setup.boot != second.setup.boot:
         return False
-    pairs = (({*a.addresses}, {*b.addresses}), (a.setup.host_keys, b.setup.host_keys))
-    known = [(own, other) for own, other in pairs if own and other]
-    if any(not own & other for own, other in known):
+    pairs = (({*first.addresses}, {*second.addresses}), (first.setup.host_keys, second.setup.host_keys))
+    known = [(first_values, second_values) for first_values, second_values in pairs if first_values and second_values]
+    if any(not first_values & second_values for first_values, second_values in known):
         return False
-    return bool(known) or bool(a.setup.boot and b.setup.boot)
+    return bool(known) or bool(first.setup.boot and second.setup.boot)
 
 
-def refuse_twins(seen: Sequence[HostFacts], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
+def refuse_twins(hosts: Sequence[HostFacts], words: Mapping[str, str], retype: Callable[[Sequence[str]], str]) -> None:
     """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
 
-    ``words``: the argument typed for each host, by the host's name; ``again`` returns the same command with other
+    ``words``: the argument typed for each host, by the host's name; ``retype`` returns the same command with other
     hosts.
     """
-    for a, b in combinations(seen, 2):
-        if one_machine(a, b):
-            why = f"the host name is {a.hostname} on both, and no boot ID, address or SSH host key tells them apart"
-            raise twice(words[a.name], words[b.name], why, list(words.values()), again)
+    for first, second in combinations(hosts, 2):
+        if one_machine(first, second):
+            why = f"the host name is {first.hostname} on both, and no boot ID, address or SSH host key tells them apart"
+            raise twice(words[first.name], words[second.name], why, list(words.values()), retype)
 
 
-def twice(first: str, second: str, why: str, words: Sequence[str], again: Callable[[Sequence[str]], str]) -> UsageError:
+def twice(
+    first: str, second: str, why: str, words: Sequence[str], retype: Callable[[Sequence[str]], str]
+) -> UsageError:
     """Return the error for two arguments that mean one machine; the next command has only the first of them."""
     rest = list(words)
     rest.reverse()
@@ -437,24 +452,24 @@ def twice(first: str, second: str, why: str, words: Sequence[str], again: Callab
         reference="host-given-twice",
         true=NOTHING,
         means="name each host once; if you meant another host, correct its --host",
-        next=(again(rest),),
+        next=(retype(rest),),
     )
 
 
-def mind_clones(draft: Draft, seen: Sequence[HostFacts]) -> None:
+def mind_clones(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn of machines that share an identifier that should be unique."""
-    heard = [s for s in seen if not s.silent]
-    for ids in _shared((s.name, [s.setup.machine_id]) for s in heard):
+    answering = [host for host in hosts if not host.silent]
+    for names in _find_sharing_hosts((host.name, [host.setup.machine_id]) for host in answering):
         text = "these hosts have the same /etc/machine-id; kubeadm requires unique ones"
-        draft.warn("nodes", f"{listed(ids)}: {text}")
-    for ids in _shared((s.name, s.setup.host_keys) for s in heard):
+        draft.warn("nodes", f"{listed(names)}: {text}")
+    for names in _find_sharing_hosts((host.name, host.setup.host_keys) for host in answering):
         text = (
             "these hosts have the same SSH host key, so each can impersonate the other; create new keys (ssh-keygen -A)"
         )
-        draft.warn("nodes", f"{listed(ids)}: {text}")
+        draft.warn("nodes", f"{listed(names)}: {text}")
 
 
-def _shared(by_host: Iterable[tuple[str, Iterable[str]]]) -> list[tuple[str, ...]]:
+def _find_sharing_hosts(by_host: Iterable[tuple[str, Iterable[str]]]) -> list[tuple[str, ...]]:
     """Return the groups of hosts that have a value in common, each group once."""
     groups = grouped((word, value) for word, values in by_host for value in values if value)
     return list(dict.fromkeys(tuple(words) for words, _ in groups if len(words) > 1))

@@ -57,16 +57,16 @@ def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
     """Return the page of `fleet drill` or `fleet verify`, with the failures first."""
     rows = [
         {
-            "Cluster": one["cluster"],
-            "State": OUTCOMES[one["exit_code"]],
-            **_figures(one),
-            "Labels": " ".join(pairs(one["labels"])),
-            "Warnings": " ".join(one["warnings"]),
-            "Finding": f"{one['error']} [{one['reference']}]" if one["exit_code"] else "",
+            "Cluster": result["cluster"],
+            "State": OUTCOMES[result["exit_code"]],
+            **_format_figures(result),
+            "Labels": " ".join(pairs(result["labels"])),
+            "Warnings": " ".join(result["warnings"]),
+            "Finding": f"{result['error']} [{result['reference']}]" if result["exit_code"] else "",
         }
-        for one in sorted(results, key=lambda one: not one["exit_code"])
+        for result in sorted(results, key=lambda result: not result["exit_code"])
     ]
-    passed = sum(not one["exit_code"] for one in results)
+    passed = sum(not result["exit_code"] for result in results)
     done = "Drilled" if verb == "drill" else "Verified, without a restore,"
     title = f"{fleet}: {passed} of {plural(len(rows), 'cluster')} passed"
     return Page(title, passed == len(rows), [f"{done} at {utc(datetime.now(UTC))}."], rows)
@@ -74,7 +74,7 @@ def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
 
 def of_report(report: Json) -> Page:
     """Return the page of `fleet report`. A report without any cluster is not good."""
-    rows = [_row(one) for one in report["clusters"]]
+    rows = [_make_row(cluster) for cluster in report["clusters"]]
     proven = report["counts"]["proven"]
     others = ", ".join(f"{count} {state}" for state, count in report["counts"].items() if count and state != "proven")
     notes = [f"Not proven: {others}."] if others else []
@@ -90,35 +90,37 @@ def of_report(report: Json) -> Page:
     return Page(title, 0 < proven == len(rows), notes, rows)
 
 
-def _row(one: Json) -> dict[str, str]:
-    proven = one["last_proven"] or {}
-    also_late = proven and one["overdue"] and one["state"] != "overdue"
+def _make_row(cluster: Json) -> dict[str, str]:
+    proven = cluster["last_proven"] or {}
+    also_late = proven and cluster["overdue"] and cluster["state"] != "overdue"
     return {
-        "Cluster": one["cluster"],
-        "State": one["state"] + (", overdue" if also_late else ""),
+        "Cluster": cluster["cluster"],
+        "State": cluster["state"] + (", overdue" if also_late else ""),
         "Last proven drill": stamp(proven.get("finished", "")),
         "Level": proven.get("level", ""),
-        **_figures(proven),
-        "Trend": _trend(one["trend"]) if one["trend"] else "",
-        "Labels": " ".join(pairs(one["labels"])),
-        "Finding": _finding(one["newest"]) if one["newest"] else "no drill at the inventory's level",
+        **_format_figures(proven),
+        "Trend": _format_trend(cluster["trend"]) if cluster["trend"] else "",
+        "Labels": " ".join(pairs(cluster["labels"])),
+        "Finding": _describe_finding(cluster["newest"]) if cluster["newest"] else "no drill at the inventory's level",
     }
 
 
-def _figures(facts: Json) -> dict[str, str]:
+def _format_figures(facts: Json) -> dict[str, str]:
     return {HEADINGS[key]: "" if facts.get(key) is None else duration(facts[key]) for key in FIGURES}
 
 
-def _trend(trend: Json) -> str:
+def _format_trend(trend: Json) -> str:
     changes = (("RPO", trend["rpo_seconds"]), ("RTO", trend["rto_seconds"]))
-    return ", ".join(f"{name} {'-' if by < 0 else '+'}{duration(abs(by))}" for name, by in changes if by is not None)
+    return ", ".join(
+        f"{name} {'-' if change < 0 else '+'}{duration(abs(change))}" for name, change in changes if change is not None
+    )
 
 
-def _finding(newest: Json) -> str:
+def _describe_finding(newest: Json) -> str:
     if "reference" in newest:
         checks = newest.get("failed") or newest.get("missed") or ()
         return " ".join([f"{newest['file']} [{newest['reference']}]", *checks])
     if not newest["proven"]:
-        rpo, rto = (figure or "unknown" for figure in _figures(newest).values())
+        rpo, rto = (figure or "unknown" for figure in _format_figures(newest).values())
         return f"claims to have passed at {stamp(newest['finished'])}, with RPO {rpo} and RTO {rto}"
     return "passed with warnings" if newest["result"] == "WARNED" else ""

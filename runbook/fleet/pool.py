@@ -32,14 +32,14 @@ def selected(inventory: Inventory, labels: Sequence[str], index: int | None) -> 
     """Keep the clusters with this index and with all these labels, each ``KEY=VALUE``. Raises UsageError."""
     clusters = inventory.clusters
     if index is not None and not 0 <= index < len(clusters):
-        said = f"--index: found {index}; allowed for {inventory.file}: 0 to {len(clusters) - 1}"
-        raise UsageError(said, reference="fleet-no-cluster")
+        message = f"--index: found {index}; allowed for {inventory.file}: 0 to {len(clusters) - 1}"
+        raise UsageError(message, reference="fleet-no-cluster")
     with_index = [cluster for cluster in clusters if index in (None, cluster.index)]
-    kept = tuple(cluster for cluster in with_index if set(labels) <= set(pages.pairs(cluster.labels)))
-    if not kept:
-        said = f"--selector: no cluster matches {' and '.join(labels)}; allowed: KEY=VALUE from {inventory.file}"
-        raise UsageError(said, reference="fleet-no-cluster")
-    return replace(inventory, clusters=kept)
+    matching = tuple(cluster for cluster in with_index if set(labels) <= set(pages.pairs(cluster.labels)))
+    if not matching:
+        message = f"--selector: no cluster matches {' and '.join(labels)}; allowed: KEY=VALUE from {inventory.file}"
+        raise UsageError(message, reference="fleet-no-cluster")
+    return replace(inventory, clusters=matching)
 
 
 def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None]) -> list[Json]:
@@ -47,18 +47,18 @@ def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None])
     stop = threading.Event()
     pool = ThreadPoolExecutor(jobs)
 
-    def one(cluster: FleetCluster) -> Json:
+    def run_cluster(cluster: FleetCluster) -> Json:
         try:
-            ended = _in_a_worker(verb, cluster.drill, inventory.timeout, stop)
+            result = _run_in_worker(verb, cluster.drill, inventory.timeout, stop)
         except OSError as error:
-            ended = worker.result(Unavailable(f"cannot start a worker: {error}", reference="drill-machine-failed"))
-        return {"cluster": cluster.drill.name, "index": cluster.index, "labels": dict(cluster.labels), **ended}
+            result = worker.result(Unavailable(f"cannot start a worker: {error}", reference="drill-machine-failed"))
+        return {"cluster": cluster.drill.name, "index": cluster.index, "labels": dict(cluster.labels), **result}
 
     try:
-        futures = [pool.submit(one, cluster) for cluster in inventory.clusters]
+        futures = [pool.submit(run_cluster, cluster) for cluster in inventory.clusters]
         for count, future in enumerate(as_completed(futures), 1):
-            ended = future.result()
-            tell(f"{count}/{len(futures)} {ended['cluster']}: {pages.OUTCOMES[ended['exit_code']]}")
+            result = future.result()
+            tell(f"{count}/{len(futures)} {result['cluster']}: {pages.OUTCOMES[result['exit_code']]}")
         return [future.result() for future in futures]
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
@@ -66,8 +66,8 @@ def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None])
         pool.shutdown()
 
 
-def _in_a_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event) -> Json:
-    limit = time.monotonic() + seconds
+def _run_in_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event) -> Json:
+    deadline = time.monotonic() + seconds
     # In its own session, the worker does not get the terminal's Ctrl-C as a second signal.
     with subprocess.Popen(WORKER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as process:
         answer = beside(cast("IO[bytes]", process.stdout).read)
@@ -75,24 +75,24 @@ def _in_a_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event)
             pickle.dump((verb, drill), task)
             task.flush()
             while not ends(answer, 0.1):
-                if stop.is_set() or time.monotonic() > limit:
+                if stop.is_set() or time.monotonic() > deadline:
                     break
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(GRACE)
         process.kill()
         if process.wait() == 0:
             return dict(json.loads(answer.result()))
-    if time.monotonic() > limit:
+    if time.monotonic() > deadline:
         return worker.result(Unavailable(f"stopped after {duration(seconds)}", reference="fleet-timeout"))
-    said = f"the worker ended with status {process.returncode}, perhaps for lack of memory"
-    return worker.result(Unavailable(said, reference="drill-machine-failed"))
+    message = f"the worker ended with status {process.returncode}, perhaps for lack of memory"
+    return worker.result(Unavailable(message, reference="drill-machine-failed"))
 
 
 def failure(results: Sequence[Json]) -> RunbookError | None:
     """Return the error with the lowest exit code. So 8, "retry", never hides a bad backup."""
-    bad = [one for one in results if one["exit_code"]]
-    if not bad:
+    failed = [result for result in results if result["exit_code"]]
+    if not failed:
         return None
-    worst = min(bad, key=lambda one: one["exit_code"])
-    count = f"{len(bad)} of {len(results)} clusters did not pass; " if len(results) > 1 else ""
+    worst = min(failed, key=lambda result: result["exit_code"])
+    count = f"{len(failed)} of {len(results)} clusters did not pass; " if len(results) > 1 else ""
     return ERRORS[worst["exit_code"]](f"{count}{worst['cluster']}: {worst['error']}", reference=worst["reference"])

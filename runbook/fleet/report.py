@@ -34,28 +34,28 @@ def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | N
     """Judge the inventory's clusters, or else all in the store. ``overdue`` is in seconds. Raises Unavailable."""
     now = datetime.now(UTC)
     policy = Policy(signers)
-    listed = {one.drill.name: one for one in inventory.clusters} if inventory else {}
+    listed = {entry.drill.name: entry for entry in inventory.clusters} if inventory else {}
 
-    def row(cluster: str) -> Json:
-        known = listed.get(cluster)
-        own = replace(policy, cluster=cluster, level=known.drill.level if known else policy.level)
-        newest, proven = _last(store, names.get(cluster, ()), own)
+    def make_row(cluster: str) -> Json:
+        entry = listed.get(cluster)
+        cluster_policy = replace(policy, cluster=cluster, level=entry.drill.level if entry else policy.level)
+        newest, proven = _find_newest(store, names.get(cluster, ()), cluster_policy)
         late = not proven or (now - datetime.fromisoformat(proven["finished"])).total_seconds() > overdue
         return {
             "cluster": cluster,
-            "labels": dict(known.labels) if known else {},
-            "state": "unchecked" if newest and signers is None else _state(newest, late=late),
+            "labels": dict(entry.labels) if entry else {},
+            "state": "unchecked" if newest and signers is None else _judge_state(newest, late=late),
             "overdue": late,
             "newest": newest,
             "last_proven": proven,
-            "trend": proven and _trend(store, names[cluster], own, proven),
+            "trend": proven and _compute_trend(store, names[cluster], cluster_policy, proven),
         }
 
     pool = ThreadPoolExecutor(1 if place.url.startswith("file://") else READERS)
     try:
         store = open_store(place, None)
-        names, ignored = _statements(store)
-        rows = list(pool.map(row, sorted(listed or names)))
+        names, ignored = _list_statements(store)
+        rows = list(pool.map(make_row, sorted(listed or names)))
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
     finally:
@@ -66,45 +66,45 @@ def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | N
         "at": rfc3339(now),
         "signatures_checked": signers is not None,
         "overdue_seconds": overdue,
-        "counts": {state: sum(one["state"] == state for one in rows) for state in STATES},
-        "clusters": sorted(rows, key=lambda one: STATES.index(one["state"])),
+        "counts": {state: sum(cluster_row["state"] == state for cluster_row in rows) for state in STATES},
+        "clusters": sorted(rows, key=lambda cluster_row: STATES.index(cluster_row["state"])),
         "ignored": ignored,
     }
 
 
-def _statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
+def _list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
     """Return each cluster's file names, the newest first, and the names that no drill has given."""
-    found = []
+    statements = []
     ignored = []
     names = defaultdict(list)
     for entry in store.entries():
         if not entry.name.endswith(SUFFIX):
             continue
         if match := NAME.fullmatch(entry.name):
-            found.append((match["time"], entry.at, match["cluster"], entry.name))
+            statements.append((match["time"], entry.at, match["cluster"], entry.name))
         else:
             ignored.append(entry.name)
-    for *_, cluster, name in sorted(found, reverse=True):
+    for *_, cluster, name in sorted(statements, reverse=True):
         names[cluster].append(name)
     return names, ignored
 
 
-def _last(store: Store, names: Sequence[str], policy: Policy) -> tuple[Json | None, Json | None]:
+def _find_newest(store: Store, names: Sequence[str], policy: Policy) -> tuple[Json | None, Json | None]:
     """Return the newest statement and the newest proof. A drill that passed at too low a level is neither."""
     newest = None
     for name in names:
-        one = stored(store, name, policy).document()
-        if one.get("reference") == "evidence-level-too-low":
+        statement = stored(store, name, policy).document()
+        if statement.get("reference") == "evidence-level-too-low":
             continue
-        newest = newest or one
-        if one["proven"]:
-            return newest, one
+        newest = newest or statement
+        if statement["proven"]:
+            return newest, statement
         if policy.allowed_signers is None:
             break
     return newest, None
 
 
-def _state(newest: Json | None, *, late: bool) -> str:
+def _judge_state(newest: Json | None, *, late: bool) -> str:
     """An older proof does not excuse a statement with a bad signature: that may be a failure that someone edited."""
     if not newest:
         return "never"
@@ -113,16 +113,18 @@ def _state(newest: Json | None, *, late: bool) -> str:
     return "overdue" if late else "proven"
 
 
-def _trend(store: Store, names: Sequence[str], policy: Policy, last: Json) -> Json | None:
+def _compute_trend(store: Store, names: Sequence[str], policy: Policy, last: Json) -> Json | None:
     """Return the change in seconds since the first proof of the week before, or else since the previous proof."""
     since = f"{policy.cluster}-{datetime.fromisoformat(last['finished']) - TREND:%Y%m%dt%H%M%Sz}"
     older = names[names.index(last["file"]) + 1 :]
     week = [name for name in older if name >= since]
     for name in (*reversed(week), *older[len(week) :]):
-        one = stored(store, name, policy).document()
-        if one["proven"] and one["level"] == last["level"]:  # the recovery times of two levels are not comparable
-            change = {key: _difference(last[key], one[key]) for key in FIGURES}
-            return {"since": one["finished"], **change}
+        statement = stored(store, name, policy).document()
+        if (
+            statement["proven"] and statement["level"] == last["level"]
+        ):  # the recovery times of two levels are not comparable
+            change = {key: _difference(last[key], statement[key]) for key in FIGURES}
+            return {"since": statement["finished"], **change}
     return None
 
 

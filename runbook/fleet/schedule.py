@@ -21,11 +21,11 @@ from runbook.view.templating import fill
 
 def render(inventory: Inventory, verb: str) -> str:
     """Return the manifests for ``verb``, drill or verify. Raises UsageError with all faults."""
-    if faults := list(_faults(inventory, verb)):
+    if faults := list(_find_faults(inventory, verb)):
         raise UsageError("\n".join(f"{inventory.file}: {fault}" for fault in faults), reference="schedule-invalid")
     schedule = inventory.schedule
     count = len(inventory.clusters)
-    stores = [one.drill.store for one in inventory.clusters]
+    stores = [cluster.drill.store for cluster in inventory.clusters]
     if verb == "drill":
         stores.append(inventory.evidence)
     name = f"{verb}-{inventory.name}"  # short: with the Job's time and the index, it must fit into a host name
@@ -53,21 +53,21 @@ def _port(store: StoreLocation) -> int:
     return endpoint.port or (80 if endpoint.scheme == "http" else 443)
 
 
-def _faults(inventory: Inventory, verb: str) -> Iterator[str]:
+def _find_faults(inventory: Inventory, verb: str) -> Iterator[str]:
     """Yield the settings that cannot work in a pod, each only once."""
     yield from timing_faults(inventory.schedule)
     if not inventory.schedule.image:
         yield "spec.schedule.image: a CronJob needs an image with runbook; set it"
     names: dict[str, list[str]] = {}
     for cluster in inventory.clusters:
-        for fault in _of_cluster(cluster.drill, verb, inventory.schedule.keys):
+        for fault in _find_cluster_faults(cluster.drill, verb, inventory.schedule.keys):
             names.setdefault(fault, []).append(cluster.drill.name)
     for fault, (first, *others) in names.items():
         more = f" and {len(others)} more" if others else ""
         yield f"{fault} (for {first}{more})"
 
 
-def _of_cluster(drill: Drill, verb: str, keys: str) -> Iterator[str]:
+def _find_cluster_faults(drill: Drill, verb: str, keys: str) -> Iterator[str]:
     urls = {"store.url": drill.store.url}
     files = {"snapshot.identityFile": drill.identity_file}
     if verb == "drill":

@@ -25,8 +25,8 @@ from runbook.stores.registry import open_store
 def result(error: RunbookError | None, **facts: object) -> Json:
     """Return the result for one cluster. It always has the same keys."""
     unknown = dict.fromkeys(("snapshot", "rpo_seconds", "rto_seconds", "evidence", "reference", "error"))
-    ended = {"exit_code": error.code, "reference": error.reference, "error": error.message} if error else {}
-    return {"exit_code": 0, **unknown, "warnings": [], **facts, **ended}
+    failure = {"exit_code": error.code, "reference": error.reference, "error": error.message} if error else {}
+    return {"exit_code": 0, **unknown, "warnings": [], **facts, **failure}
 
 
 def _drill(drill: Drill, tell: Callable[[str], None]) -> Json:
@@ -71,9 +71,9 @@ def _work(verb: str, drill: Drill) -> Json:
     except RunbookError as error:
         return result(error)
     except Exception as error:  # a traceback could quote the snapshot
-        kept = crash_log.write_report(error)
-        said = f"internal error: {type(error).__name__}" + (f"; details are in {kept}" if kept else "")
-        return result(RunbookError(said, reference="internal-error"))
+        report_path = crash_log.write_report(error)
+        message = f"internal error: {type(error).__name__}" + (f"; details are in {report_path}" if report_path else "")
+        return result(RunbookError(message, reference="internal-error"))
 
 
 if __name__ == "__main__":
