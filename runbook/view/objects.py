@@ -83,7 +83,8 @@ def notes(extraction: Extraction) -> Iterator[str]:
         max_names = 2 if reason == controlled.TRANSIENT else 20
         yield f"Left out ({_REASONS[reason]}): {some(map(printable, names), max_names)}"
     if extraction.finished:
-        yield f"warning: these have finished, and run again if you apply them: {some(map(printable, extraction.finished))}"
+        finished = some(map(printable, extraction.finished))
+        yield f"warning: these have finished, and run again if you apply them: {finished}"
     if owned := [printable(name) for name, paths in extraction.stripped.items() if "metadata.ownerReferences" in paths]:
         yield f"These lose their owners, which `runbook undelete` links again: {some(owned)}"
     if custom := some(map(printable, extraction.with_status)):

@@ -121,11 +121,9 @@ def next_fields(advice: Sequence[NextStep]) -> dict[str, list[str]]:
 
 def _next(history: RunHistory, engine: EngineProcess | None) -> tuple[NextStep, ...]:
     """Return the next commands. While an engine works on the run, there is only ``status``."""
-    return (
-        (NextStep(f"runbook status {history.run_id}"),)
-        if engine
-        else run_commands.advice_for_run(history, history.run_id)
-    )
+    if engine:
+        return (NextStep(f"runbook status {history.run_id}"),)
+    return run_commands.advice_for_run(history, history.run_id)
 
 
 def exit_code(history: RunHistory, engine: EngineProcess | None) -> int:
@@ -289,7 +287,8 @@ def _outage(history: RunHistory) -> str:
 def _step(document: Mapping[str, Any], history: RunHistory) -> str:
     """Return the current step's title, its place among all steps, and its state."""
     procedure = procedure_of_run(history.header)
-    if not (step := procedure.find_step(document["step"])):
+    step = procedure.find_step(document["step"])
+    if not step:
         return document["step"] or "none started"
     numbers = [s.id() for s in procedure.steps]
     place = f" ({numbers.index(step.id()) + 1} of {len(numbers)})" if step.id() in numbers else ""

@@ -50,10 +50,12 @@ def _circumstances(
     plan: Plan, inputs: RunInputs, note: str, findings: Sequence[Finding], rate: float | None
 ) -> list[tuple[str, str]]:
     absent = f"without {listed(inputs.absent)}: the steps run there when the node is back" if inputs.absent else ""
-    passed = len({f.check for f in findings} - {f.check for f in findings if f.severity != "ok"})
+    with_problems = {finding.check for finding in findings if finding.severity != "ok"}
+    passed = len({finding.check for finding in findings} - with_problems)
     octets = estimate.snapshot_bytes(findings)
-    room = group_hosts_by_message((f.host, f.saw) for f in findings if f.check == DiskSpace.id() and f.severity == "ok")
-    built = [f.saw for f in findings if f.check == WhatIsLost.id() and f.severity == "ok" and "note" in f.data]
+    notes = [finding for finding in findings if finding.severity == "ok"]
+    room = group_hosts_by_message((finding.host, finding.saw) for finding in notes if finding.check == DiskSpace.id())
+    built = [finding.saw for finding in notes if finding.check == WhatIsLost.id() and "note" in finding.data]
     rate = estimate.packed_rate(plan, findings, rate)
     outage = "begins once all hosts are prepared, and lasts until the API servers are ready again"
     times = [("Time", estimate.words(estimate.measured(plan), octets, rate)), ("API outage", outage)]

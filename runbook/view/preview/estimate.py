@@ -123,6 +123,7 @@ def words(earlier: Measured | None, size_in_bytes: int | None, rate_now: float |
     seconds = earlier.seconds_for(size_in_bytes)
     if seconds is None:
         took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
-        return f"{'no estimate for this size: ' if size_in_bytes else ''}an earlier run copied and restored {took}; {outage}"
+        caveat = "no estimate for this size: " if size_in_bytes else ""
+        return f"{caveat}an earlier run copied and restored {took}; {outage}"
     rate = size(round(earlier.snapshot_bytes / earlier.prepare_seconds))
     return f"about {duration(seconds)} to copy and restore, at the {rate}/s of an earlier run; {outage}"

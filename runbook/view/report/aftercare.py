@@ -85,9 +85,8 @@ def to_do(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:
 def _unpause(history: RunHistory) -> Iterator[dict[str, str]]:
     """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
     closed_itself = history.status == RunStatus.ROLLED_BACK and not history.has_effect_begun(Effect.BEGINS_OUTAGE)
-    if closed_itself or (
-        history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK) and not history.closed
-    ):
+    has_ended = history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK)
+    if closed_itself or (has_ended and not history.closed):
         for cluster in clusters_in(history.findings):
             yield {
                 "id": "resume-cluster-api",
@@ -100,15 +99,14 @@ def _unpause(history: RunHistory) -> Iterator[dict[str, str]]:
 
 def _given_up(history: RunHistory) -> list[str]:
     """Return the hosts whose own history a complete repair has set aside."""
-    return (
-        list(nodes_discarding_writes(history.repairs))
-        if history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) and not history.closed
-        else []
-    )
+    if history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) and not history.closed:
+        return list(nodes_discarding_writes(history.repairs))
+    return []
 
 
 def _lost_history(history: RunHistory) -> list[str]:
-    if not (hosts := _given_up(history)):
+    hosts = _given_up(history)
+    if not hosts:
         return []
     return _wrapped("You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`")
 
@@ -132,8 +130,10 @@ def _after_a_repair(history: RunHistory, plan: Plan | None) -> Iterator[str]:
 
 def _after_an_undelete(history: RunHistory) -> list[dict[str, str]]:
     """The checks may have run twice. The objects come back before Helm is told of them, so the last note is first."""
+    if history.status not in UNDELETE_ENDED or history.closed:
+        return []
     tasks = {}
-    for finding in history.findings if history.status in UNDELETE_ENDED and not history.closed else ():
+    for finding in history.findings:
         match finding.data.get(TASK):
             case [str(why), str(command)]:
                 tasks[command] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
@@ -171,7 +171,8 @@ def _revoke_again(history: RunHistory) -> list[dict[str, str]]:
 
 
 def _grow(history: RunHistory) -> Iterator[dict[str, str]]:
-    if (file := Run(state_path() / "runs" / history.run_id).grow_plan_path).exists():
+    file = Run(state_path() / "runs" / history.run_id).grow_plan_path
+    if file.exists():
         why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
         when = "once the hosts of the other control planes answer"
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
@@ -196,9 +197,9 @@ def _from_checks(history: RunHistory) -> Iterator[dict[str, str]]:
 def restored(history: RunHistory) -> bool:
     """Return True if the run has put data in place by a restore, and is not closed."""
     returned = history.status == RunStatus.ROLLED_BACK and history.generation.is_rollback
-    return not (history.closed or history.repairs) and (
-        history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) or returned
-    )
+    if history.closed or history.repairs:
+        return False
+    return history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) or returned
 
 
 def warnings(history: RunHistory) -> list[dict[str, Any]]:
@@ -206,31 +207,33 @@ def warnings(history: RunHistory) -> list[dict[str, Any]]:
 
     The loss and the work by hand have their own lists. What the run has settled is left out.
     """
-    left_out = {
-        check_ids.WHAT_IS_LOST,
-        *OVER,
-        *(ROLLBACK_CHECK_IDS if had_no_data(history) or was_salvaged(history) else ()),
-    }
-    hosts: dict[tuple[str, str, str], list[Finding]] = {}
-    for result in history.check_results if restored(history) else ():
-        found = result.finding
-        if (
-            found.severity == "warns"
-            and not found.ignored
-            and not (found.has_mark(ADVICE_FOR_LATER) or found.has_mark(SETTLED_BY_RESTORE) or found.check in left_out)
-        ):
-            seen = "after" if result.step == history.step_with_effect(Effect.VERIFIES) else "before"
-            hosts.setdefault((found.check, found.saw, seen), []).append(found)
-    of_steps = list(own_steps.failure_warnings(history)) if restored(history) else []
-    return [*_ignored_warnings(history), *of_steps] + [
+    if not restored(history):
+        return _ignored_warnings(history)
+    return [*_ignored_warnings(history), *own_steps.failure_warnings(history), *_check_warnings(history)]
+
+
+def _check_warnings(history: RunHistory) -> list[dict[str, Any]]:
+    left_out = {check_ids.WHAT_IS_LOST, *OVER}
+    if had_no_data(history) or was_salvaged(history):
+        left_out.update(ROLLBACK_CHECK_IDS)
+    groups: dict[tuple[str, str, str], list[Finding]] = {}
+    for result in history.check_results:
+        finding = result.finding
+        if finding.severity != "warns" or finding.ignored:
+            continue
+        if finding.has_mark(ADVICE_FOR_LATER) or finding.has_mark(SETTLED_BY_RESTORE) or finding.check in left_out:
+            continue
+        seen = "after" if result.step == history.step_with_effect(Effect.VERIFIES) else "before"
+        groups.setdefault((finding.check, finding.saw, seen), []).append(finding)
+    return [
         {
             "reference": reference_of_check(check),
-            "on": listed(dict.fromkeys(found.host for found in alike if found.host)),
+            "on": listed(dict.fromkeys(finding.host for finding in findings if finding.host)),
             "saw": saw,
-            "do": alike[0].do,
+            "do": findings[0].do,
             "seen": seen,
         }
-        for (check, saw, seen), alike in hosts.items()
+        for (check, saw, seen), findings in groups.items()
     ]
 
 
@@ -298,11 +301,9 @@ def above(history: RunHistory, plan: Plan | None) -> str:
 
 def _to_read(history: RunHistory) -> list[dict[str, str]]:
     """If no rollback is possible, the summary says that, and it does not matter what else one would need."""
-    moot = (
-        set(map(reference_of_check, ROLLBACK_CHECK_IDS))
-        if history.status == RunStatus.COMPLETE and has_no_way_back(history)
-        else set()
-    )
+    moot: set[str] = set()
+    if history.status == RunStatus.COMPLETE and has_no_way_back(history):
+        moot = set(map(reference_of_check, ROLLBACK_CHECK_IDS))
     return [one for one in warnings(history) if one["reference"] not in moot]
 
 
@@ -322,7 +323,8 @@ def _by_hand(history: RunHistory, plan: Plan | None) -> list[str]:
     for number, todo in enumerate(to_do(history, plan), 1):
         rows = _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
         lines += map(without_backticks, rows)
-        lines += [f"{'':{INDENT + 3}}{invocation.typed(todo['command'])}"] if todo["command"] else []
+        if todo["command"]:
+            lines.append(f"{'':{INDENT + 3}}{invocation.typed(todo['command'])}")
     return lines
 
 
@@ -437,7 +439,9 @@ def _since_the_snapshot(lost: Lost) -> str:
     why = lost.count.why_incomplete
     counts = lost.count.loss
     if counts is None:
-        everything = f"all changes {_since(lost)}, which runbook could not count{f': {why}' if why else ''}"
+        everything = f"all changes {_since(lost)}, which runbook could not count"
+        if why:
+            everything += f": {why}"
         return "; ".join(filter(None, (everything, copies and f"among them {copies}", *beside)))
     parts = [*_gone(lost, counts), *beside] or [_unchanged(lost)]
     if counts.deleted:
@@ -463,8 +467,12 @@ def _since(lost: Lost) -> str:
 
 
 def _gone(lost: Lost, objects: Loss) -> list[str]:
-    counts = [(count, what) for count, what in ((objects.created, "created"), (objects.changed, "changed")) if count]
-    gone = " and ".join(f"{count if at else plural(count, 'object')} {what}" for at, (count, what) in enumerate(counts))
+    parts: list[str] = []
+    for count, verb in ((objects.created, "created"), (objects.changed, "changed")):
+        if count:
+            amount = str(count) if parts else plural(count, "object")
+            parts.append(f"{amount} {verb}")
+    gone = " and ".join(parts)
     least = "at least " if lost.count.is_lower_bound and not lost.estimate else ""
     return [f"{least}{gone} {_since(lost)}"] if gone else []
 

@@ -275,10 +275,8 @@ def _remains_of_generations(history: RunHistory, data_dirs: str, run_dir: str) -
         if generation is not history.generation or history.has_effect_begun(Effect.REPLACES_DATA):
             name = f".{generation_tag(history.run_id, generation.number)}.old"
             left.append(f"{name} in {data_dirs}: the {generation.outgoing_data} data, moved aside by the rollback")
-    if history.discarded_data_host:
-        left.append(
-            f"{run_dir}/discarded.db on {history.discarded_data_host}: a snapshot of the restored data, if etcd answered"
-        )
+    if host := history.discarded_data_host:
+        left.append(f"{run_dir}/discarded.db on {host}: a snapshot of the restored data, if etcd answered")
     return left
 
 

@@ -106,7 +106,8 @@ def _format_outcome(report: Mapping[str, Any]) -> list[str]:
 def _describe_downtime(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
     took = f"**{duration(outage['seconds'])}**"
     if outage["to"]:
-        return f"This run stopped {services} from {_format_time(outage['from'])} until {_format_time(outage['to'])}: {took}."
+        period = f"from {_format_time(outage['from'])} until {_format_time(outage['to'])}"
+        return f"This run stopped {services} {period}: {took}."
     if superseded:
         return f"This run stopped {services} at {_format_time(outage['from'])}: {took}, as far as this machine knows."
     return f"This run stopped {services} at {_format_time(outage['from'])}, and they are still stopped: {took}."
@@ -211,7 +212,8 @@ def _format_member_comparison(report: Mapping[str, Any]) -> list[str]:
     proof = report["proof"]
     if proof is None:
         return _section("Comparison of the members", ["The members were not compared in this run.", ""])
-    seen = f"Confirmed at {_format_time(proof['at'])} by each of {escaped(', '.join(proof['hosts']))}, for the whole cluster:"
+    hosts = escaped(", ".join(proof["hosts"]))
+    seen = f"Confirmed at {_format_time(proof['at'])} by each of {hosts}, for the whole cluster:"
     return _section("Comparison of the members", [seen, "", *(f"- {escaped(says)}" for says in proof["says"]), ""])
 
 
