@@ -44,7 +44,7 @@ def python_environment() -> dict[str, str]:
 
 
 class Desk:
-    """Runs commands in ``home``. They inherit the descriptors in ``held``."""
+    """Runs commands in ``home``. They inherit the descriptors in ``inherited_fds``."""
 
     def __init__(self, home: Path, inherited_fds: Sequence[int] = ()) -> None:
         self.home = home

@@ -74,7 +74,7 @@ def _has_no_control_plane_pods(host: HostFacts) -> bool:
 def known(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, set[str]]:
     """Return each API server that the cluster names, by its Node or else its address, with all that it is called."""
     live = [node for node in kube_nodes(hosts) if node.control_plane]
-    nodes = live or [node for servers in stored.found.values() for node in servers if node.control_plane]
+    nodes = live or [node for stored_nodes in stored.found.values() for node in stored_nodes if node.control_plane]
     servers = {node.name: {node.name, *map(normalize_host, node.addresses)} for node in nodes}
     for address in (normalize_host(address) for host in hosts for address in host.roster.api_addresses):
         if not any(address in places for places in servers.values()):
@@ -94,10 +94,10 @@ def refuse_half(hosts: Sequence[HostFacts], stored: StoredNodes, retype: Again, 
         f"{host.name}: kube-apiserver has --etcd-servers={','.join(host.setup.etcd_servers)}" for host in apis
     )
     message = f"etcd is external, not a static pod on the control planes: {servers}"
-    stacked_hosts = [host for host in members if host.setup.api]
+    with_api_server = [host for host in members if host.setup.api]
     if stacked := [
         f"{host.name} ({host.setup.config.moved_to or etcd_file(host)})"
-        for host in stacked_hosts
+        for host in with_api_server
         if not host.setup.unit
     ]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
@@ -115,7 +115,7 @@ def refuse_half(hosts: Sequence[HostFacts], stored: StoredNodes, retype: Again, 
         step = NextStep(
             retype(addresses), "with the hosts of etcd" if addresses else "once one of etcd's hosts answers"
         )
-    elif restores and not (apis or stacked_hosts or _find_hosts_without_manifest(hosts, stored)):
+    elif restores and not (apis or with_api_server or _find_hosts_without_manifest(hosts, stored)):
         typed = {name for host in hosts for name in host.called}
         addresses = [_address(name, places) for name, places in known(hosts, stored).items() if not places & typed]
         message = f"etcd is external: there is no API server on {listed(host.name for host in members)}"

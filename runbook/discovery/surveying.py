@@ -54,18 +54,18 @@ def survey(hosts: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
     """Return what each host runs, and whom it knows. The hosts keep their names from the command line."""
     first = collect(hosts, [Visit(target(HostFacts(place))) for place in places], (setup.SETUP, setup.UNITS))
     unread = {gap.host: HostSetup(gap.why) for gap in first.not_checked}
-    seen = added(hosts, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE)
+    surveyed = added(hosts, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE)
     etcd_collectors = (cluster.STATUS, cluster.ROSTER)
-    seen = added(
-        hosts, seen, *etcd_collectors, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM
+    surveyed = added(
+        hosts, surveyed, *etcd_collectors, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM
     )
-    return added(hosts, seen, *etcd_collectors) if any(host.setup.has_other_pair for host in seen) else seen
+    return added(hosts, surveyed, *etcd_collectors) if any(host.setup.has_other_pair for host in surveyed) else surveyed
 
 
-def added(connections: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
+def added(connections: Hosts, hosts: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
     """Return the hosts with the facts of further collectors."""
-    visits = [Visit(target(host, len(seen)), host.setup.config) for host in seen if not host.silent]
-    facts = collect(connections, visits, collectors, known=Facts(tuple(seen)))
+    visits = [Visit(target(host, len(hosts)), host.setup.config) for host in hosts if not host.silent]
+    facts = collect(connections, visits, collectors, known=Facts(tuple(hosts)))
     by_name = {host.name: host for host in facts.hosts}
     for gap in facts.not_checked:
         host = by_name[gap.host]
@@ -82,12 +82,12 @@ class ForPlans:
 
     _known: dict[str, HostFacts] = field(default_factory=dict)
 
-    def added_to(self, seen: Sequence[HostFacts]) -> list[HostFacts]:
+    def added_to(self, hosts: Sequence[HostFacts]) -> list[HostFacts]:
         """Return the hosts with those facts."""
-        if new := [host for host in seen if host.name not in self._known]:
+        if new := [host for host in hosts if host.name not in self._known]:
             with contextlib.closing(connect([target(host) for host in new], READ_ONLY_CLAIM)) as connections:
                 self._known |= {host.name: host for host in added(connections, new, *FOR_A_PLAN)}
-        return [self._known[host.name] for host in seen]
+        return [self._known[host.name] for host in hosts]
 
 
 def target(host: HostFacts, count: int = 1) -> Target:
@@ -103,39 +103,39 @@ def target(host: HostFacts, count: int = 1) -> Target:
     return Target(Plan("init", (node,) * count, tools=tools, runs_as=host_setup.runs_as), RunInputs(run="init"), node)
 
 
-def _list_control_planes(seen: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
+def _list_control_planes(hosts: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
     """A run may have stopped a host that it has locked, so that one is left out."""
     control_planes = []
-    for host in seen:
+    for host in hosts:
         services = (*([ETCD] if host.setup.member else []), *(API_AND_CONTROLLERS if host.setup.api else ()))
         if services and not host.setup.holder:
             control_planes.append((host, replace(target(host).node, services=services, peer_urls=host.setup.peer_urls)))
     return control_planes
 
 
-def with_fitness(connections: Hosts, seen: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
+def with_fitness(connections: Hosts, hosts: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
     """Add the facts that show whether the services would start again."""
     visits = [
-        Visit(replace(target(host, len(seen)), host=node), host.setup.config, answered=dict(host.setup.answered))
-        for host, node in _list_control_planes(seen)
+        Visit(replace(target(host, len(hosts)), host=node), host.setup.config, answered=dict(host.setup.answered))
+        for host, node in _list_control_planes(hosts)
     ]
-    return collect(connections, visits, (KUBELET, SERVICES), known=Facts(tuple(seen))).hosts
+    return collect(connections, visits, (KUBELET, SERVICES), known=Facts(tuple(hosts))).hosts
 
 
-def lasting_problems(seen: Sequence[HostFacts]) -> list[Problem]:
+def lasting_problems(hosts: Sequence[HostFacts]) -> list[Problem]:
     """Return what a restore would not cure, by the facts of :func:`with_fitness`."""
     control_planes = (
         HostFacts(node, host.machine, kubelet=host.kubelet, services=host.services)
-        for host, node in _list_control_planes(seen)
+        for host, node in _list_control_planes(hosts)
     )
     return fitness.lasting_problems(Facts(tuple(control_planes)))
 
 
-def fingerprints_of(seen: Iterable[HostFacts]) -> dict[str, str]:
+def fingerprints_of(hosts: Iterable[HostFacts]) -> dict[str, str]:
     """Return the fingerprints of the CAs that most members' hosts have, as in a sidecar; etcd's comes first."""
     by_host = (
         certificates.fingerprints(target(host).node, host.certificates)
-        for host in seen
+        for host in hosts
         if host.setup.member and host.certificates
     )
     counted = Counter(tuple(fingerprints.items()) for fingerprints in by_host if fingerprints)
@@ -143,17 +143,17 @@ def fingerprints_of(seen: Iterable[HostFacts]) -> dict[str, str]:
     return dict(ordered[-1]) if ordered else {}
 
 
-def missed_backups(seen: Iterable[HostFacts]) -> list[str]:
+def missed_backups(hosts: Iterable[HostFacts]) -> list[str]:
     """Return a warning for each reason why the members' hosts may have more backups than are suggested."""
-    members = (host for host in seen if host.setup.member)
+    members = (host for host in hosts if host.setup.member)
     return [text for host in members for text in (*host.backups.strangers(host.label), *host.backups.gaps(host.label))]
 
 
-def newest_backups(seen: Iterable[HostFacts]) -> tuple[str, ...]:
+def newest_backups(hosts: Iterable[HostFacts]) -> tuple[str, ...]:
     """Return the URLs of the three newest files that the members' hosts have in the usual places."""
     backups = (
         (backup.at, f"host://{host.label}{backup.path}")
-        for host in seen
+        for host in hosts
         if host.setup.member
         for backup in host.backups.backups()
     )
