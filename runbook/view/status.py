@@ -205,14 +205,14 @@ def _rows(document: Mapping[str, Any], history: RunHistory, *, is_local: bool) -
 def _format_details(document: Mapping[str, Any], rows: Sequence[tuple[str, str]], screen: Screen) -> list[str]:
     """Return the lines of the rows, the work by hand and the warnings."""
     shown = [(label, printable(description)) for label, description in rows]
-    warnings = _labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]])
+    warnings = _labelled("warnings", [printable(aftercare.warning(warning)) for warning in document["open_warnings"]])
     width = 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
-    lines = [line for label, said in shown for line in screen.labelled(f"{label} ", said, width)]
-    for number, todo in enumerate(document["follow_up"], 1):
-        task = screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(todo)}", width)
-        lines += map(without_backticks, task)
-        lines += screen.commands([NextStep(todo["command"])], " " * (width + 3))
-    lines += [line for label, said in warnings for line in screen.labelled(label, said, width)]
+    lines = [line for label, text in shown for line in screen.labelled(f"{label} ", text, width)]
+    for number, task in enumerate(document["follow_up"], 1):
+        task_lines = screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(task)}", width)
+        lines += map(without_backticks, task_lines)
+        lines += screen.commands([NextStep(task["command"])], " " * (width + 3))
+    lines += [line for label, text in warnings for line in screen.labelled(label, text, width)]
     card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []
     return [*lines, *card]
 
@@ -239,7 +239,7 @@ def _none_open(all_closed: int) -> list[str]:
 
 
 def _labelled(label: str, lines: Sequence[str]) -> list[tuple[str, str]]:
-    return [(label if i == 0 else "", line) for i, line in enumerate(lines)]
+    return [(label if index == 0 else "", line) for index, line in enumerate(lines)]
 
 
 def _state(history: RunHistory, *, is_unattended: bool) -> str:
@@ -268,11 +268,13 @@ def _who_runs(engine: Mapping[str, Any] | None) -> str:
 def silent_hosts(engine: Mapping[str, Any] | None, history: RunHistory) -> list[str]:
     """Return which hosts do not answer the process that works on the run, and what happens next."""
     now = datetime.now(UTC)
-    silent = {host: between(datetime.fromisoformat(at), now) for host, at in (engine or {}).get("silent", {}).items()}
+    silent = {
+        host: between(datetime.fromisoformat(since), now) for host, since in (engine or {}).get("silent", {}).items()
+    }
     silent = {host: seconds for host, seconds in silent.items() if host not in history.absent}
     last = {command.host: command.event for command in history.entries(HostCommand)}
-    said = sentences.silence(silent, acting=any(last.get(host) == Event.BEGIN for host in silent))
-    return [said] if said else []
+    sentence_on_silence = sentences.silence(silent, acting=any(last.get(host) == Event.BEGIN for host in silent))
+    return [sentence_on_silence] if sentence_on_silence else []
 
 
 def _outage(history: RunHistory) -> str:
@@ -290,8 +292,8 @@ def _step(document: Mapping[str, Any], history: RunHistory) -> str:
     step = procedure.find_step(document["step"])
     if not step:
         return document["step"] or "none started"
-    numbers = [s.id() for s in procedure.steps]
-    place = f" ({numbers.index(step.id()) + 1} of {len(numbers)})" if step.id() in numbers else ""
+    step_ids = [other_step.id() for other_step in procedure.steps]
+    place = f" ({step_ids.index(step.id()) + 1} of {len(step_ids)})" if step.id() in step_ids else ""
     if record := history.own_steps.get(step.id()):
         return f"{step.name()}{place}: {own_steps.outcome_of(record).replace('-', ' ')}"
     if document["step_state"] == StepState.ACTING and not document["engine"]:
@@ -304,11 +306,11 @@ def _host_rows(history: RunHistory) -> list[tuple[str, str]]:
     facts = host_facts.gather_facts(history.lines, history)
     by_state: dict[str, list[str]] = {}
     for host, fact in facts.items():
-        by_state.setdefault(_seen(fact, history), []).append(host)
+        by_state.setdefault(_describe_last_state(fact, history), []).append(host)
     rows = []
     for state, hosts in by_state.items():
         oldest = min(facts[host].answered_at for host in hosts)
-        description = f"last seen {_ago(oldest)}: {state}" if oldest else state
+        description = f"last seen {_describe_time_ago(oldest)}: {state}" if oldest else state
         names = ", ".join(hosts)
         if len(f"on {names}") <= LONGEST_LABEL:
             rows.append((f"on {names}", description))
@@ -317,19 +319,19 @@ def _host_rows(history: RunHistory) -> list[tuple[str, str]]:
     return rows
 
 
-def _ago(at: str) -> str:
+def _describe_time_ago(timestamp: str) -> str:
     """Return how long ago a time from the journal was; the time itself if that is over a day, or in the future."""
-    seconds = (datetime.now(UTC) - datetime.fromisoformat(at)).total_seconds()
-    return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else stamp(at)
+    seconds = (datetime.now(UTC) - datetime.fromisoformat(timestamp)).total_seconds()
+    return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else stamp(timestamp)
 
 
-def _seen(fact: host_facts.HostFact, history: RunHistory) -> str:
+def _describe_last_state(fact: host_facts.HostFact, history: RunHistory) -> str:
     """Return the last known state of the host, without text that the run's reason already contains."""
-    said = str(fact)
+    description = str(fact)
     step_name = procedure_of_run(history.header).name_of_step(history.current_step)
     if fact.problem and fact.problem.removeprefix(f"{step_name}: ") in history.why:
-        said = f"{fact.description}; did not answer when last asked" if fact.is_silent else fact.description
-    return said
+        description = f"{fact.description}; did not answer when last asked" if fact.is_silent else fact.description
+    return description
 
 
 def _other_run(other: Mapping[str, str]) -> str:

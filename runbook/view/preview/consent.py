@@ -30,7 +30,9 @@ def render(
     screen = screen or Screen.current()
     stakes = restore.stakes(plan, inputs, findings, screen)
     lines = [
-        *labelled(screen, (Row(label, text) for label, text in _circumstances(plan, inputs, note, findings, rate))),
+        *labelled(
+            screen, (Row(label, text) for label, text in _list_circumstances(plan, inputs, note, findings, rate))
+        ),
         "",
         *stakes.lines(screen),
         *screen.wrapped(f"Restore this cluster? {stakes.reminder(screen)}"),
@@ -46,29 +48,29 @@ def to_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str
     return visible("\n".join([*stakes.lines(screen), *screen.wrapped(question)]))
 
 
-def _circumstances(
+def _list_circumstances(
     plan: Plan, inputs: RunInputs, note: str, findings: Sequence[Finding], rate: float | None
 ) -> list[tuple[str, str]]:
     absent = f"without {listed(inputs.absent)}: the steps run there when the node is back" if inputs.absent else ""
     with_problems = {finding.check for finding in findings if finding.severity != "ok"}
     passed = len({finding.check for finding in findings} - with_problems)
-    octets = estimate.snapshot_bytes(findings)
+    snapshot_size = estimate.snapshot_bytes(findings)
     notes = [finding for finding in findings if finding.severity == "ok"]
     room = group_hosts_by_message((finding.host, finding.saw) for finding in notes if finding.check == DiskSpace.id())
     built = [finding.saw for finding in notes if finding.check == WhatIsLost.id() and "note" in finding.data]
     rate = estimate.packed_rate(plan, findings, rate)
     outage = "begins once all hosts are prepared, and lasts until the API servers are ready again"
-    times = [("Time", estimate.words(estimate.measured(plan), octets, rate)), ("API outage", outage)]
+    times = [("Time", estimate.words(estimate.measured(plan), snapshot_size, rate)), ("API outage", outage)]
     return [
         *(("Snapshot", text) for text in (note, *built) if text),
         ("Hosts", absent),
         *((label.capitalize(), text) for label, text in addresses.rows(plan)),
         ("Checks", f"{passed} passed"),
         *(("Disk space", text) for text in room or ["not measured"]),
-        ("To copy", f"{size(octets)} to each host, before the outage" if octets else "not measured"),
-        *(_of_fresh_hosts(plan) if plan.fresh_hosts else times),
+        ("To copy", f"{size(snapshot_size)} to each host, before the outage" if snapshot_size else "not measured"),
+        *(_fresh_hosts_rows(plan) if plan.fresh_hosts else times),
     ]
 
 
-def _of_fresh_hosts(plan: Plan) -> list[tuple[str, str]]:
+def _fresh_hosts_rows(plan: Plan) -> list[tuple[str, str]]:
     return [(label[0].upper() + label[1:], text) for label, text in fresh_hosts.rows(plan)]

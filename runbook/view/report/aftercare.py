@@ -64,25 +64,30 @@ def to_do(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:
     First the commands for what the cluster has, then the advice of checks that was for after the restore.
     """
     if not restored(history):
-        tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _after_a_repair(history, plan)]
-        return [*own_steps.manual_tasks(history, plan), *tasks, *_after_an_undelete(history), *_unpause(history)]
+        tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _repair_tasks(history, plan)]
+        return [
+            *own_steps.manual_tasks(history, plan),
+            *tasks,
+            *_after_an_undelete(history),
+            *_cluster_api_tasks(history),
+        ]
     inputs = tools.as_journalled(
         RunInputs(history.run_id, absent=tuple(history.absent), generation=history.generation), history.header
     )
-    always = follow_up(plan, inputs, _found(history)) if plan else []
+    always = follow_up(plan, inputs, _find_add_ons(history)) if plan else []
     return [
         *own_steps.manual_tasks(history, plan),
-        *_after_a_salvage(history),
-        *_revoke_again(history),
+        *_salvage_tasks(history),
+        *_revocation_tasks(history),
         *other_ca.tasks(history, plan),
         *always,
-        *_grow(history),
-        *_from_checks(history),
-        *_unpause(history),
+        *_growth_tasks(history),
+        *_tasks_from_checks(history),
+        *_cluster_api_tasks(history),
     ]
 
 
-def _unpause(history: RunHistory) -> Iterator[dict[str, str]]:
+def _cluster_api_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
     closed_itself = history.status == RunStatus.ROLLED_BACK and not history.has_effect_begun(Effect.BEGINS_OUTAGE)
     has_ended = history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK)
@@ -97,30 +102,32 @@ def _unpause(history: RunHistory) -> Iterator[dict[str, str]]:
             }
 
 
-def _given_up(history: RunHistory) -> list[str]:
+def _hosts_given_up(history: RunHistory) -> list[str]:
     """Return the hosts whose own history a complete repair has set aside."""
     if history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) and not history.closed:
         return list(nodes_discarding_writes(history.repairs))
     return []
 
 
-def _lost_history(history: RunHistory) -> list[str]:
-    hosts = _given_up(history)
+def _format_lost_history(history: RunHistory) -> list[str]:
+    hosts = _hosts_given_up(history)
     if not hosts:
         return []
-    return _wrapped("You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`")
+    return _format_labelled(
+        "You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`"
+    )
 
 
-def _not_back(history: RunHistory) -> list[str]:
+def _format_undelete_problems(history: RunHistory) -> list[str]:
     lines: list[str] = []
     for label, findings in (("Source:", undelete_doubts(history)), ("Not as before:", undelete_shortfalls(history))):
-        for number, found in enumerate(findings):
-            lines += _wrapped("" if number else label, printable(found.saw))
+        for number, finding in enumerate(findings):
+            lines += _format_labelled("" if number else label, printable(finding.saw))
     return lines
 
 
-def _after_a_repair(history: RunHistory, plan: Plan | None) -> Iterator[str]:
-    if hosts := _given_up(history):
+def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
+    if hosts := _hosts_given_up(history):
         if plan and not plan.is_stacked:
             unit = plan.runs_as.unit_of(API_SERVER)
             how = f"type `systemctl restart {quote(unit)}`" if unit else "stop its container, and the kubelet starts it"
@@ -145,7 +152,7 @@ def _salvage_notes(history: RunHistory, *ids: str) -> list[Mapping[str, Any]]:
     return [note for note in notes if note.get("id") in ids]
 
 
-def _after_a_salvage(history: RunHistory) -> Iterator[dict[str, str]]:
+def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     for note in _salvage_notes(history, "kubeadm", "placeholder"):
         for task in note["data"].get("tasks") or [{"why": f"{note['saw']}; {note['do']}", "command": ""}]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
@@ -156,7 +163,7 @@ def _after_a_salvage(history: RunHistory) -> Iterator[dict[str, str]]:
         yield {"why": why, "on": "", "command": command, "when": ""}
 
 
-def _revoke_again(history: RunHistory) -> list[dict[str, str]]:
+def _revocation_tasks(history: RunHistory) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
     lost = data_loss.lost(history)
     access = lost.count.restored_access
@@ -170,7 +177,7 @@ def _revoke_again(history: RunHistory) -> list[dict[str, str]]:
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
-def _grow(history: RunHistory) -> Iterator[dict[str, str]]:
+def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     file = Run(state_path() / "runs" / history.run_id).grow_plan_path
     if file.exists():
         why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
@@ -178,18 +185,18 @@ def _grow(history: RunHistory) -> Iterator[dict[str, str]]:
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
 
-def _found(history: RunHistory) -> Found:
+def _find_add_ons(history: RunHistory) -> Found:
     """Return the add-ons that the newest check found; nothing if the run has not looked."""
     data = next((result.data for result in history.check_results if result.check == check_ids.WORK_BY_HAND), {})
     return {key: list(map(str, names)) for key, names in data.items() if isinstance(names, list)}
 
 
-def _from_checks(history: RunHistory) -> Iterator[dict[str, str]]:
+def _tasks_from_checks(history: RunHistory) -> Iterator[dict[str, str]]:
     """Yield the advice of the newest checks, with all hosts that it is for."""
     hosts: dict[str, dict[str, None]] = {}
-    for found in history.findings:
-        if found.has_mark(ADVICE_FOR_LATER):
-            hosts.setdefault(found.do, {})[found.host] = None
+    for finding in history.findings:
+        if finding.has_mark(ADVICE_FOR_LATER):
+            hosts.setdefault(finding.do, {})[finding.host] = None
     for advice, on in hosts.items():
         yield {"why": advice, "on": listed(host for host in on if host), "command": "", "when": ""}
 
@@ -249,26 +256,26 @@ def _ignored_warnings(history: RunHistory) -> list[dict[str, Any]]:
         by_text.setdefault(result.saw, []).append(result)
     return [
         {
-            "reference": alike[0].reference,
-            "on": listed(dict.fromkeys(result.host for result in alike if result.host)),
+            "reference": results[0].reference,
+            "on": listed(dict.fromkeys(result.host for result in results if result.host)),
             "saw": saw,
-            "do": alike[0].do,
+            "do": results[0].do,
             "seen": "before",
             "ignored": True,
         }
-        for saw, alike in by_text.items()
+        for saw, results in by_text.items()
     ]
 
 
-def warning(found: Mapping[str, str]) -> str:
+def warning(open_warning: Mapping[str, str]) -> str:
     """Return one of :func:`warnings` as text, without advice that was for before the restore."""
-    said = f"{found['on']}: {found['saw']}" if found["on"] else found["saw"]
-    if found.get("ignored"):
-        return said
-    if found["seen"] == "before":
-        lasts = f"; do: {found['do']}" if found["reference"] in LASTING else ""
-        return f"{said} (seen before the data was replaced){lasts}"
-    return f"{said}; do: {found['do']}" if found["do"] else said
+    description = f"{open_warning['on']}: {open_warning['saw']}" if open_warning["on"] else open_warning["saw"]
+    if open_warning.get("ignored"):
+        return description
+    if open_warning["seen"] == "before":
+        lasts = f"; do: {open_warning['do']}" if open_warning["reference"] in LASTING else ""
+        return f"{description} (seen before the data was replaced){lasts}"
+    return f"{description}; do: {open_warning['do']}" if open_warning["do"] else description
 
 
 def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
@@ -283,9 +290,9 @@ def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
 
 def text(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the work by hand and the open warnings, for the end of a command."""
-    lines = _by_hand(history, plan)
-    for number, one in enumerate(_to_read(history)):
-        lines += _wrapped("" if number else "Warnings:", f"! {warning(one)}")
+    lines = _format_tasks(history, plan)
+    for number, open_warning in enumerate(_warnings_to_read(history)):
+        lines += _format_labelled("" if number else "Warnings:", f"! {warning(open_warning)}")
     return lines
 
 
@@ -294,48 +301,50 @@ def above(history: RunHistory, plan: Plan | None) -> str:
     counts = []
     if tasks := to_do(history, plan):
         counts.append(f"{plural(len(tasks), 'task')} to do by hand")
-    if still_open := _to_read(history):
+    if still_open := _warnings_to_read(history):
         counts.append(plural(len(still_open), "warning"))
     return listed(counts)
 
 
-def _to_read(history: RunHistory) -> list[dict[str, str]]:
+def _warnings_to_read(history: RunHistory) -> list[dict[str, str]]:
     """If no rollback is possible, the summary says that, and it does not matter what else one would need."""
     moot: set[str] = set()
     if history.status == RunStatus.COMPLETE and has_no_way_back(history):
         moot = set(map(reference_of_check, ROLLBACK_CHECK_IDS))
-    return [one for one in warnings(history) if one["reference"] not in moot]
+    return [open_warning for open_warning in warnings(history) if open_warning["reference"] not in moot]
 
 
 def summary(history: RunHistory) -> list[str]:
     """Return what the verification saw working, and what neither the loss nor the next commands say."""
     works = verified(history) if restored(history) or history.status == RunStatus.COMPLETE else []
-    told = [
+    shown_elsewhere = [
         explanation.describe_discarded_data(history),
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),
     ]
-    means = "; ".join(said for said in explanation.list_statements(history) if said not in told)
-    return [*_wrapped("Verified:", "; ".join(works)), *closing("", means, ())]
+    means = "; ".join(
+        statement for statement in explanation.list_statements(history) if statement not in shown_elsewhere
+    )
+    return [*_format_labelled("Verified:", "; ".join(works)), *closing("", means, ())]
 
 
-def _by_hand(history: RunHistory, plan: Plan | None) -> list[str]:
+def _format_tasks(history: RunHistory, plan: Plan | None) -> list[str]:
     lines: list[str] = []
-    for number, todo in enumerate(to_do(history, plan), 1):
-        rows = _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
+    for number, task in enumerate(to_do(history, plan), 1):
+        rows = _format_labelled("Do by hand:" if number == 1 else "", f"{number}. {sentence(task)}")
         lines += map(without_backticks, rows)
-        if todo["command"]:
-            lines.append(f"{'':{INDENT + 3}}{invocation.typed(todo['command'])}")
+        if task["command"]:
+            lines.append(f"{'':{INDENT + 3}}{invocation.typed(task['command'])}")
     return lines
 
 
 def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
     if not restored(history):
-        return [*_lost_history(history), *_not_back(history)]
+        return [*_format_lost_history(history), *_format_undelete_problems(history)]
     lost = data_loss.lost(history)
-    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(lost), _kept(history, plan)))))
+    lines = _format_labelled("You lost:", "; ".join(filter(None, (loss(lost), _describe_kept_data(history, plan)))))
     for missing in _salvage_notes(history, "kubeadm", "placeholder"):
-        lines += _wrapped("", printable(missing["saw"]))
+        lines += _format_labelled("", printable(missing["saw"]))
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = "names the objects that runbook could count" if counted.why_incomplete else "names every object"
@@ -343,15 +352,15 @@ def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
             lines += Screen.current().commands([NextStep(command, note)])
         else:
             path = printable(counted.listing_path)
-            lines += _wrapped("", f"the objects were listed on the machine that counted them, in {path}")
+            lines += _format_labelled("", f"the objects were listed on the machine that counted them, in {path}")
     return lines
 
 
-def _wrapped(label: str, said: str) -> list[str]:
-    return Screen.current().labelled(label, said)
+def _format_labelled(label: str, content: str) -> list[str]:
+    return Screen.current().labelled(label, content)
 
 
-def _kept(history: RunHistory, plan: Plan | None) -> str:
+def _describe_kept_data(history: RunHistory, plan: Plan | None) -> str:
     """Say where the changes that a rollback has discarded are until `runbook finish`; "" if there was none."""
     if history.is_on_fresh_hosts or not history.generation.is_rollback:
         return ""
@@ -415,8 +424,8 @@ def loss(lost: Lost) -> str:
     if lost.what == SINCE_RESTORE:
         return f"everything written since the restore{discarded_objects(lost)}"
     if lost.discarded:
-        return f"{_since_the_snapshot(lost)}; also all changes while the old data was back{discarded_objects(lost)}"
-    return _since_the_snapshot(lost)
+        return f"{_describe_loss_since_snapshot(lost)}; also all changes while the old data was back{discarded_objects(lost)}"
+    return _describe_loss_since_snapshot(lost)
 
 
 def discarded_objects(lost: Lost) -> str:
@@ -431,7 +440,7 @@ def discarded_objects(lost: Lost) -> str:
     return f"{objects}; not counted: {why}" if why else objects
 
 
-def _since_the_snapshot(lost: Lost) -> str:
+def _describe_loss_since_snapshot(lost: Lost) -> str:
     copies = writes_in(lost.newer_copies)
     if lost.salvaged:
         return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
@@ -439,11 +448,11 @@ def _since_the_snapshot(lost: Lost) -> str:
     why = lost.count.why_incomplete
     counts = lost.count.loss
     if counts is None:
-        everything = f"all changes {_since(lost)}, which runbook could not count"
+        everything = f"all changes {_describe_since(lost)}, which runbook could not count"
         if why:
             everything += f": {why}"
         return "; ".join(filter(None, (everything, copies and f"among them {copies}", *beside)))
-    parts = [*_gone(lost, counts), *beside] or [_unchanged(lost)]
+    parts = [*_describe_lost_objects(lost, counts), *beside] or [_describe_no_change(lost)]
     if counts.deleted:
         parts.append(f"{plural(counts.deleted, 'deleted object is', 'deleted objects are')} back")
     if lost.count.why_too_high:
@@ -455,7 +464,7 @@ def _since_the_snapshot(lost: Lost) -> str:
     return "; ".join(parts)
 
 
-def _since(lost: Lost) -> str:
+def _describe_since(lost: Lost) -> str:
     if lost.revision is not None:
         about = f" (about {stamp(lost.taken)})" if lost.taken else ""
         return f"after revision {lost.revision}{about}"
@@ -466,7 +475,7 @@ def _since(lost: Lost) -> str:
     return f"since {stamp(lost.taken)}, when the snapshot was taken"
 
 
-def _gone(lost: Lost, objects: Loss) -> list[str]:
+def _describe_lost_objects(lost: Lost, objects: Loss) -> list[str]:
     parts: list[str] = []
     for count, verb in ((objects.created, "created"), (objects.changed, "changed")):
         if count:
@@ -474,34 +483,40 @@ def _gone(lost: Lost, objects: Loss) -> list[str]:
             parts.append(f"{amount} {verb}")
     gone = " and ".join(parts)
     least = "at least " if lost.count.is_lower_bound and not lost.estimate else ""
-    return [f"{least}{gone} {_since(lost)}"] if gone else []
+    return [f"{least}{gone} {_describe_since(lost)}"] if gone else []
 
 
-def _unchanged(lost: Lost) -> str:
+def _describe_no_change(lost: Lost) -> str:
     if lost.newer_copies:
-        return f"changes {_since(lost)}, which only a newer copy has"
+        return f"changes {_describe_since(lost)}, which only a newer copy has"
     if lost.count.is_lower_bound:
-        return f"possibly some changes, although runbook found no object created or changed {_since(lost)}"
-    return f"nothing: no object was created or changed {_since(lost)}"
+        return f"possibly some changes, although runbook found no object created or changed {_describe_since(lost)}"
+    return f"nothing: no object was created or changed {_describe_since(lost)}"
 
 
 def verified(history: RunHistory) -> list[str]:
     """Return a few words for each check that has passed everywhere (``Check.proves``)."""
     findings, checks = history.findings, known_checks()
-    doubted = {found.check for found in findings if found.severity is not Severity.OK}
+    doubted = {finding.check for finding in findings if finding.severity is not Severity.OK}
     hosts: dict[tuple[str, str], list[str]] = {}
-    for found in findings:
-        if found.check in checks and found.check not in doubted and (words := checks[found.check].proves):
-            hosts.setdefault((words, found.saw), []).append(found.host)
+    for finding in findings:
+        if finding.check in checks and finding.check not in doubted and (words := checks[finding.check].proves):
+            hosts.setdefault((words, finding.saw), []).append(finding.host)
     return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on)) for (words, saw), on in hosts.items()))
 
 
 def undelete_shortfalls(history: RunHistory) -> list[Finding]:
     """Return the findings that name objects which are missing or differ, once the run has ended."""
-    return [one for one in history.findings if one.data.get(NOT_BACK)] if history.status in UNDELETE_ENDED else []
+    return (
+        [finding for finding in history.findings if finding.data.get(NOT_BACK)]
+        if history.status in UNDELETE_ENDED
+        else []
+    )
 
 
 def undelete_doubts(history: RunHistory) -> list[Finding]:
     """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
-    found = history.findings if history.status in UNDELETE_ENDED else []
-    return list({one.saw: one for one in found if one.do and one.data.get("about") in _DOUBTS}.values())
+    findings = history.findings if history.status in UNDELETE_ENDED else []
+    return list(
+        {finding.saw: finding for finding in findings if finding.do and finding.data.get("about") in _DOUBTS}.values()
+    )
