@@ -424,7 +424,8 @@ def loss(lost: Lost) -> str:
     if lost.what == SINCE_RESTORE:
         return f"everything written since the restore{discarded_objects(lost)}"
     if lost.discarded:
-        return f"{_describe_loss_since_snapshot(lost)}; also all changes while the old data was back{discarded_objects(lost)}"
+        also = f"also all changes while the old data was back{discarded_objects(lost)}"
+        return f"{_describe_loss_since_snapshot(lost)}; {also}"
     return _describe_loss_since_snapshot(lost)
 
 
