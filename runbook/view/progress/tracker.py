@@ -128,7 +128,7 @@ class Tracker:
             rows[step.id()] = Row(number, step, targets, marks={target.name: Mark.WAITING for target in targets})
         return rows
 
-    def _rebuild_rows(self) -> None:
+    def _take_up(self) -> None:
         """Rebuild the rows when a generation begins or is undone, with the current state of its steps."""
         self.rows = self._make_rows(self.history.generation)
         for name, row in self.rows.items():
@@ -143,18 +143,17 @@ class Tracker:
     def take(self, line: Line) -> list[str]:
         """Add one line. Return the messages about it, without control characters."""
         self.lines.append(line)
-        outages = len(self.history.outages)
-        was_in_outage = self.history.in_outage
+        outages, down = len(self.history.outages), self.history.in_outage
         were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
         entry = entry_of(line)
         self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._findings()
-        event_messages = getattr(self, f"_{entry.event}", self._other)(entry)
-        messages = [*findings, *event_messages, *of_outage(self.history, outages, down=was_in_outage)]
+        words = getattr(self, f"_{entry.event}", self._other)(entry)
+        messages = [*findings, *words, *of_outage(self.history, outages, down=down)]
         if were_controllers_stopped and not self.history.are_controllers_stopped:
             messages.append(of_controllers_back(self.history))
-        return [_make_printable(message) for message in messages]
+        return [_indented(message) for message in messages]
 
     def current(self) -> Row | None:
         """Return the step that is being done or undone."""
@@ -262,10 +261,10 @@ class Tracker:
 
     def _state(self, entry: StateChange) -> list[str]:
         if entry.back_to:
-            self._rebuild_rows()
+            self._take_up()
             return [f"── {entry.to}: restoring the {entry.back_to} data, above all revisions that clients have seen ──"]
         if entry.abandoned:
-            self._rebuild_rows()
+            self._take_up()
             return [f"── the rollback was cancelled; the run is {entry.to}, as before ──"]
         if self.history.was_refused:
             return [] if self.brief else ["── refused: nothing was changed ──"]
@@ -482,7 +481,7 @@ def _abbreviate_hosts(hosts: Sequence[str]) -> str:
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
-def _make_printable(sentence: str) -> str:
+def _indented(sentence: str) -> str:
     indent = "  " if sentence.startswith("  ") else ""
     return indent + printable(sentence)
 

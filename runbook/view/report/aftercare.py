@@ -113,16 +113,14 @@ def _format_lost_history(history: RunHistory) -> list[str]:
     hosts = _hosts_given_up(history)
     if not hosts:
         return []
-    return _format_labelled(
-        "You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`"
-    )
+    return _wrapped("You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`")
 
 
 def _format_undelete_problems(history: RunHistory) -> list[str]:
     lines: list[str] = []
     for label, findings in (("Source:", undelete_doubts(history)), ("Not as before:", undelete_shortfalls(history))):
         for number, finding in enumerate(findings):
-            lines += _format_labelled("" if number else label, printable(finding.saw))
+            lines += _wrapped("" if number else label, printable(finding.saw))
     return lines
 
 
@@ -292,7 +290,7 @@ def text(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the work by hand and the open warnings, for the end of a command."""
     lines = _format_tasks(history, plan)
     for number, open_warning in enumerate(_warnings_to_read(history)):
-        lines += _format_labelled("" if number else "Warnings:", f"! {warning(open_warning)}")
+        lines += _wrapped("" if number else "Warnings:", f"! {warning(open_warning)}")
     return lines
 
 
@@ -317,20 +315,18 @@ def _warnings_to_read(history: RunHistory) -> list[dict[str, str]]:
 def summary(history: RunHistory) -> list[str]:
     """Return what the verification saw working, and what neither the loss nor the next commands say."""
     works = verified(history) if restored(history) or history.status == RunStatus.COMPLETE else []
-    shown_elsewhere = [
+    told = [
         explanation.describe_discarded_data(history),
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),
     ]
-    means = "; ".join(
-        statement for statement in explanation.list_statements(history) if statement not in shown_elsewhere
-    )
-    return [*_format_labelled("Verified:", "; ".join(works)), *closing("", means, ())]
+    means = "; ".join(said for said in explanation.list_statements(history) if said not in told)
+    return [*_wrapped("Verified:", "; ".join(works)), *closing("", means, ())]
 
 
 def _format_tasks(history: RunHistory, plan: Plan | None) -> list[str]:
     lines: list[str] = []
     for number, task in enumerate(to_do(history, plan), 1):
-        rows = _format_labelled("Do by hand:" if number == 1 else "", f"{number}. {sentence(task)}")
+        rows = _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(task)}")
         lines += map(without_backticks, rows)
         if task["command"]:
             lines.append(f"{'':{INDENT + 3}}{invocation.typed(task['command'])}")
@@ -342,9 +338,9 @@ def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
     if not restored(history):
         return [*_format_lost_history(history), *_format_undelete_problems(history)]
     lost = data_loss.lost(history)
-    lines = _format_labelled("You lost:", "; ".join(filter(None, (loss(lost), _describe_kept_data(history, plan)))))
+    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(lost), _describe_kept_data(history, plan)))))
     for missing in _salvage_notes(history, "kubeadm", "placeholder"):
-        lines += _format_labelled("", printable(missing["saw"]))
+        lines += _wrapped("", printable(missing["saw"]))
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = "names the objects that runbook could count" if counted.why_incomplete else "names every object"
@@ -352,11 +348,11 @@ def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
             lines += Screen.current().commands([NextStep(command, note)])
         else:
             path = printable(counted.listing_path)
-            lines += _format_labelled("", f"the objects were listed on the machine that counted them, in {path}")
+            lines += _wrapped("", f"the objects were listed on the machine that counted them, in {path}")
     return lines
 
 
-def _format_labelled(label: str, content: str) -> list[str]:
+def _wrapped(label: str, content: str) -> list[str]:
     return Screen.current().labelled(label, content)
 
 

@@ -61,9 +61,9 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
     return {
         "run": history.run_id,
         "header": {
-            key: value
-            for key, value in history.header.items()
-            if key not in ("seq", "epoch", "event", PUBLIC_KEY_FIELD, *INTEGRITY_FIELDS)
+            k: v
+            for k, v in history.header.items()
+            if k not in ("seq", "epoch", "event", PUBLIC_KEY_FIELD, *INTEGRITY_FIELDS)
         },
         "outcome": {
             "state": history.status,
@@ -83,24 +83,24 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),
-        "outages": [_period_document(outage, history) for outage in history.outages],
+        "outages": [_period(outage, history) for outage in history.outages],
         "controllers_stopped_seconds": history.controllers_stopped_seconds(),
-        "controller_stops": [_period_document(stop, history) for stop in history.controller_stops],
+        "controller_stops": [_period(stop, history) for stop in history.controller_stops],
         "engines": engines(history),
         "other_steps": bool(history.build_with_other_steps),
-        "states": [_state_change_document(entry) for entry in history.entries(StateChange)],
-        "steps": [_attempt_document(attempt, procedure, history) for attempt in work.attempts],
+        "states": [_state_change(entry) for entry in history.entries(StateChange)],
+        "steps": [_plain(attempt, procedure, history) for attempt in work.attempts],
         "own_steps": own_steps.build_document(history),
         "step_output": own_steps.list_output_files(history),
-        "commands": [_command_document(command) for command in work.commands],
-        "hosts": _hosts_document(history, work.commands),
+        "commands": [_command(c) for c in work.commands],
+        "hosts": _hosts(history, work.commands),
         "findings": [
             _pick(entry, "at", "check", "severity", "host", "saw", "do") | entry.finding.ignoring_fields()
             for entry in history.entries(CheckResult)
         ],
         "lost": lost(history),
         "stakes": stakes.latest_stakes(history),
-        "failures": _list_failures(work.commands),
+        "failures": _failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
         "proof": proof(history, plan),
         "remains": remains(history, plan),
@@ -117,7 +117,7 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
     }
 
 
-def _period_document(outage: Outage, history: RunHistory) -> dict[str, Any]:
+def _period(outage: Outage, history: RunHistory) -> dict[str, Any]:
     return {
         "from": outage.start.isoformat(),
         "to": outage.end.isoformat() if outage.end else None,
@@ -125,7 +125,7 @@ def _period_document(outage: Outage, history: RunHistory) -> dict[str, Any]:
     }
 
 
-def _state_change_document(entry: StateChange) -> dict[str, Any]:
+def _state_change(entry: StateChange) -> dict[str, Any]:
     return _pick(entry, "at", "epoch", "from", "to", "why") | {"paused": entry.reason == PAUSED}
 
 
@@ -147,7 +147,7 @@ def engines(history: RunHistory) -> list[dict[str, Any]]:
     return processes
 
 
-def _list_failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
+def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
     """Return every command that failed, or has an unknown result, with its last output, in the order of their ends."""
     return [
         {
@@ -290,14 +290,14 @@ def timeline(lines: Sequence[Line], history: RunHistory) -> list[dict[str, Any]]
     ]
 
 
-def _hosts_document(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
+def _hosts(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
     facts = host_facts.describe_hosts(history.lines, history)
     ended = Counter(command.host for command in commands if command.ended)
     failed = Counter(command.host for command in commands if command.ended and command.code != 0)
     return {host: {"true": fact, "commands": ended[host], "failed": failed[host]} for host, fact in facts.items()}
 
 
-def _attempt_document(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
+def _plain(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
     record = history.own_steps.get(attempt.step)
     return {
         "id": attempt.step,
@@ -317,7 +317,7 @@ def _attempt_document(attempt: Attempt, procedure: Procedure, history: RunHistor
     }
 
 
-def _command_document(command: Ran) -> dict[str, Any]:
+def _command(command: Ran) -> dict[str, Any]:
     return {
         "step": command.step,
         "attempt": command.attempt,

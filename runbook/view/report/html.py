@@ -145,8 +145,7 @@ def title(report: Mapping[str, Any]) -> str:
         return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
-    titles = (TITLES | REPAIR_TITLES) if "repair" in report["header"] else TITLES
-    return titles[outcome["state"]]
+    return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
 
 
 def mood(report: Mapping[str, Any]) -> str:
