@@ -45,9 +45,8 @@ def lacks_one(hosts: Sequence[HostFacts], stored: StoredNodes) -> bool:
     """Return True if etcd is a unit, and the Nodes show that a member which did not answer is no control plane."""
     unit_hosts = [host for host in hosts if host.setup.unit]
     places = {place for name, aliases in known(hosts, stored).items() if aliases != {name} for place in aliases}
-    if not unit_hosts or not all(
-        places & host.called for host in unit_hosts
-    ):  # then the Nodes do not know the members' hosts
+    are_hosts_known_as_nodes = all(places & host.called for host in unit_hosts)
+    if not unit_hosts or not are_hosts_known_as_nodes:
         return False
     return any(not places & {host_of(url) for url in member.peer_urls} for member in members_of(unit_hosts, Source()))
 
@@ -95,28 +94,22 @@ def refuse_half(hosts: Sequence[HostFacts], stored: StoredNodes, retype: Again, 
     )
     message = f"etcd is external, not a static pod on the control planes: {servers}"
     with_api_server = [host for host in members if host.setup.api]
-    if stacked := [
-        f"{host.name} ({host.setup.config.moved_to or etcd_file(host)})"
-        for host in with_api_server
-        if not host.setup.unit
-    ]:
+    stacked_hosts = [host for host in with_api_server if not host.setup.unit]
+    typed = {name for host in hosts for name in host.called}
+    if stacked_hosts:
+        stacked = [f"{host.name} ({host.setup.config.moved_to or etcd_file(host)})" for host in stacked_hosts]
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
         )
     elif not members:
-        typed = {name for host in hosts for name in host.called}
-        addresses = [
-            address
-            for address in dict.fromkeys(host_of(url) for host in apis for url in host.foreign)
-            if address not in typed
-        ]
+        etcd_addresses = dict.fromkeys(host_of(url) for host in apis for url in host.foreign)
+        addresses = [address for address in etcd_addresses if address not in typed]
         means = "a plan needs the hosts of etcd too, and none of them has answered"
         step = NextStep(
             retype(addresses), "with the hosts of etcd" if addresses else "once one of etcd's hosts answers"
         )
     elif restores and not (apis or with_api_server or _find_hosts_without_manifest(hosts, stored)):
-        typed = {name for host in hosts for name in host.called}
         addresses = [_address(name, places) for name, places in known(hosts, stored).items() if not places & typed]
         message = f"etcd is external: there is no API server on {listed(host.name for host in members)}"
         means = "a plan needs the hosts of the API servers that use this etcd, and none of them has answered"

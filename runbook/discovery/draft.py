@@ -51,7 +51,7 @@ class StoredNodes:
 
 @dataclass
 class Draft:
-    """The content of the plan. ``said``: notes by key, with the hosts concerned; ``loud``: those that are warnings."""
+    """The content of the plan. ``comments`` are by key, with the hosts concerned; ``warning_keys`` mark warnings."""
 
     nodes: list[Node] = field(default_factory=list)
     api_hosts: list[Node] = field(default_factory=list)
@@ -137,7 +137,7 @@ def _with_new_address(node: Node, move: MovedHost) -> Node:
 
 @dataclass(frozen=True)
 class Known:
-    """A member or node that a host or a file names. ``living``: whether it answers now; None: unknown."""
+    """A member or node that a host or a file names. ``answers``: whether it answers now; None: unknown."""
 
     name: str
     peer_urls: tuple[str, ...]
@@ -341,7 +341,10 @@ def _warn_of_hostless_member(draft: Draft, member: Known) -> None:
             f"{who} is running, but not given with --host; backups would stop while the given hosts are down: {remedy}"
         )
     elif member.living:
-        text = f"DANGER: {who} is running, but not given with --host; a restore without it would leave two clusters: {remedy}"
+        text = (
+            f"DANGER: {who} is running, but not given with --host; "
+            f"a restore without it would leave two clusters: {remedy}"
+        )
     elif member.living is False:
         text = f"{who} does not answer, and is not given with --host: {remedy}, or make sure that it never starts again"
     else:
@@ -438,7 +441,8 @@ def _warn_of_misplaced_manifest(draft: Draft, host: HostFacts) -> None:
     place = f"{host.setup.paths.manifests}/etcd.yaml"
     text = f"{place} is missing; this plan has the values from {misplaced}"
     if host.data.lacks(host.setup.paths.data_dir):
-        text += f"; do not move that file back: without data in {host.setup.paths.data_dir}, etcd may start an empty cluster"
+        data_dir = host.setup.paths.data_dir
+        text += f"; do not move that file back: without data in {data_dir}, etcd may start an empty cluster"
         text += "; `runbook triage` writes a plan that puts it back safely"
         draft.warn("manifests", text, host.setup.name)
         return

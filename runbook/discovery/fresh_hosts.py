@@ -48,7 +48,7 @@ class Backup:
 
 
 def read(url: str, typed_command: str, cluster: str = "") -> Backup:
-    """Download the snapshot and its bundle. ``typed_command`` is the command to type again. Raises UsageError and Refused."""
+    """Download the snapshot and its bundle. Raises UsageError and Refused."""
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
     if source and source.recovery:
         source = source.base

@@ -61,11 +61,10 @@ def bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
         clock = beyond(time.time())
         restored = [restore.revision for restore in earlier_restores(draft.name, draft.nodes)]
         highest = max([reached, *restored, *(copy.revision for copy in draft.source.newer_copies)])
-        why = (
-            "no etcd reported its revision"
-            if last_revision is None
-            else f"etcd is at revision {last_revision}, behind the snapshot"
-        )
+        if last_revision is None:
+            why = "no etcd reported its revision"
+        else:
+            why = f"etcd is at revision {last_revision}, behind the snapshot"
         if highest < clock:
             draft.bump = round_up_bump(clock - reached)
             below = "any that clients may have seen"
@@ -153,11 +152,8 @@ def verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
         draft.note("rbac", "no API server with RBAC in --authorization-mode was found")
     secrets = {name: revision for host in hosts for name, revision in host.secrets.items()}
     if not (oldest := oldest_secret(secrets)):
-        why = (
-            "no lasting Secret was found"
-            if any(host.roster.members for host in hosts)
-            else "no etcd could list the Secrets"
-        )
+        has_etcd_answered = any(host.roster.members for host in hosts)
+        why = "no lasting Secret was found" if has_etcd_answered else "no etcd could list the Secrets"
         draft.note("secrets", f"{why}; add one that is in the snapshot, as namespace/name")
         return
     if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:

@@ -51,8 +51,8 @@ def judge(
 ) -> Draft:
     """Return the draft of a plan. Raises Refused if none can be made, HostLocked if another run is the reason.
 
-    ``resolved``: the addresses of silent hosts, by host name; ``has_host_key``: which names and addresses known_hosts has;
-    ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
+    ``resolved``: the addresses of silent hosts, by host name; ``has_host_key``: which names and addresses known_hosts
+    has; ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
     draft = Draft(source=source, upload=upload, restores=restores)
     stored = stored or StoredNodes()
@@ -151,7 +151,8 @@ def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Again)
         other = names.setdefault(host.setup.name, host.name)
         if other != host.name:
             raise Refused(
-                f"{other} and {host.name} are two machines, but both {etcd_file(host)} files have --name={host.setup.name}",
+                f"{other} and {host.name} are two machines, "
+                f"but both {etcd_file(host)} files have --name={host.setup.name}",
                 reference="member-name-twice",
                 true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",

@@ -29,7 +29,7 @@ BY_INSTALLER = "issue the certificate again, with the tool that installed the cl
 
 @dataclass(frozen=True)
 class Flaw:
-    """``path`` is the file's own or its key's, and ``says`` continues a sentence that begins with it."""
+    """``path`` is the file's own or its key's, and ``description`` continues a sentence that begins with it."""
 
     cause: Cause
     file: Credential

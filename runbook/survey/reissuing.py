@@ -48,9 +48,8 @@ def replaced(name: str, donors: Mapping[str, str], hosts: Mapping[str, Certifica
 def obstacles(node: Node, donors: Mapping[str, str], hosts: Mapping[str, Certificates]) -> Iterator[tuple[str, str]]:
     """Yield what is in the way, each with its remedy. ``donors`` names the host that gives each CA, by role."""
     certificates = hosts[node.name]
-    if foreign := [
-        file.path for file in certificates.files if file.role in PAIRS and not _has_kubeadm_layout(node, file)
-    ]:
+    pairs = [file for file in certificates.files if file.role in PAIRS]
+    if foreign := [file.path for file in pairs if not _has_kubeadm_layout(node, file)]:
         yield f"runbook issues only kubeadm's files, but the services use {listed(foreign)}", BY_INSTALLER
         return
     provide_ca = "list a host with the cluster's CAs and their keys first in spec.nodes, or put them back from a bundle"

@@ -29,7 +29,7 @@ def log_of_unit(host: HostFacts, unit: str) -> NextStep:
 
 @dataclass(frozen=True)
 class ServiceView:
-    """``all`` are the services of the host."""
+    """``host_services`` has ``service`` and its neighbours."""
 
     facts: Facts
     host: HostFacts
@@ -79,11 +79,9 @@ class ServiceView:
         host = self.host
         log = Look(ssh_command(host.place, *service.show_log), f"shows the log of {service.name} on {host.name}")
         settings = self.all.config_file if service.name == ETCD and self.all.config_file else service.origin
-        crictl_hint = (
-            f"; before crictl, type `{service.before_crictl}`"
-            if service.before_crictl and cause in _REMEDIED_WITH_CRICTL
-            else ""
-        )
+        crictl_hint = ""
+        if service.before_crictl and cause in _REMEDIED_WITH_CRICTL:
+            crictl_hint = f"; before crictl, type `{service.before_crictl}`"
         problem = cause.seen(
             host.name,
             evidence,

@@ -129,9 +129,8 @@ def backends(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if not (requests := host.requests):
             continue
-        if unavailable := listed(
-            f"{api_service.what} ({api_service.error})" for api_service in requests.unavailable[:5]
-        ):
+        unavailable = listed(f"{api_service.what} ({api_service.error})" for api_service in requests.unavailable[:5])
+        if unavailable:
             yield causes.API_SERVICE_UNAVAILABLE.seen("", f"these APIServices are not available: {unavailable}")
         if idle := [f"{hook.name} (Service {hook.service})" for hook in requests.fail_closed if hook.lacks_pods]:
             evidence = f"these webhooks have no ready pod, so the writes that they check fail: {listed(idle[:5])}"

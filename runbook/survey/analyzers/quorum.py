@@ -118,9 +118,8 @@ def quorum(facts: Facts) -> Iterator[Problem]:
         votes = cluster.majority
         evidence = f"{survivors} stopped before the removal of a member was on record, so a quorum needs {votes} votes"
         yield causes.REMOVAL_UNRECORDED.seen("", evidence)
-    has_read_all = cluster.roster and not (
-        cluster.runs_elsewhere or any(member.silent and member.started for member in cluster.voting)
-    )
+    has_silent_voter = any(member.silent and member.started for member in cluster.voting)
+    has_read_all = cluster.roster and not (cluster.runs_elsewhere or has_silent_voter)
     if not (cluster.quorum or has_read_all):
         yield causes.NO_QUORUM.seen("", "no member serves on the hosts that were read")
     elif not cluster.quorum:

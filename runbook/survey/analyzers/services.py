@@ -44,21 +44,17 @@ def failing_services(facts: Facts) -> Iterator[Problem]:
         settings_problems = [*service_settings.problems(view), *_report_uncontained(view)]
         yield from settings_problems
         process_problem = _judge_running(view) if view.service.running else _judge_stopped(view)
-        if not process_problem:
-            continue
-        reported_causes = [
-            problem.cause
-            for problem in settings_problems
-            if problem.is_fault and problem.cause is not causes.MANIFEST_COPY
-        ]
-        if process_problem.cause in _WHEN_LOCKED_OUT and any(
-            COMMAND in problem.details for problem in settings_problems
-        ):
-            continue
-        if process_problem.cause not in reported_causes and not (
-            reported_causes and process_problem.cause in _VAGUE_CAUSES
-        ):
+        if process_problem and not _is_explained_by_settings(process_problem, settings_problems):
             yield _with_upgrade_hint(view, process_problem)
+
+
+def _is_explained_by_settings(process_problem: Problem, settings_problems: list[Problem]) -> bool:
+    cause = process_problem.cause
+    if cause in _WHEN_LOCKED_OUT and any(COMMAND in problem.details for problem in settings_problems):
+        return True
+    faults = [problem for problem in settings_problems if problem.is_fault]
+    reported_causes = [fault.cause for fault in faults if fault.cause is not causes.MANIFEST_COPY]
+    return cause in reported_causes or (bool(reported_causes) and cause in _VAGUE_CAUSES)
 
 
 @Analyzer
@@ -147,13 +143,9 @@ def _judge_probe_kills(view: ServiceView) -> Problem | None:
     """Return a problem if the last container was ended at the age at which one of its probes would do that."""
     service = view.service
     last_exit = view.service.exit
-    if (
-        not last_exit
-        or not last_exit.is_from_outside
-        or last_exit.lasted is None
-        or service.restarts < 2
-        or exits.is_corrected(service)
-    ):
+    if not last_exit or not last_exit.is_from_outside or last_exit.lasted is None:
+        return None
+    if service.restarts < 2 or exits.is_corrected(service):
         return None
     probes = [probe for probe in service.probes if probe.kills_after <= last_exit.lasted <= probe.kills_after + 70]
     if not probes or last_exit.code == 255 or (service.name == API_SERVER and not _has_etcd_served(view)):
@@ -318,9 +310,8 @@ def _judge_etcd_connection(view: ServiceView) -> Problem | None:
     host = view.host.name
     etcd = view.all.of(ETCD)
     failure = exits.cause_of(service.exit) if service.exit and not service.running else None
-    if service.name != API_SERVER or (
-        failure and failure.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)
-    ):
+    has_other_cause = failure and failure.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)
+    if service.name != API_SERVER or has_other_cause:
         return None
     evidence = f"{API_SERVER} on {host} cannot reach --etcd-servers={','.join(service.etcd_urls)}"
     is_local = service.etcd_urls and all(map(is_self_url, service.etcd_urls))

@@ -151,10 +151,10 @@ def _with_manifests(setup: HostSetup, answer: Result, first_values: Mapping[str,
         not_etcd = manifest_files.not_running(file.pod, "etcd")
     elif file:
         unusable = f"{directory}/{printable(file.name)}: {file.why}"
-    elif not setup.api and (
-        misnamed := [manifest.name for manifest in files.values() if manifest.pod and manifest.pod.runs("etcd")]
-    ):
-        unusable = f"etcd runs from {listed(misnamed)}, but not as the command of a pod that is called etcd"
+    elif not setup.api:
+        misnamed = [manifest.name for manifest in files.values() if manifest.pod and manifest.pod.runs("etcd")]
+        if misnamed:
+            unusable = f"etcd runs from {listed(misnamed)}, but not as the command of a pod that is called etcd"
     return replace(setup, unusable=unusable, not_etcd=not_etcd)
 
 

@@ -50,17 +50,18 @@ def _select_cluster_members(candidates: list[MemberConfig], api: ApiServerConfig
         fitting = [member for member in candidates if used & _ports_and_schemes(member.urls("listen-client-urls"))]
         return fitting or [member for member in candidates if member.unclear]  # its refusal says what is unclear
     reachable = [member for member in candidates if member.unclear or not all(map(is_self_url, member.client_urls))]
-    return (
-        reachable
-        if len(candidates) == 1
-        else [member for member in reachable if USUAL_PORT in dict(_ports_and_schemes(member.client_urls))]
-    )
+    if len(candidates) == 1:
+        return reachable
+    return [member for member in reachable if _has_usual_port(member)]
+
+
+def _has_usual_port(member: MemberConfig) -> bool:
+    return any(port == USUAL_PORT for port, _ in _ports_and_schemes(member.client_urls))
 
 
 def _is_meant_by_api_server(member: MemberConfig, api: ApiServerConfig) -> bool:
     """Return True if --etcd-servers has a wrong port or scheme, or a load balancer's: the CA is the same."""
-    has_usual_port = USUAL_PORT in dict(_ports_and_schemes(member.client_urls))
-    return has_usual_port and api.file("etcd-cafile") == member.file("trusted-ca-file") != ""
+    return _has_usual_port(member) and api.file("etcd-cafile") == member.file("trusted-ca-file") != ""
 
 
 def has_unusable_member(units: Mapping[str, Unit], api: ApiServerConfig | None) -> bool:

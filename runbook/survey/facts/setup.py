@@ -24,7 +24,7 @@ STILL_TRUE = 15
 
 @dataclass(frozen=True)
 class HostSetup:
-    """``silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
+    """``why_silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
 
     silent: str = ""
     trouble: HostFailure | None = None
@@ -136,7 +136,7 @@ class HostSetup:
 
 @dataclass(frozen=True)
 class Roster:
-    """Whom a member knows. ``said`` is why it has listed nobody."""
+    """Whom a member knows. ``error`` is why it has listed nobody."""
 
     members: tuple[etcd.Member, ...] = ()
     said: str = ""
