@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from runbook.base.text import duration
-from runbook.checks.surveyed import Fact, Seen, Surveyed
+from runbook.checks.surveyed import Fact, Seen, Surveyed, is_slow
 from runbook.model.check import Check
 from runbook.model.plan import Node, Worker
 from runbook.model.sequels import ask_with_sequels
@@ -16,8 +16,6 @@ from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, TIMED_OUT, has_ti
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Job, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-
-Following = Callable[[Check, Target, Seen], Sequence[Command]]
 
 
 class _Question(NamedTuple):
@@ -31,7 +29,8 @@ class _Collection:
     """One collector on one host, with all that it has asked."""
 
     def __init__(self, fact: Fact[Any], visit: Visit) -> None:
-        self.fact, self.visit = fact, visit
+        self.fact = fact
+        self.visit = visit
         self.asked: list[_Question] = []
         self._pauses = 0
         known = getattr(visit.own, fact.field, None)
@@ -46,16 +45,18 @@ class _Collection:
             return None
         return self.job.gap
 
-    def go_on(self, said: Mapping[_Question, Result]) -> list[_Question]:
+    def advance(self, results: Mapping[_Question, Result]) -> list[_Question]:
         """Run it as far as these answers allow, and return the questions that it then waits for."""
         while self.job.questions is not None:
-            wanted = {name: _Question(self.job.host, one, self._pauses) for name, one in self.job.questions.items()}
-            if missing := [one for one in wanted.values() if one not in said]:
-                return missing
-            self.asked += wanted.values()
-            if "pause" in wanted:
+            questions = {
+                name: _Question(self.job.host, command, self._pauses) for name, command in self.job.questions.items()
+            }
+            if unanswered := [question for question in questions.values() if question not in results]:
+                return unanswered
+            self.asked += questions.values()
+            if "pause" in questions:
                 self._pauses += 1
-            self.job.go_on({name: said[one] for name, one in wanted.items()})
+            self.job.go_on({name: results[question] for name, question in questions.items()})
         return []
 
 
@@ -63,50 +64,54 @@ class Survey:
     """All that one pass has asked, and the answers."""
 
     def __init__(self, hosts: Hosts, targets: Sequence[Target], known: Facts, tell: Callable[[str], None]) -> None:
-        self._hosts, self._targets, self._known, self._tell = hosts, targets, known, tell
+        self._hosts = hosts
+        self._targets = targets
+        self._known = known
+        self._tell = tell
         self.silent: dict[str, Result] = {}
         """Hosts that did not answer, or not as root, when the connections were opened. They are not queried again."""
         self.failed: dict[Check, Exception] = {}
-        self._said: dict[_Question, Result] = {}
+        self._results: dict[_Question, Result] = {}
         self._repeated: set[_Question] = set()
         self._collections: dict[tuple[str, str], _Collection] = {}
-        self._own: dict[Check, dict[str, list[_Question]]] = {}
-        self._needs: dict[Check, dict[str, list[Fact[Any]]]] = {}
+        self._check_questions: dict[Check, dict[str, list[_Question]]] = {}
+        self._needed_facts: dict[Check, dict[str, list[Fact[Any]]]] = {}
 
     def ask(self, checks: Sequence[Check]) -> None:
-        """Collect the facts of these checks, and put their own questions. Each follows up as soon as it can."""
+        """Collect the facts of these checks, and put their own questions.
+
+        Each follows up as soon as it can. A slow one waits for :meth:`follow_up`.
+        """
         for check in checks:
             self._begin(check)
-        waiting = list(checks)
+        waiting = [check for check in checks if not is_slow(check)]
         while True:
-            for check in [one for one in waiting if not self._open(one)]:
+            answered = [check for check in waiting if not self._open_questions(check)]
+            for check in answered:
                 waiting.remove(check)
-                self._follow(check, lambda c, target, answers: c.follow_up_commands(target, answers))
-            if not self._put(checks):
+                self._add_follow_ups(check, self.answers(check))
+            if not self._make_round_trip(checks):
                 return
 
-    def follow(self, checks: Sequence[Check], following: Following) -> None:
-        """Put further questions; their results are appended to the first ones."""
-        for check in checks:
-            self._follow(check, following)
-        self._put(checks)
+    def follow_up(self, answers_by_check: Mapping[Check, Seen]) -> None:
+        """Put the follow-ups of slow checks, whose answers have the result of their ``look`` by now."""
+        for check, answers in answers_by_check.items():
+            self._add_follow_ups(check, answers)
+        self._make_round_trip(list(answers_by_check))
 
     def _begin(self, check: Check) -> None:
-        self._own[check] = {
-            target.name: [_Question(target.name, one) for one in check.host_commands(target)]
-            for target in self._targets
-        }
-        self._needs[check] = {
-            target.name: check.collectors_on(target) if isinstance(check, Surveyed) else [] for target in self._targets
-        }
+        self._check_questions[check] = {}
+        self._needed_facts[check] = {}
         for target in self._targets:
-            for fact in self._needs[check][target.name]:
-                if (target.name, fact.field) not in self._collections:
-                    self._collections[target.name, fact.field] = _Collection(
-                        fact, Visit(target, known=self._known_of(target))
-                    )
+            host = target.name
+            self._check_questions[check][host] = [_Question(host, command) for command in check.host_commands(target)]
+            self._needed_facts[check][host] = check.collectors_on(target) if isinstance(check, Surveyed) else []
+            for fact in self._needed_facts[check][host]:
+                if (host, fact.field) not in self._collections:
+                    visit = Visit(target, known=self._known_facts(target))
+                    self._collections[host, fact.field] = _Collection(fact, visit)
 
-    def _known_of(self, target: Target) -> Facts:
+    def _known_facts(self, target: Target) -> Facts:
         """Facts that were collected with other paths or URLs than the plan's say little about this plan."""
         host = self._known.host(target.name)
         if not host or target.name in self.silent or host.place.host != target.host.host:
@@ -114,122 +119,151 @@ class Survey:
         is_same = replace(host.place, ssh=target.host.ssh) == target.host
         return Facts((host if is_same else HostFacts(target.host, machine=host.machine),))
 
-    def _collected(self, check: Check, host: str) -> list[_Collection]:
-        return [self._collections[host, fact.field] for fact in self._needs[check][host]]
+    def _collections_on(self, check: Check, host: str) -> list[_Collection]:
+        return [self._collections[host, fact.field] for fact in self._needed_facts[check][host]]
 
-    def _open(self, check: Check) -> list[_Question]:
+    def _all_collections(self, check: Check) -> list[_Collection]:
+        return [collection for target in self._targets for collection in self._collections_on(check, target.name)]
+
+    def _open_questions(self, check: Check) -> list[_Question]:
         """Return the questions that a check waits for."""
-        found = [one for own in self._own[check].values() for one in own if one not in self._said]
-        return found + [
-            q for target in self._targets for one in self._collected(check, target.name) for q in one.go_on(self._said)
-        ]
+        unanswered = []
+        for questions in self._check_questions[check].values():
+            unanswered += [question for question in questions if question not in self._results]
+        for collection in self._all_collections(check):
+            unanswered += collection.advance(self._results)
+        return unanswered
 
-    def _follow(self, check: Check, following: Following) -> None:
-        answers, lost = self.answers(check), self.lost(check)
+    def _add_follow_ups(self, check: Check, answers: Seen) -> None:
+        if not isinstance(check, Surveyed):
+            return
+        lost = self.lost_answers(check)
         try:
             for target in self._targets:
-                if target.name not in lost and (self._own[check][target.name] or self._needs[check][target.name]):
-                    self._own[check][target.name] += [
-                        _Question(target.name, one) for one in following(check, target, answers)
-                    ]
+                host = target.name
+                was_asked = self._check_questions[check][host] or self._needed_facts[check][host]
+                if was_asked and host not in lost:
+                    commands = check.follow_up_commands(target, answers)
+                    self._check_questions[check][host] += [_Question(host, command) for command in commands]
         except Exception as error:  # a check that cannot ask must not pass
             self.failed[check] = error
 
-    def _put(self, checks: Sequence[Check]) -> bool:
-        """Make one round trip, if a question is open.
+    def _make_round_trip(self, checks: Sequence[Check]) -> bool:
+        """Put the open questions, and return True if there were any.
 
         Repeat important ones (``Command.always_retry_timeout``) that timed out.
         """
-        wanted = list(dict.fromkeys(one for check in checks for one in self._open(check)))
-        self._said |= {one: self.silent[one.host] for one in wanted if one.host in self.silent}
-        self._send([one for one in wanted if one.host not in self.silent], lambda command: command)
-        self._repeat([one for one in wanted if one.command.always_retry_timeout and has_timed_out(self._said[one])])
-        return bool(wanted)
+        questions = list(dict.fromkeys(question for check in checks for question in self._open_questions(check)))
+        self._results |= {
+            question: self.silent[question.host] for question in questions if question.host in self.silent
+        }
+        self._send([question for question in questions if question.host not in self.silent], lambda command: command)
+        important = (question for question in questions if question.command.always_retry_timeout)
+        self._repeat([question for question in important if has_timed_out(self._results[question])])
+        return bool(questions)
 
     def _send(self, questions: Sequence[_Question], sent_as: Callable[[Command], Command]) -> None:
-        by_host: dict[str, list[_Question]] = {target.name: [] for target in self._targets}
-        for one in questions:
-            by_host[one.host].append(one)
-        if asks := {host: [sent_as(one.command) for one in own] for host, own in by_host.items() if own}:
-            for host, results in ask_with_sequels(self._hosts.ask, asks).items():
-                self._said |= zip(by_host[host], results, strict=True)
+        questions_by_host: dict[str, list[_Question]] = {target.name: [] for target in self._targets}
+        for question in questions:
+            questions_by_host[question.host].append(question)
+        commands_by_host = {
+            host: [sent_as(question.command) for question in host_questions]
+            for host, host_questions in questions_by_host.items()
+            if host_questions
+        }
+        if commands_by_host:
+            for host, results in ask_with_sequels(self._hosts.ask, commands_by_host).items():
+                self._results |= zip(questions_by_host[host], results, strict=True)
 
     def _repeat(self, late: Sequence[_Question]) -> None:
-        if late:
-            hosts, seconds = (
-                dict.fromkeys(one.host for one in late),
-                max(with_longer_timeout(one.command).timeout for one in late),
-            )
-            self._tell(f"no answer in time from {', '.join(hosts)}: trying again for up to {duration(seconds)}")
-            self._repeated.update(late)
-            self._send(late, with_longer_timeout)
+        if not late:
+            return
+        hosts = dict.fromkeys(question.host for question in late)
+        seconds = max(with_longer_timeout(question.command).timeout for question in late)
+        self._tell(f"no answer in time from {', '.join(hosts)}: trying again for up to {duration(seconds)}")
+        self._repeated.update(late)
+        self._send(late, with_longer_timeout)
 
-    def again(self, checks: Sequence[Check]) -> bool:
+    def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
         """Repeat questions that timed out, because a timeout is not a "no". If so, return True: ``ask`` must follow."""
-        asked = {one: result for check in checks for one, result in self._results(check).items()}
-        late = [one for one, result in asked.items() if has_timed_out(result) and one not in self._repeated]
+        results = {question: result for check in checks for question, result in self._results_of(check).items()}
+        late = [
+            question for question, result in results.items() if has_timed_out(result) and question not in self._repeated
+        ]
         if late:
-            for key, old in self._collections.items():
-                if not set(old.asked).isdisjoint(late):
-                    self._collections[key] = _Collection(old.fact, old.visit)
+            for key, collection in self._collections.items():
+                if not set(collection.asked).isdisjoint(late):
+                    self._collections[key] = _Collection(collection.fact, collection.visit)
             self._repeat(late)
         return bool(late)
 
-    def _results(self, check: Check) -> dict[_Question, Result]:
-        collected = (one.asked for target in self._targets for one in self._collected(check, target.name))
-        return {one: self._said[one] for asked in (*collected, *self._own[check].values()) for one in asked}
+    def _results_of(self, check: Check) -> dict[_Question, Result]:
+        question_lists = [collection.asked for collection in self._all_collections(check)]
+        question_lists += self._check_questions[check].values()
+        return {question: self._results[question] for questions in question_lists for question in questions}
 
-    def lost(self, check: Check) -> dict[str, Result]:
+    def lost_answers(self, check: Check) -> dict[str, Result]:
         """Return the hosts that have left a question of this check, or of its collectors, unanswered."""
-        return {one.host: result for one, result in self._results(check).items() if result.unknown}
+        return {question.host: result for question, result in self._results_of(check).items() if result.unknown}
 
     def answers(self, check: Check) -> Seen:
-        """Return what a check judges. A host that has lost one of its answers has no facts, and is not ``heard``."""
-        lost = self.lost(check)
-        own = {
-            host: tuple(lost.get(host) or self._said[q] for q in asked)
-            for host, asked in self._own[check].items()
-            if asked
+        """Return what a check judges. A host that has lost one of its answers has no facts, and only lost answers."""
+        lost = self.lost_answers(check)
+        results_by_host = {
+            host: tuple(lost.get(host) or self._results[question] for question in questions)
+            for host, questions in self._check_questions[check].items()
+            if questions
         }
-        found: dict[str, dict[Node | Worker, Any]] = {}
+        facts: dict[str, dict[Node | Worker, Any]] = {}
         if isinstance(check, Surveyed):
-            found = {fact.field: {} for fact in check.collectors}
+            facts = {fact.field: {} for fact in check.collectors}
         for target in self._targets:
-            for one in self._collected(check, target.name):
-                if target.name not in lost and one.job.found is not None:
-                    found[one.fact.field][target.host] = one.job.found
-        return Seen(own, found)
+            for collection in self._collections_on(check, target.name):
+                if target.name not in lost and collection.job.found is not None:
+                    facts[collection.fact.field][target.host] = collection.job.found
+        return Seen(results_by_host, facts)
 
     def gaps(self, check: Check) -> dict[Node | Worker, str]:
         """Return the hosts that answer, but do not show a fact that this check needs, each with the reason."""
-        lost = self.lost(check)
+        lost = self.lost_answers(check)
         reasons: dict[Node | Worker, str] = {}
         for target in self._targets:
             if target.name in lost:
                 continue
-            for collection in self._collected(check, target.name):
+            for collection in self._collections_on(check, target.name):
                 if collection.gap:
                     reasons[target.host] = collection.gap.why
         return reasons
 
-    def late(self, check: Check) -> list[str]:
+    def late_hosts(self, check: Check) -> list[str]:
         """Return the hosts on which a question of this check ran out of time.
 
         If etcd or an API server lets a client wait, that is an answer: it is down. This does not hold if the cluster
         has a quorum, and the check has that result on every host that has something to show.
         """
-        asked = self._results(check)
-        hosts = [one.host for one, result in asked.items() if result.code == TIMED_OUT]
-        clients: dict[str, list[Result]] = {}
-        for one, result in asked.items():
-            if one.command.retry_variant and one.host not in self.silent:
-                clients.setdefault(one.host, []).append(result)
-        clients = {
-            host: results
-            for host, results in clients.items()
-            if all(r.code != NO_SERVER_ANSWER_EXIT_CODE for r in results)
-        }
-        waited = all(any(has_timed_out(r) and not r.out for r in results) for results in clients.values())
-        if waited and any(one.command.needs_quorum and result.ok for one, result in self._said.items()):
-            hosts += clients
+        results = self._results_of(check)
+        hosts = [question.host for question, result in results.items() if result.code == TIMED_OUT]
+        client_results = self._client_results(results)
+        have_all_waited = all(any(map(_has_waited_in_vain, host_results)) for host_results in client_results.values())
+        if have_all_waited and self._has_seen_quorum():
+            hosts += client_results
         return list(dict.fromkeys(hosts))
+
+    def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
+        """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
+        results_by_host: dict[str, list[Result]] = {}
+        for question, result in results.items():
+            if question.command.retry_variant and question.host not in self.silent:
+                results_by_host.setdefault(question.host, []).append(result)
+        return {
+            host: host_results
+            for host, host_results in results_by_host.items()
+            if all(result.code != NO_SERVER_ANSWER_EXIT_CODE for result in host_results)
+        }
+
+    def _has_seen_quorum(self) -> bool:
+        return any(question.command.needs_quorum and result.ok for question, result in self._results.items())
+
+
+def _has_waited_in_vain(result: Result) -> bool:
+    return has_timed_out(result) and not result.out

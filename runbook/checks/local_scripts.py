@@ -7,8 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from runbook.checks.shell_text import scripts_in
-from runbook.checks.surveyed import looked
-from runbook.model.check import Answers, Check
+from runbook.checks.surveyed import (
+    LookingCheck,
+)
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan, RestorePlan
@@ -37,7 +39,7 @@ def _local_commands(plan: Plan) -> Iterator[tuple[str, str, Path]]:
             yield f"spec.steps[{index}].undo", step.undo, plan.directory
 
 
-class LocalScripts(Check, id="LocalScripts"):
+class LocalScripts(LookingCheck[list[str]], id="LocalScripts"):
     """This machine has the scripts of the plan's checks and steps."""
 
     advice = "Put the script beside the plan and make it executable, or correct its path in the plan."
@@ -61,7 +63,7 @@ class LocalScripts(Check, id="LocalScripts"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """This only warns, because an earlier command may create the script."""
-        faults = looked(self.look, answers) or []
+        faults = self.look_result(answers) or []
         for fault in faults:
             yield self.warns("", fault, f"put an executable script into {plan.directory}, or correct the plan")
         if not faults:

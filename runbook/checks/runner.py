@@ -20,7 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
-from runbook.checks.surveyed import Seen, Surveyed
+from runbook.checks.surveyed import ExaminingCheck, LookingCheck, Seen, Surveyed, is_slow
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
@@ -32,7 +32,8 @@ from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, workers_beyond_limit
 from runbook.survey.facts import Facts
 
-POLL, LONGEST_POLL = 0.5, 5.0
+POLL = 0.5
+LONGEST_POLL = 5.0
 """Seconds between two attempts of checks that may still pass. The pause grows, to spare a struggling cluster."""
 
 STAGES = {
@@ -129,10 +130,6 @@ class _Local:
     results: tuple[Result, ...] = ()
     looked: object = None
 
-    def add_to(self, answers: Seen) -> None:
-        answers[LOCAL] = self.results
-        answers.looked = self.looked
-
 
 @dataclass
 class _Pass:
@@ -169,7 +166,7 @@ class _Pass:
     def _tell(self, checks: Sequence[Check], stage: str) -> None:
         asked = _first([t.name for t in self.targets if t.name not in self.survey.silent]) or "no host"
         but = f" (not {_first(list(self.survey.silent))}: no answer)" if self.survey.silent else ""
-        reading = "; reading the snapshot" if any(c.slow for c in checks) else ""
+        reading = "; reading the snapshot" if any(map(is_slow, checks)) else ""
         count = plural(len(checks), "check")
         if not self.repeats:
             note_awaited(f"{asked} to answer {count}: {listed(c.reference() for c in checks)}")
@@ -177,31 +174,44 @@ class _Pass:
 
     def _round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         survey = self.survey
-        here = {c: self._here(c) for c in checks if not c.slow}
-        with _meanwhile([partial(self._look_slowly, c, here) for c in checks if c.slow]):
+        slow_checks = [check for check in checks if is_slow(check)]
+        local = {check: self._ask_this_machine(check) for check in checks if not is_slow(check)}
+        with _meanwhile([partial(self._look_slowly, check, local) for check in slow_checks]):
             survey.ask(checks)
+        survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
 
-        def after_look(c: Check, target: Target, answers: Seen) -> Sequence[Command]:
-            here[c].add_to(answers)
-            return c.commands_after_look(target, answers)
-
-        survey.follow(checks, after_look)
-        found = {c.id(): self._judge(c, here[c]) for c in checks}
-        late, lost = {c: survey.late(c) for c in checks}, {c: survey.lost(c) for c in checks}
-        blocking = [c for c in checks if _blocked(found[c.id()]) or _unnoticed(late[c], found[c.id()])]
-        if survey.again([c for c in blocking if not c.retry_seconds(self.plan)]):
+        findings = {check.id(): self._judge(check, local[check]) for check in checks}
+        late = {check: survey.late_hosts(check) for check in checks}
+        lost = {check: survey.lost_answers(check) for check in checks}
+        unsettled = [
+            check for check in checks if _blocked(findings[check.id()]) or _unnoticed(late[check], findings[check.id()])
+        ]
+        if survey.repeat_timeouts([check for check in unsettled if not check.retry_seconds(self.plan)]):
             survey.ask(checks)
-            survey.follow(checks, after_look)
-            for c in checks:
-                if c in blocking or late[c]:
-                    found[c.id()], late[c], lost[c] = self._judge(c, here[c]), survey.late(c), survey.lost(c)
-        for c in checks:
-            found[c.id()] += self._silence(c, lost[c], found[c.id()])
-            if c.round == 0:
-                refused = {f.host: f.saw for f in found[c.id()] if f.host and f.severity is not Severity.OK}
-                self.survey.silent |= {host: Result(None, err=saw) for host, saw in refused.items()}
-                self.reported |= set(refused)
-        return found | self._out_of_time(late, found)
+            survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
+            for check in checks:
+                if check in unsettled or late[check]:
+                    findings[check.id()] = self._judge(check, local[check])
+                    late[check] = survey.late_hosts(check)
+                    lost[check] = survey.lost_answers(check)
+
+        for check in checks:
+            findings[check.id()] += self._silence(check, lost[check], findings[check.id()])
+            if check.round == 0:
+                self._leave_out_refused_hosts(findings[check.id()])
+        return findings | self._out_of_time(late, findings)
+
+    def _leave_out_refused_hosts(self, findings: Sequence[Finding]) -> None:
+        for finding in findings:
+            if finding.host and finding.severity is not Severity.OK:
+                self.survey.silent[finding.host] = Result(None, err=finding.saw)
+                self.reported.add(finding.host)
+
+    def _answers(self, check: Check, local: _Local) -> Seen:
+        answers = self.survey.answers(check)
+        answers[LOCAL] = local.results
+        answers.looked = local.looked
+        return answers
 
     def _out_of_time(
         self, late: Mapping[Check, list[str]], found: Mapping[str, list[Finding]]
@@ -220,19 +230,19 @@ class _Pass:
             changed[first.id()].append(warning)
         return changed
 
-    def _here(self, check: Check) -> _Local:
+    def _ask_this_machine(self, check: Check) -> _Local:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
             run = run_here if check.retry_seconds(self.plan) else _run_here_patiently
-            commands = tuple(run(c) for c in check.local_commands(self.plan, self.inputs))
-            return _Local(commands, check.look(self.plan, self.inputs))
+            results = tuple(run(command) for command in check.local_commands(self.plan, self.inputs))
+            return _Local(results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None)
         except Exception as error:  # a check that cannot look must not pass
             self.survey.failed[check] = error
             return _Local()
 
     def _look_slowly(self, check: Check, here: dict[Check, _Local]) -> None:
         is_away = check.fetches_snapshot and self._is_away(self.plan.restore.snapshot.node or "")
-        here[check] = _Local() if is_away else self._here(check)
+        here[check] = _Local() if is_away else self._ask_this_machine(check)
 
     def _is_away(self, host: str) -> bool:
         """Return True if this host is not queried. Another attempt would only take the same time again."""
@@ -240,24 +250,27 @@ class _Pass:
             return True
         return host in self.survey.silent
 
-    def _judge(self, check: Check, here: _Local) -> list[Finding]:
+    def _judge(self, check: Check, local: _Local) -> list[Finding]:
         if check in self.survey.failed:
             return [_failed(check, self.survey.failed[check])]
-        most, answers = FINDINGS + len(self.plan.workers), self.survey.answers(check)
-        here.add_to(answers)
+        limit = FINDINGS + len(self.plan.workers)
+        answers = self._answers(check, local)
         try:
-            answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
-            found = list(itertools.islice(check.judge(self.plan, self.inputs, answers), most + 1))
+            if isinstance(check, ExaminingCheck):
+                answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
+            findings = list(itertools.islice(check.judge(self.plan, self.inputs, answers), limit + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_failed(check, error)]
-        if len(found) > most:  # no cluster has so many; the rest is unknown
-            found[most:] = [
-                check.blocks("", f"this check has more than {FINDINGS} findings", "fix the first ones, then try again")
-            ]
-        for place, why in self.survey.gaps(check).items():
-            if isinstance(check, Surveyed) and (unknown := check.unknown(self.plan, place, why)):
-                found = [*(f for f in found if f.host != place.name or f.severity is not Severity.OK), unknown]
-        return found
+        if len(findings) > limit:  # no cluster has so many; the rest is unknown
+            saw = f"this check has more than {FINDINGS} findings"
+            findings[limit:] = [check.blocks("", saw, "fix the first ones, then try again")]
+        for host, why in self.survey.gaps(check).items():
+            if isinstance(check, Surveyed) and (gap := check.unknown(self.plan, host, why)):
+                kept = (
+                    finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
+                )
+                findings = [*kept, gap]
+        return findings
 
     def _silence(self, check: Check, unanswered: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
         """Return a finding for each host that left this check unanswered, unless a finding already reports the host.

@@ -1,7 +1,8 @@
-"""The base of checks that judge facts, and how they get at them."""
+"""The base classes of checks that need more than a fixed list of commands. A check may inherit several of them."""
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, cast
@@ -10,7 +11,8 @@ from runbook.hosts.commands import is_api_host, is_member, is_node
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.transport import Hosts
 from runbook.survey.collecting import Collecting, Collector, Found, Visit
 
 
@@ -30,19 +32,12 @@ class Seen(dict[str, tuple[Result, ...]]):
         self.examined = examined
 
 
-def looked(look: Callable[..., Found], answers: Answers) -> Found | None:
-    """Return the result of the check's ``look``, which is named for its type. None: it was skipped."""
-    return cast("Found | None", answers.looked) if isinstance(answers, Seen) else None
-
-
-def examined(examine: Callable[..., Found], answers: Answers) -> Found:
-    """Return the result of the check's ``examine``, which is named for its type."""
-    return cast("Found", cast("Seen", answers).examined)
-
-
 @dataclass(frozen=True)
 class Fact(Collector, Generic[Found]):
-    """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already."""
+    """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already.
+
+    One fact builds on another with ``yield from CONFIG.collect(visit)``. No question is put twice.
+    """
 
     collect: Callable[[Visit], Collecting[Found]]
     keeps_failures: bool = False
@@ -87,20 +82,63 @@ class Surveyed(Check):
 
     def collectors_on(self, target: Target) -> list[Fact[Any]]:
         """Return those that look at this host."""
-        return [
-            one for one in self.collectors if self.concerns(target.plan, target.host) and one.is_needed(Visit(target))
-        ]
+        if not self.collectors or not self.concerns(target.plan, target.host):
+            return []
+        return [fact for fact in self.collectors if fact.is_needed(Visit(target))]
+
+    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
+        """Return read-only commands that no fact can ask, because they depend on other hosts, or on a slow ``look``.
+
+        Their results are appended to those of ``host_commands``. Not called for a host that left a command unanswered.
+        """
+        return ()
+
+    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
+        """Return the follow-ups and what ``examine`` asks, for the preview, with ``$NAMES`` for unknown values."""
+        return ()
 
     def all_host_commands(self, target: Target) -> Sequence[Command]:
         """The collectors' questions, and its own."""
-        asked = (
-            c
-            for one in self.collectors_on(target)
-            for c in (*next(one.collect(Visit(target))).values(), *one.may_ask(target))
-        )
-        return tuple(dict.fromkeys((*asked, *super().all_host_commands(target))))
+        commands: list[Command] = []
+        for fact in self.collectors_on(target):
+            first_questions = next(fact.collect(Visit(target)))
+            commands += [*first_questions.values(), *fact.may_ask(target)]
+        commands += [*self.host_commands(target), *self.possible_follow_ups(target)]
+        return tuple(dict.fromkeys(commands))
 
     def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
         """Return the finding for a host that answers, but does not show a fact; None if another check blocks then."""
-        say = self.warns if self.severity is Severity.WARNS else self.blocks
-        return say(place.name, f"cannot look at {why}", "check the host, then try again")
+        report = self.warns if self.severity is Severity.WARNS else self.blocks
+        return report(place.name, f"cannot look at {why}", "check the host, then try again")
+
+
+class LookingCheck(Check, Generic[Found]):
+    """A check that needs something from the responder's machine that no command provides."""
+
+    slow: ClassVar[bool] = False
+    """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
+
+    @abstractmethod
+    def look(self, plan: Plan, inputs: RunInputs) -> Found:
+        """Look at this machine, read-only. An exception blocks, or warns if the check only warns."""
+
+    def look_result(self, answers: Answers) -> Found | None:
+        """Return the result of ``look``; None if it was skipped (see ``fetches_snapshot``)."""
+        return cast("Found | None", answers.looked) if isinstance(answers, Seen) else None
+
+
+class ExaminingCheck(Check, Generic[Found]):
+    """A check that reads more from the hosts, such as a member's disk, if their answers call for it."""
+
+    @abstractmethod
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Found:
+        """Read from the hosts, after they have answered. An exception blocks, or warns if the check only warns."""
+
+    def examine_result(self, answers: Answers) -> Found:
+        """Return the result of ``examine``."""
+        return cast("Found", cast("Seen", answers).examined)
+
+
+def is_slow(check: Check) -> bool:
+    """Return True if the check looks at this machine while the hosts are queried."""
+    return isinstance(check, LookingCheck) and check.slow

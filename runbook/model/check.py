@@ -1,7 +1,8 @@
 """The base class of read-only checks, the lists in which operations name them, and the step that runs such a list.
 
-A check judges the facts and the answers of all hosts together, without I/O. It has read-only commands of its own for
-what depends on its plan, or on the run's progress. ``runbook.checks.runner`` asks all hosts at once for all checks.
+A check judges the answers of all hosts together, without I/O. ``runbook.checks.runner`` asks all hosts at once for all
+checks. A plain check sends a host either a fixed list of commands, or none. ``runbook.checks.surveyed`` has the base
+classes for a check that needs more: named facts, a look at this machine, or a member's disk.
 """
 
 from __future__ import annotations
@@ -14,7 +15,6 @@ from typing import Any, ClassVar, TypeVar
 from runbook.model.finding import Finding, Severity, reference_of_check
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, RunInputs, Step, Target
-from runbook.model.transport import Hosts
 
 PlanHost = TypeVar("PlanHost", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
@@ -47,15 +47,12 @@ class Check(ABC):
     round: ClassVar[int] = 2
     """When the check runs. 0: opens the connections; hosts that do not answer are skipped from then on. 1: needs open
     connections because it measures time, or ends the other checks because a host is locked. 2: everything else."""
-    slow: ClassVar[bool] = False
-    """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
     always_recorded: ClassVar[bool] = False
     """The journal has its findings even if all is well, because the result of the run needs their data."""
     proves: ClassVar[str] = ""
     """What works if a check of the verification has passed, for the result. It may use ``{saw}`` and ``{hosts}``."""
     fetches_snapshot: ClassVar[bool] = False
-    """The slow ``look`` downloads a snapshot from a node over a separate connection. If that node is silent or left
-    out, ``look`` is skipped, and its result is None."""
+    """It reads the snapshot on this machine, so one on a node is downloaded, unless that node is silent or left out."""
     needs_download: ClassVar[bool] = False
     """It needs other data on this machine, such as a member's log. Triage leaves it to the run."""
     skip_on_catch_up: ClassVar[bool] = False
@@ -110,47 +107,16 @@ class Check(ABC):
         return None
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Return the read-only commands for this host."""
-        return ()
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Return further read-only commands for this host, based on the facts and the answers to ``host_commands``.
-
-        Their results are appended to those of ``host_commands``. Not called for a host that left a command unanswered.
-        """
-        return ()
-
-    def commands_after_look(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Like :meth:`follow_up_commands`, for commands that must also wait for the results of ``look``."""
-        return ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Return the follow-up commands for the preview, with ``$NAMES`` in place of unknown values."""
+        """Return the read-only commands for this host: always the same list, which ``judge`` unpacks, or none."""
         return ()
 
     def all_host_commands(self, target: Target) -> Sequence[Command]:
         """Return all that this host may be asked for the check."""
-        return (*self.host_commands(target), *self.possible_follow_ups(target))
+        return tuple(self.host_commands(target))
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
         """Return commands for the responder's machine; their results have the host name ""."""
         return ()
-
-    def look(self, plan: Plan, inputs: RunInputs) -> object:
-        """Return facts about the responder's machine that no command provides, in a type of the check's choice.
-
-        ``judge`` gets them from ``runbook.checks.surveyed.looked``. It may do I/O, read-only. It runs just before the
-        hosts are queried, or in parallel if the check is ``slow``. An exception blocks, or warns if the check only
-        warns.
-        """
-        return None
-
-    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> object:
-        """Like :meth:`look`, but after the hosts have answered, to read a disk only if their answers call for it.
-
-        ``judge`` gets the result from ``runbook.checks.surveyed.examined``.
-        """
-        return None
 
     @abstractmethod
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -178,10 +144,6 @@ class Check(ABC):
         The check must still judge all that it guards on this host.
         """
         return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=self.if_ignored)
-
-    def reports_lock(self, host: str, saw: str, do: str) -> Finding:
-        """Return a finding that another run has locked the host."""
-        return Finding(self.id(), host, Severity.LOCKED_BY_OTHER_RUN, saw, do)
 
 
 @dataclass(frozen=True)

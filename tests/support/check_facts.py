@@ -9,16 +9,27 @@ OWN = None
 
 
 def surveyed(plan, answers, *receivers, looked=None):
-    """Each host's first answers go to these collectors, in turn. The rest, and those marked OWN, are the check's."""
-    own, found = dict(answers), {fact.field: {} for fact in receivers if fact}
-    for place in (place for place in plan_hosts(plan) if place.name in answers):
-        pairs = list(zip(receivers, answers[place.name], strict=False))
-        own[place.name] = (*(said for to, said in pairs if to is OWN), *answers[place.name][len(receivers) :])
-        for fact in {to for to, _ in pairs if to}:
-            left = iter([said for to, said in pairs if to is fact])
-            job = Job(fact, Visit(Target(plan, RunInputs(), place)))
+    """Each host's first answers go to these collectors, in turn. The rest, and those marked OWN, are the check's.
+
+    As in a survey, no question is put twice: name a collector after those that it builds on.
+    """
+    own_answers = dict(answers)
+    facts = {fact.field: {} for fact in receivers if fact}
+    for host in plan_hosts(plan):
+        if host.name not in answers:
+            continue
+        pairs = list(zip(receivers, answers[host.name], strict=False))
+        marked = [result for receiver, result in pairs if receiver is OWN]
+        own_answers[host.name] = (*marked, *answers[host.name][len(receivers) :])
+        results_by_command = {}
+        for fact in dict.fromkeys(receiver for receiver, _ in pairs if receiver):
+            results = iter([result for receiver, result in pairs if receiver is fact])
+            job = Job(fact, Visit(Target(plan, RunInputs(), host)))
             while job.questions:
-                job.go_on({name: next(left, Result(1)) for name in job.questions})
+                for command in job.questions.values():
+                    if command not in results_by_command:
+                        results_by_command[command] = next(results, Result(1))
+                job.go_on({name: results_by_command[command] for name, command in job.questions.items()})
             if job.found is not None:
-                found[fact.field][place] = job.found
-    return Seen({host: said for host, said in own.items() if said or not host}, found, looked)
+                facts[fact.field][host] = job.found
+    return Seen({name: results for name, results in own_answers.items() if results or not name}, facts, looked)

@@ -123,7 +123,7 @@ def test_of_all_pods_only_a_few_lines_travel(tmp_path):
 def test_each_member_has_half_the_time_of_a_quorum_for_its_hash(quorum, absent):
     target = Target(replace(PLAN, timeouts=Timeouts(quorum=quorum)), replace(BOUND, absent=absent), PLAN.nodes[0])
     for command in (
-        EtcdHealthy().host_commands(target)[-1],
+        EtcdHealthy().all_host_commands(target)[0],
         probe_same_data_everywhere(target, brief=True).questions[-1].command,
     ):
         assert f"--command-timeout={quorum * 500 - 250}ms" in command.argv

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
 from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
-from runbook.checks.surveyed import looked
+from runbook.checks.surveyed import (
+    LookingCheck,
+)
 from runbook.members.nodes import nodes_in
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check
+from runbook.model.check import Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Plan
@@ -26,14 +29,22 @@ NO_BUNDLE = Unread(Obstacle.NOT_WHOLE, "the bundle was not fetched")
 AGAIN = "write the plan again with `runbook init --fresh-hosts`"
 
 
-class BundleFits(Check, id=check_ids.BUNDLE_FITS):
+@dataclass(frozen=True)
+class BundleComparison:
+    """How the bundle fits the snapshot. ``nodes`` says of each Node in the snapshot whether it is a control plane."""
+
+    verdict: fit.Fit
+    nodes: Mapping[str, bool]
+
+
+class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FITS):
     """The bundle has the CAs and the keys of the snapshot's cluster, and the files that the plan lists."""
 
     advice = "Use another snapshot, or write the plan again."
     guards = "the cluster could get CAs and keys that do not belong to its data"
     slow = True
 
-    def look(self, plan: Plan, inputs: RunInputs) -> tuple[fit.Fit, dict[str, bool]] | Unread:
+    def look(self, plan: Plan, inputs: RunInputs) -> BundleComparison | Unread:
         """The comparison with the snapshot, and its Nodes."""
         source = plan.restore.snapshot
         content = snapshot_content.look(plan, inputs)
@@ -41,37 +52,40 @@ class BundleFits(Check, id=check_ids.BUNDLE_FITS):
             return content
         if not source.bundle:
             return NO_BUNDLE
-        return fit.judge(source.bundle, source.path, content), _stored_nodes(plan)
+        return BundleComparison(fit.judge(source.bundle, source.path, content), _stored_nodes(plan))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check says why a snapshot could not be fetched."""
         source = plan.restore.snapshot
-        compared = looked(self.look, answers) or NO_BUNDLE
-        if isinstance(compared, Unread):
-            yield from () if source.trouble else [self.blocks("", compared.saw, "use another snapshot")]
+        comparison = self.look_result(answers) or NO_BUNDLE
+        if isinstance(comparison, Unread):
+            if not source.trouble:
+                yield self.blocks("", comparison.saw, "use another snapshot")
             return
-        found, nodes = compared
         plane = plane_of(plan)
         name = source.bundle.name if source.bundle else ""
-        if found.faults or not plane:
-            yield self.blocks("", f"{name} does not fit: {'; '.join(found.faults)}", "use another snapshot")
-        elif differs := list(_differences(plan, plane)):
-            yield self.blocks("", f"the plan does not match {name}: {'; '.join(differs)}", AGAIN)
-        elif found.lacks:  # NewMachines blocks unless the machines have the vital ones
-            saw = "; ".join([f"{name} lacks {listed(found.lacks)}", *found.unproven])
-            yield self.warns("", saw, "put these files on each new machine, or use another snapshot")
-        elif found.unproven:
-            yield self.warns("", f"{name}: {'; '.join(found.unproven)}", "if the run fails, roll it back")
-        else:
-            yield self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
-        if plane and (own := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
-            do = f"give each new machine its own version of what it needs of these: {own}"
-            yield self.warns("", f"the new machines do not get {own}", do, ADVICE_FOR_LATER)
+        yield self._judge_fit(plan, name, comparison.verdict, plane)
+        if plane and (withheld := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
+            do = f"give each new machine its own version of what it needs of these: {withheld}"
+            yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
         if plane and (doubts := list(flag_table.doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
-        if nodes and (odd := list(_odd_removals(plan, nodes))):
-            yield self.warns("", "; ".join(odd), "correct spec.restore.freshHosts.removeNodes, unless you mean that")
+        if comparison.nodes and (oddities := list(_odd_removals(plan, comparison.nodes))):
+            do = "correct spec.restore.freshHosts.removeNodes, unless you mean that"
+            yield self.warns("", "; ".join(oddities), do)
+
+    def _judge_fit(self, plan: Plan, name: str, verdict: fit.Fit, plane: ControlPlane | None) -> Finding:
+        if verdict.faults or not plane:
+            return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", "use another snapshot")
+        if differences := list(_differences(plan, plane)):
+            return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", AGAIN)
+        if verdict.lacks:  # NewMachines blocks unless the machines have the vital ones
+            saw = "; ".join([f"{name} lacks {listed(verdict.lacks)}", *verdict.unproven])
+            return self.warns("", saw, "put these files on each new machine, or use another snapshot")
+        if verdict.unproven:
+            return self.warns("", f"{name}: {'; '.join(verdict.unproven)}", "if the run fails, roll it back")
+        return self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
 
 
 def _stored_nodes(plan: Plan) -> dict[str, bool]:

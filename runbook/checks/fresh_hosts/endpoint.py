@@ -90,18 +90,20 @@ class OldClusterGone(Check, id="OldClusterGone"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only a certificate of the cluster's CA counts: another cluster may have got the address since."""
-        if not (plane := plane_of(plan)):
+        plane = plane_of(plan)
+        if not plane:
             return
         ca = plane.bundle.content(f"{plane.pki}/ca.crt").decode(errors="replace")
-        asked = (
-            pair
-            for _, results in hosts_that_answered(answers, plan_hosts(plan))
-            for pair in zip(_doors(plan), results, strict=True)
-        )
-        if alive := list(dict.fromkeys(door for door, result in asked if is_issued(result.out, ca))):
+        alive: list[str] = []
+        could_ask = False
+        for _, results in hosts_that_answered(answers, plan_hosts(plan)):
+            certificates = dict(zip(_doors(plan), results, strict=True))
+            alive += [address for address, result in certificates.items() if is_issued(result.out, ca)]
+            could_ask |= certificates[plan.required_fresh_hosts.old_endpoint].ok
+        if alive:
             do = "type `runbook triage` with the old hosts, which may have newer data; or turn all of them off for good"
-            yield self.blocks("", f"an API server of this cluster still answers at {listed(alive)}", do)
-        elif not any(results[0].ok for _, results in hosts_that_answered(answers, plan_hosts(plan))):
+            yield self.blocks("", f"an API server of this cluster still answers at {listed(dict.fromkeys(alive))}", do)
+        elif not could_ask:
             do = "make sure that the old control planes are off for good, or install openssl"
             yield self.warns("", "no host could ask whether the old API servers still answer", do)
         else:

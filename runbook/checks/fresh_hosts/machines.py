@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
@@ -11,6 +12,7 @@ from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.repair import newcomers
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import ports, tools
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
@@ -18,6 +20,8 @@ from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm.control_plane import ControlPlane
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 ABSENT = shell("absent_paths", "fresh.ABSENT")
 
@@ -65,35 +69,59 @@ def _used(target: Target, files: Result, pods: Result, sockets: Result) -> Itera
         yield f"another program listens on port {listed(taken)}", "stop it"
 
 
-class MachinePrograms(Check, id="MachinePrograms"):
+@dataclass(frozen=True)
+class MachineAnswers(newcomers.KubeadmAnswers):
+    """Also whether the kubelet starts at a boot, and the runtime's images. A run takes etcd's tools from its image."""
+
+    kubelet_enabled: Result
+    images: Result
+
+
+def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
+    answers = yield {
+        **newcomers.KUBEADM_QUESTIONS,
+        "kubelet_enabled": read_only_command("systemctl", "is-enabled", "kubelet"),
+        "images": new_machine.images(),
+    }
+    return MachineAnswers(**answers)
+
+
+MACHINE_ANSWERS = Fact(
+    "machine_answers", "kubeadm's programs", Cost.LOCAL, _ask_new_machine, on_nodes, keeps_failures=True
+)
+
+
+class MachinePrograms(Surveyed, id="MachinePrograms"):
     """Each host has kubeadm and a kubelet of the cluster's version, the other programs, and the images."""
 
     advice = "Install what the message names."
     if_ignored = "a step fails on that host, or its control plane does not start"
+    collectors = (MACHINE_ANSWERS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The programs of any restore, and those of a newcomer. A run takes etcd's own from its image."""
-        own = [*newcomers.PROGRAMS, read_only_command("systemctl", "is-enabled", "kubelet"), new_machine.images()]
-        return [*etcd_tools.inventory(target)[:2], *(own if is_node(target) else ())]
+        """The programs of any restore."""
+        return etcd_tools.system_program_questions(target)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing image only warns, because the kubelet may be able to pull it."""
         plane = plane_of(plan)
-        for place, (missing, options, *own) in hosts_that_answered(answers, plan_hosts(plan)):
-            found = []
-            if lack := etcd_tools.lacks((missing, options), tools.uploaded(plan, inputs)):
-                found.append(self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do))
-            if isinstance(place, Node) and plane:
-                *programs, enabled, images = own
-                faults = newcomers.unfit(place, programs, plane.api.version, plane.bundle)
-                found += [self.blocks(place.name, *fault) for fault in faults]
-                if enabled.out.strip() == "disabled":
-                    do = "type `systemctl enable kubelet` there"
-                    found.append(self.warns(place.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER))
-                if lacking := _lacking(plane.images, images):
-                    do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
-                    found.append(self.warns(place.name, f"the host lacks the images {printable(listed(lacking))}", do))
-            yield from found or [self.ok(place.name, "all programs are installed")]
+        for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
+            findings = []
+            if lack := etcd_tools.lacks((missing_programs, missing_options), tools.uploaded(plan, inputs)):
+                findings.append(self.blocks(host.name, f"missing on the host: {listed(lack.programs)}", lack.do))
+            if isinstance(host, Node) and plane:
+                findings += self._judge_node(host, MACHINE_ANSWERS.of(answers)[host], plane)
+            yield from findings or [self.ok(host.name, "all programs are installed")]
+
+    def _judge_node(self, node: Node, answers: MachineAnswers, plane: ControlPlane) -> Iterator[Finding]:
+        for saw, do in newcomers.find_new_machine_faults(node, answers, plane.api.version, plane.bundle):
+            yield self.blocks(node.name, saw, do)
+        if answers.kubelet_enabled.out.strip() == "disabled":
+            do = "type `systemctl enable kubelet` there"
+            yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER)
+        if lacking := _lacking(plane.images, answers.images):
+            do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
+            yield self.warns(node.name, f"the host lacks the images {printable(listed(lacking))}", do)
 
 
 def _lacking(wanted: Sequence[str], images: Result) -> list[str]:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, MACHINE
 from runbook.checks.repair.hosts import SET_THE_CLOCK
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients
 from runbook.cluster.address_edits import Change
 from runbook.cluster.etcd import statuses
@@ -24,6 +24,7 @@ from runbook.model.network_address import host_and_port, host_of, is_self_addres
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 NAMING_FILES = load(__file__, "naming_files", "moving.NAMING_FILES")
 ELSEWHERE = (
@@ -31,6 +32,7 @@ ELSEWHERE = (
     *("/etc/haproxy", "/etc/keepalived", "/etc/nginx"),
 )
 """Where an address often is, apart from the files that a run edits."""
+_NOT_ASKED = Result(None)
 
 
 def _old(plan: Plan, node: Node, config: HostConfig) -> str:
@@ -38,15 +40,40 @@ def _old(plan: Plan, node: Node, config: HostConfig) -> str:
     return addresses.old_address(move, config.member.peer_urls if config.member else ()) if move else ""
 
 
-def _about(target: Target, old: str) -> list[Command]:
-    url = Change({target.node.address: old}).in_text(target.node.client_urls[0])
-    status = read_only_command(
-        *clients.etcdctl_words(target, 3), f"--endpoints={url}", "endpoint", "status", "-w", "json"
-    )
-    return [
-        replace(status, parallel=True),
-        read_only_script(NAMING_FILES, old, target.node.paths.manifests, *ELSEWHERE),
-    ]
+@dataclass(frozen=True)
+class OldAddressUse:
+    """Whether an etcd with the cluster's CA answers at a host's old address, and which files have that address."""
+
+    status: Result = _NOT_ASKED
+    naming_files: Result = _NOT_ASKED
+
+
+def _old_address_questions(target: Target, old_address: str) -> dict[str, Command]:
+    url = Change({target.node.address: old_address}).in_text(target.node.client_urls[0])
+    words = (*clients.etcdctl_words(target, 3), f"--endpoints={url}", "endpoint", "status", "-w", "json")
+    return {
+        "status": replace(read_only_command(*words), parallel=True),
+        "naming_files": read_only_script(NAMING_FILES, old_address, target.node.paths.manifests, *ELSEWHERE),
+    }
+
+
+def _look_for_old_address(visit: Visit) -> Collecting[OldAddressUse]:
+    config = yield from CONFIG.collect(visit)
+    old_address = _old(visit.target.plan, visit.target.node, config)
+    if not old_address:
+        return OldAddressUse()
+    return OldAddressUse(**(yield _old_address_questions(visit.target, old_address)))
+
+
+OLD_ADDRESS_USE = Fact(
+    "old_address_use",
+    "the old address",
+    Cost.REQUEST,
+    _look_for_old_address,
+    lambda visit: bool(visit.target.plan.find_move(visit.target.name)),
+    lambda target: list(_old_address_questions(target, "$OLD_ADDRESS").values()),
+    keeps_failures=True,
+)
 
 
 class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
@@ -57,7 +84,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
     )
     if_ignored = "the services cannot listen at the new address, and the run halts with them down"
     guards = "a copy of a host could take over the peers and workers of its original"
-    collectors = (CONFIG, MACHINE)
+    collectors = (CONFIG, MACHINE, OLD_ADDRESS_USE)
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node moves."""
@@ -67,85 +94,85 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
         """A worker tries the old API servers, which a copy itself may not reach."""
         if is_node(target):
             return ()
-        named = (one for one in target.plan.readdress if one.old_address)
-        doors = [
-            word
-            for one in named
-            for word in (normalize_host(one.old_address), str(target.plan.node(one.node).api_server.secure_port))
-        ]
-        return [replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *doors), parallel=True)] if doors else ()
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Whether an etcd with the cluster's CA answers at the old address, and which files have that address."""
-        old = _old(target.plan, target.node, CONFIG.of(answers)[target.node]) if is_node(target) else ""
-        return _about(target, old) if old else ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        return _about(target, "$OLD_ADDRESS") if target.plan.find_move(target.name) else ()
+        hosts_and_ports = []
+        for move in target.plan.readdress:
+            if move.old_address:
+                port = target.plan.node(move.node).api_server.secure_port
+                hosts_and_ports += [normalize_host(move.old_address), str(port)]
+        if not hosts_and_ports:
+            return ()
+        return [replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *hosts_and_ports), parallel=True)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host that moves, and then the API servers that stay."""
+        for node, machine in MACHINE.of(answers).items():
+            if plan.find_move(node.name):
+                yield from self._judge_move(Target(plan, inputs, node), machine.own_addresses, answers)
         configs = CONFIG.of(answers)
-        for node, own in MACHINE.of(answers).items():
-            if not plan.find_move(node.name):
-                continue
-            target, old, has = Target(plan, inputs, node), _old(plan, node, configs[node]), own.own_addresses
-            if node.address not in has:
-                shown = listed(has[:5]) or "none that `ip` shows"
-                saw = f"the host does not have its new address {node.address}: it has {shown}"
-                yield self.predicts(node.name, saw, "give the host that address, or correct its URLs in spec.nodes")
-            if faults := list(_faults(target, configs[node], old, has)):
-                yield from (self.blocks(node.name, saw, do) for saw, do in faults)
-            elif (served := _served_at(plan, answers, old)) and old not in (*has, *(one.address for one in plan.nodes)):
-                saw = f"{served[0]} still reaches an API server at {old}, so this host may be a copy of one that runs"
-                yield self.blocks(
-                    node.name, saw, "turn that host off for good, or take its workers out of spec.workers"
-                )
-            else:
-                manifests = addresses.manifests(target, configs[node].answer)
-                yield from self._around(target, old, has, manifests, *answers[node.name])
-        olds = {_old(plan, node, config) for node, config in configs.items()}
+        old_addresses = {_old(plan, node, config) for node, config in configs.items()}
         for node, config in configs.items():
-            urls = (
-                config.api.urls("etcd-servers") if config.api and plan.repair and not plan.find_move(node.name) else ()
-            )
-            if stale := [url for url in urls if (at := host_and_port(url, 0)) and at[0] in olds]:
+            if not (config.api and plan.repair) or plan.find_move(node.name):
+                continue
+            if stale := [url for url in config.api.urls("etcd-servers") if _leads_to(url, old_addresses)]:
                 saw = f"the API server has {listed(stale)} in --etcd-servers, which the repair leaves as it is"
                 yield self.warns(node.name, saw, "afterwards, write the new address there", ADVICE_FOR_LATER)
 
-    def _around(
-        self, target: Target, old: str, has: Sequence[str], manifests: Sequence[str], status: Result, naming: Result
-    ) -> Iterator[Finding]:
-        plan, new = target.plan, target.node.address
-        if old == new:
-            do = "if other files still have the old address, name it as `oldAddress` in the entry"
-            yield self.warns(target.name, f"etcd's settings have {new} already", do)
+    def _judge_move(self, target: Target, host_addresses: Sequence[str], answers: Answers) -> Iterator[Finding]:
+        plan = target.plan
+        node = target.node
+        config = CONFIG.of(answers)[node]
+        old_address = _old(plan, node, config)
+        if node.address not in host_addresses:
+            shown = listed(host_addresses[:5]) or "none that `ip` shows"
+            saw = f"the host does not have its new address {node.address}: it has {shown}"
+            yield self.predicts(node.name, saw, "give the host that address, or correct its URLs in spec.nodes")
+        if faults := list(_faults(target, config, old_address, host_addresses)):
+            yield from (self.blocks(node.name, saw, do) for saw, do in faults)
             return
-        if statuses(status) and old not in (*has, *(node.address for node in plan.nodes)):
-            saw = f"an etcd of this cluster answers at {old}, so this host may be a copy of one that still runs"
-            if plan.workers or plan.members[1:]:
-                yield self.blocks(
-                    target.name, saw, "turn that host off for good; a copy must not take its workers or peers"
-                )
+        is_given_up = old_address not in (*host_addresses, *(planned.address for planned in plan.nodes))
+        workers = _served_at(plan, answers, old_address)
+        if workers and is_given_up:
+            saw = f"{workers[0]} still reaches an API server at {old_address}, "
+            saw += "so this host may be a copy of one that runs"
+            yield self.blocks(node.name, saw, "turn that host off for good, or take its workers out of spec.workers")
+        else:
+            manifests = addresses.manifests(target, config.answer)
+            use = OLD_ADDRESS_USE.of(answers)[node]
+            yield from self._judge_old_address(target, old_address, manifests, use, is_given_up=is_given_up)
+
+    def _judge_old_address(
+        self, target: Target, old_address: str, manifests: Sequence[str], use: OldAddressUse, *, is_given_up: bool
+    ) -> Iterator[Finding]:
+        new_address = target.node.address
+        if old_address == new_address:
+            do = "if other files still have the old address, name it as `oldAddress` in the entry"
+            yield self.warns(target.name, f"etcd's settings have {new_address} already", do)
+            return
+        if statuses(use.status) and is_given_up:
+            saw = f"an etcd of this cluster answers at {old_address}, so this host may be a copy of one that still runs"
+            if target.plan.workers or len(target.plan.members) > 1:
+                do = "turn that host off for good; a copy must not take its workers or peers"
+                yield self.blocks(target.name, saw, do)
             else:
                 yield self.warns(target.name, saw, "keep the copy away from the original's workers and volumes")
-        if others := [path for path in naming.out.splitlines() if path not in manifests]:
-            saw = f"the run does not edit these files, which have {old}: {listed(others)}"
-            yield self.warns(
-                target.name, saw, f"write {new} into {listed(others)}, on each host that has them", ADVICE_FOR_LATER
-            )
-        yield self.ok(target.name, f"{target.name} moves from {old} to {new}")
+        if unedited := [path for path in use.naming_files.out.splitlines() if path not in manifests]:
+            saw = f"the run does not edit these files, which have {old_address}: {listed(unedited)}"
+            do = f"write {new_address} into {listed(unedited)}, on each host that has them"
+            yield self.warns(target.name, saw, do, ADVICE_FOR_LATER)
+        yield self.ok(target.name, f"{target.name} moves from {old_address} to {new_address}")
+
+
+def _leads_to(url: str, hosts: Collection[str]) -> bool:
+    address = host_and_port(url, 0)
+    return address is not None and address[0] in hosts
 
 
 def _served_at(plan: Plan, answers: Answers, address: str) -> list[str]:
     """Return the workers that could connect to the API's port at this address."""
-    tried = (
-        (worker.name, line)
-        for worker, (knock,) in hosts_that_answered(answers, plan.workers)
-        for line in knock.out.splitlines()
-    )
-    return [name for name, line in tried if line.split()[:2] == ["0", address]]
+    names = []
+    for worker, (attempts,) in hosts_that_answered(answers, plan.workers):
+        names += [worker.name for line in attempts.out.splitlines() if line.split()[:2] == ["0", address]]
+    return names
 
 
 def _faults(target: Target, config: HostConfig, old: str, has: Sequence[str]) -> Iterator[tuple[str, str]]:

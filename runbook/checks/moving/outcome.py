@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from runbook.base.text import listed, plural
 from runbook.checks.facts.host import MACHINE
 from runbook.checks.preflight.node_names import kube_name, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
-from runbook.checks.preflight.workers import nodes_of, now_and_later, renewed
+from runbook.checks.preflight.workers import WorkerNodes, find_renewed_leases, nodes_of, now_and_later
+from runbook.checks.surveyed import Fact
 from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, LISTING, OnCluster
 from runbook.cluster import clients, node_listing
-from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import host_of, is_self_address, normalize_host, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.machine import Machine
 
 SERVICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
@@ -38,25 +40,64 @@ def _to_kubelet(target: Target, name: str) -> Command:
     return clients.kubectl(target, "get", "--raw", f"/api/v1/nodes/{name}/proxy/healthz")
 
 
-def _pinned(target: Target) -> list[Command]:
+@dataclass(frozen=True)
+class Reachability:
+    """One host's requests: for the Nodes, through the endpoint, for the Service's addresses, and to its kubelet."""
+
+    listing: Result
+    endpoint: Result
+    service: Result
+    kubelet: Result
+
+
+def _try_routes(visit: Visit) -> Collecting[Reachability]:
+    """The request to the kubelet goes the way that `kubectl logs` takes."""
+    target = visit.target
+    answers = yield {
+        "listing": node_listing.ask(target, LISTING),
+        "endpoint": clients.kubectl_at_endpoint(target, "get", "--raw", "/readyz"),
+        "service": clients.kubectl(target, "get", "--raw", SERVICE),
+    }
+    node_name = kube_name(target.node, nodes_of(answers["listing"]))
+    kubelet = (yield {"kubelet": _to_kubelet(target, quote(node_name, ""))})["kubelet"]
+    return Reachability(**answers, kubelet=kubelet)
+
+
+def _is_first_asker(visit: Visit) -> bool:
+    return visit.target.name in _askers(visit.target)[:1]
+
+
+def _list_pinned_workloads(visit: Visit) -> Collecting[Result]:
     words = ("get", "daemonsets,deployments,statefulsets", "--all-namespaces", "-o", _PINNED)
-    return (
-        [replace(clients.kubectl(target, *words, timeout=LISTING), large_output=True)]
-        if target.name in _askers(target)[:1]
-        else []
-    )
+    question = replace(clients.kubectl(visit.target, *words, timeout=LISTING), large_output=True)
+    return (yield {"workloads": question})["workloads"]
+
+
+REACHABILITY = Fact(
+    "reachability",
+    "the routes to the host",
+    Cost.REQUEST,
+    _try_routes,
+    lambda visit: visit.target.name in _askers(visit.target),
+    lambda target: [_to_kubelet(target, "$NODE")],
+    keeps_failures=True,
+)
+PINNED_WORKLOADS = Fact(
+    "pinned_workloads", "the workloads", Cost.CLUSTER, _list_pinned_workloads, _is_first_asker, keeps_failures=True
+)
+"""Each workload with the API server's address, if it has one in its variables."""
 
 
 def _left_behind(plan: Plan, listing: str) -> Iterator[str]:
     """Yield the workloads with an old address. If the plan lacks that, any address that it does not have may be one."""
-    olds = {normalize_host(one.old_address) for one in plan.readdress}
-    known = {*(node.address for node in plan.nodes), host_of(plan.endpoint)}
-    for name, *values in filter(None, map(str.split, listing.splitlines())):
-        for value in dict.fromkeys(map(normalize_host, values)):
-            if value not in known and (
-                value in olds or ("" in olds and parse_ip_address(value) and not is_self_address(value))
-            ):
-                yield f"{name.lower()} ({value})"
+    old_addresses = {normalize_host(move.old_address) for move in plan.readdress}
+    lacks_old_address = "" in old_addresses
+    planned = {*(node.address for node in plan.nodes), host_of(plan.endpoint)}
+    for workload, *values in filter(None, map(str.split, listing.splitlines())):
+        for address in dict.fromkeys(map(normalize_host, values)):
+            may_be_old = lacks_old_address and parse_ip_address(address) and not is_self_address(address)
+            if address not in planned and (address in old_addresses or may_be_old):
+                yield f"{workload.lower()} ({address})"
 
 
 class Moved(OnCluster, id="Moved"):
@@ -64,43 +105,20 @@ class Moved(OnCluster, id="Moved"):
 
     advice = "Give the load balancer or the DNS name the new addresses, and look for `--node-ip` in the kubelet's unit."
     guards = UNVERIFIED_RESULT
-    collectors = (MACHINE,)
+    collectors = (MACHINE, REACHABILITY, PINNED_WORKLOADS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if addresses or the endpoint have changed."""
         return bool(plan.readdress or plan.endpoint)
 
-    def of(self, target: Target) -> Sequence[Command]:
-        """The Nodes, a request through the endpoint, and the Service's addresses."""
-        if target.name not in _askers(target):
-            return ()
-        endpoint, service = (
-            clients.kubectl_at_endpoint(target, "get", "--raw", "/readyz"),
-            clients.kubectl(target, "get", "--raw", SERVICE),
-        )
-        return [node_listing.ask(target, LISTING), endpoint, service]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """A request to the kubelet, on the way that `kubectl logs` takes, and the workloads' API servers."""
-        if target.name not in answers:
-            return ()
-        return [
-            _to_kubelet(target, quote(kube_name(target.node, nodes_of(answers[target.name][0])), "")),
-            *_pinned(target),
-        ]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        return [_to_kubelet(target, "$NODE"), *_pinned(target)] if self.host_commands(target) else ()
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A cluster that no client reaches is not repaired, even if only a person can correct its load balancer."""
-        for node, results in hosts_that_answered(answers, plan.api_hosts):
+        for node, requests in REACHABILITY.of(answers).items():
             machine = MACHINE.of(answers).get(node, Machine())
-            found = list(self._of_host(node, machine, *results[:4]))
-            for workloads in results[4:]:
-                found += self._of_workloads(plan, workloads)
-            yield from found or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
+            findings = list(self._judge_host(node, machine.own_addresses, requests))
+            if workloads := PINNED_WORKLOADS.of(answers).get(node):
+                findings += self._of_workloads(plan, workloads)
+            yield from findings or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
 
     def _of_workloads(self, plan: Plan, listing: Result) -> Iterator[Finding]:
         """A network plugin that replaces kube-proxy has the API server's own address."""
@@ -113,29 +131,53 @@ class Moved(OnCluster, id="Moved"):
                 "", saw, f"correct an old address in {some(stale)} with `kubectl set env`", ADVICE_FOR_LATER
             )
 
-    def _of_host(
-        self, node: Node, own: Machine, listing: Result, endpoint: Result, service: Result, kubelet: Result
-    ) -> Iterator[Finding]:
-        nodes, has = nodes_of(listing), own.own_addresses
-        if not listing.ok:
-            yield self.blocks(node.name, f"cannot list the nodes: {listing.tail(1)}", CHECK_API_SERVERS)
+    def _judge_host(self, node: Node, addresses: Sequence[str], requests: Reachability) -> Iterator[Finding]:
+        if not requests.listing.ok:
+            yield self.blocks(node.name, f"cannot list the nodes: {requests.listing.tail(1)}", CHECK_API_SERVERS)
             return
-        if not endpoint.ok:
-            saw = f"the endpoint in {node.paths.kubeconfig} does not answer: {endpoint.tail(1)}"
+        if not requests.endpoint.ok:
+            saw = f"the endpoint in {node.paths.kubeconfig} does not answer: {requests.endpoint.tail(1)}"
             yield self.blocks(node.name, saw, "give the load balancer or the DNS name the new addresses")
-        internal = next((one.internal for one in nodes if one.name == kube_name(node, nodes)), "")
-        if has and internal and internal not in has:
-            saw = f"the Node still has the address {internal}, so `kubectl logs` fails"
+        kube_nodes = nodes_of(requests.listing)
+        node_name = kube_name(node, kube_nodes)
+        node_address = next((kube_node.internal for kube_node in kube_nodes if kube_node.name == node_name), "")
+        if addresses and node_address and node_address not in addresses:
+            saw = f"the Node still has the address {node_address}, so `kubectl logs` fails"
             yield self.blocks(node.name, saw, "look for --node-ip in `systemctl cat kubelet`, and read its log")
-        elif not kubelet.ok and "(NotFound)" not in kubelet.err:
-            saw = f"`kubectl logs` fails, because the API server cannot ask this kubelet: {kubelet.tail(1)}"
+        elif not requests.kubelet.ok and "(NotFound)" not in requests.kubelet.err:
+            saw = f"`kubectl logs` fails, because the API server cannot ask this kubelet: {requests.kubelet.tail(1)}"
             do = "open the kubelet's port at the new address; approve its request if `kubectl get csr` shows one"
             yield replace(self.warns(node.name, saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE)
-        if service.ok and has and not any(f'"{address}"' in service.out for address in has):
-            saw = f"the Service `kubernetes` leads to none of {listed(has[:5])}"
-            yield replace(
-                self.warns(node.name, saw, "check --advertise-address of the API server"), retry_seconds=GRACE
-            )
+        is_in_service = any(f'"{address}"' in requests.service.out for address in addresses)
+        if requests.service.ok and addresses and not is_in_service:
+            saw = f"the Service `kubernetes` leads to none of {listed(addresses[:5])}"
+            warning = self.warns(node.name, saw, "check --advertise-address of the API server")
+            yield replace(warning, retry_seconds=GRACE)
+
+
+def _lease_questions(target: Target) -> dict[str, Command]:
+    return now_and_later(node_listing.all_heartbeats(target))
+
+
+def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
+    """Watch one heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
+    listing = (yield {"listing": node_listing.ask(visit.target, LISTING)})["listing"]
+    workers = [node for node in nodes_of(listing) if not node.control_plane]
+    if not workers:
+        return WorkerNodes()
+    leases = yield _lease_questions(visit.target)
+    return WorkerNodes(workers, find_renewed_leases(**leases))
+
+
+WORKERS_AFTER_MOVE = Fact(
+    "workers_after_move",
+    "the workers",
+    Cost.CLUSTER,
+    _watch_workers,
+    _is_first_asker,
+    lambda target: list(_lease_questions(target).values()),
+    keeps_failures=True,
+)
 
 
 class WorkersFollow(OnCluster, id="WorkersFollow"):
@@ -143,41 +185,24 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
 
     advice = "On the worker, correct the server in /etc/kubernetes/kubelet.conf, and restart the kubelet."
     guards = UNVERIFIED_RESULT
+    collectors = (WORKERS_AFTER_MOVE,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if addresses or the endpoint have changed."""
         return bool(plan.readdress or plan.endpoint) and plan.verify.nodes_ready
 
-    def of(self, target: Target) -> Sequence[Command]:
-        """The Nodes, from one host."""
-        return [node_listing.ask(target, LISTING)] if target.name in _askers(target)[:1] else ()
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """One heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-        return (
-            self.possible_follow_ups(target)
-            if any(not one.control_plane for one in nodes_of(answers[target.name][0]))
-            else ()
-        )
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The Leases, now and one heartbeat later."""
-        return now_and_later(node_listing.all_heartbeats(target)) if self.host_commands(target) else ()
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The run answers only for the workers that it could log in to. The other check reports a missing list."""
-        for _, (listing, *leases) in hosts_that_answered(answers, plan.api_hosts):
-            workers, alive = [one for one in nodes_of(listing) if not one.control_plane], renewed(leases)
-            told = [name for name, host in workers_of(plan, workers).items() if host not in inputs.workers.unfit]
-            if silent := [name for name in told if name not in alive]:
-                yield self.blocks(
-                    "", f"these workers do not reach the API: {some(silent)}", "read their kubelets' logs"
-                )
-            elif late := [one.name for one in workers if not (one.ready and one.name in alive)]:
+        for workers in WORKERS_AFTER_MOVE.of(answers).values():
+            redirected = [
+                name for name, host in workers_of(plan, workers.nodes).items() if host not in inputs.workers.unfit
+            ]
+            if silent := [name for name in redirected if name not in workers.renewing]:
+                saw = f"these workers do not reach the API: {some(silent)}"
+                yield self.blocks("", saw, "read their kubelets' logs")
+            elif late := [node.name for node in workers.nodes if not (node.ready and node.name in workers.renewing)]:
                 do = f"on {some(late)}, check the server in /etc/kubernetes/kubelet.conf, and restart the kubelet"
-                yield replace(
-                    self.warns("", f"these workers are not Ready: {some(late)}", do, ADVICE_FOR_LATER),
-                    retry_seconds=GRACE,
-                )
+                warning = self.warns("", f"these workers are not Ready: {some(late)}", do, ADVICE_FOR_LATER)
+                yield replace(warning, retry_seconds=GRACE)
             else:
-                yield self.ok("", f"{plural(len(workers), 'worker')} Ready")
+                yield self.ok("", f"{plural(len(workers.nodes), 'worker')} Ready")

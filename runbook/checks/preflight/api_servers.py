@@ -7,7 +7,7 @@ Each API server keeps a key with its address in etcd, under a lease of 15 second
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
 
 from runbook.base.text import listed
@@ -16,7 +16,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, LookingCheck, Surveyed
 from runbook.cluster import api_leases, member_behind
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.cluster.outside_members import addresses_of
@@ -29,6 +29,7 @@ from runbook.model.network_address import Address, host_and_port, host_of, norma
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.virtual_ips import RESOLVE
 
 CLIENT_PORT = 2379
@@ -175,9 +176,15 @@ def _knock(*words: str) -> Command:
 
 def _is_open(url: str, results: Sequence[Result]) -> bool | None:
     """Return whether the host could connect to that port; None if it has not tried."""
-    at = host_and_port(url, CLIENT_PORT)
-    words = tried_ports(results[-1]).get((at[0], str(at[1]))) if at and results else None
-    return None if words is None else words[0] == "0"
+    address = host_and_port(url, CLIENT_PORT)
+    if not address:
+        return None
+    host, port = address
+    attempts = {tried: words for result in results for tried, words in tried_ports(result).items()}
+    if (host, str(port)) not in attempts:
+        return None
+    exit_code, *_ = attempts[host, str(port)]
+    return exit_code == "0"
 
 
 def _unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
@@ -250,27 +257,38 @@ def _members(plan: Plan, node: Node, etcd: MemberConfig | None) -> tuple[set[Add
     return own, others
 
 
-class ApiServersListed(Surveyed, id="ApiServersListed"):
+def _list_addresses(visit: Visit) -> Collecting[set[str]]:
+    listing = (yield {"listing": read_only_command("ip", "-o", "addr")})["listing"]
+    return {normalize_host(address) for address in re.findall(r" inet6? ([^ /]+)", listing.out)}
+
+
+def _has_api_server_unit(visit: Visit) -> bool:
+    return is_api_host(visit.target) and bool(visit.target.plan.runs_as.unit_of(API_SERVER))
+
+
+UNIT_HOST_ADDRESSES = Fact(
+    "unit_host_addresses", "the addresses", Cost.LOCAL, _list_addresses, _has_api_server_unit, keeps_failures=True
+)
+"""The addresses of a host whose API server is a unit, which may advertise none."""
+
+
+class ApiServersListed(Surveyed, LookingCheck[Content | Unread | None], id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
     guards = "an API server that is not stopped could write from its old cache into the restored data"
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
-    collectors = (CONFIG, STATUS)
+    slow = True
+    fetches_snapshot = True
+    collectors = (CONFIG, STATUS, UNIT_HOST_ADDRESSES)
 
     def applies(self, plan: Plan) -> bool:
         """With stacked etcd, the checks of the members find such a host."""
         return not plan.is_stacked
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The addresses in each member's data, and those of a host whose unit may advertise none."""
-        own = (
-            [read_only_command("ip", "-o", "addr")]
-            if is_api_host(target) and target.plan.runs_as.unit_of(API_SERVER)
-            else []
-        )
-        return [api_leases.question(target), *own] if is_member(target) else own
+        """The addresses in each member's data."""
+        return [api_leases.question(target)] if is_member(target) else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
@@ -279,40 +297,42 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
         apis = [config.api for node, config in CONFIG.of(answers).items() if node.is_api_host]
-        own = api_places(plan, apis)
-        if plan.runs_as.unit_of(API_SERVER):
-            shown = (results[-1].out for _, results in hosts_that_answered(answers, plan.api_hosts))
-            own |= {normalize_host(address) for text in shown for address in re.findall(r" inet6? ([^ /]+)", text)}
-
-        def strangers(addresses: Iterable[str]) -> list[str]:
-            return [one for one in dict.fromkeys(addresses) if normalize_host(one) not in own]
-
+        planned = api_places(plan, apis).union(*UNIT_HOST_ADDRESSES.of(answers).values())
         content = snapshot_content.content_in(answers)
-        known = api_leases.addresses(content.kept if content else ())
+        former = api_leases.addresses(content.kept if content else ())
         running: list[str] = []
-        for node, (keys, *_) in hosts_that_answered(answers, plan.members):
-            serves = keys.ok and STATUS.of(answers)[node].has_leader
-            (running if serves else known).extend(api_leases.addresses(keys.out.split()))
-        add = STOP if inputs.generation.is_rollback else ADD
-        if add == ADD and not plan.api_only_hosts:
-            add = "list the hosts of all API servers in spec.controlPlane.hosts"
-        elif add == STOP and plan.runs_as.unit_of(API_SERVER):
-            add = "keep its unit stopped until this rollback has ended"
-        if awake := [
-            plan_node.name
-            for plan_node in plan.api_hosts
-            if plan_node.name in inputs.absent and is_at(plan_node, running)
-        ]:
-            saw = f"the run would leave out {listed(awake)}, but the API server there uses the other members"
+        for node, (leases,) in hosts_that_answered(answers, plan.members):
+            if leases.ok and STATUS.of(answers)[node].has_leader:
+                running += api_leases.addresses(leases.out.split())
+            else:
+                former += api_leases.addresses(leases.out.split())
+        remedy = _advise_on_unplanned_api_server(plan, inputs)
+        absent_but_running = [
+            node.name for node in plan.api_hosts if node.name in inputs.absent and is_at(node, running)
+        ]
+        if absent_but_running:
+            saw = (
+                f"the run would leave out {listed(absent_but_running)}, but the API server there uses the other members"
+            )
             yield self.blocks("", saw, "make that host reachable, or power it off and check again after 15 s")
-        elif found := strangers(running):
-            do = f"{add}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
-            yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)
-        elif found := strangers(known):
-            saw = f"an API server at {listed(found)} has used this etcd, and is not in the plan"
-            yield self.warns("", saw, f"{add}, or make sure that it does not run, and never starts again")
+        elif unplanned := _find_unplanned(running, planned):
+            do = f"{remedy}; if no API server runs there, delete the key {api_leases.PREFIX}{unplanned[0]} in etcd"
+            yield self.blocks("", f"an API server at {listed(unplanned)} uses this etcd, but is not in the plan", do)
+        elif unplanned := _find_unplanned(former, planned):
+            saw = f"an API server at {listed(unplanned)} has used this etcd, and is not in the plan"
+            yield self.warns("", saw, f"{remedy}, or make sure that it does not run, and never starts again")
         elif running:
             yield self.ok("", "all API servers that use this etcd are in the plan")
         else:
             saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
             yield self.warns("", saw, "compare the plan's API hosts with the backends of your load balancer")
+
+
+def _find_unplanned(addresses: Iterable[str], planned: Collection[str]) -> list[str]:
+    return [address for address in dict.fromkeys(addresses) if normalize_host(address) not in planned]
+
+
+def _advise_on_unplanned_api_server(plan: Plan, inputs: RunInputs) -> str:
+    if not inputs.generation.is_rollback:
+        return ADD if plan.api_only_hosts else "list the hosts of all API servers in spec.controlPlane.hosts"
+    return "keep its unit stopped until this rollback has ended" if plan.runs_as.unit_of(API_SERVER) else STOP

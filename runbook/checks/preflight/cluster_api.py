@@ -9,7 +9,7 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import LookingCheck, Surveyed
 from runbook.cluster import kubernetes
 from runbook.cluster.cluster_api import WHERE, Cluster
 from runbook.etcd_files.format.content import Content
@@ -26,7 +26,8 @@ class ClusterApi(Surveyed, id="ClusterApi"):
     """Cluster API does not manage the control planes."""
 
     advice = "Pause the Cluster with the command in the message. The run's result has the command that resumes it."
-    severity, skip_on_catch_up = Severity.WARNS, True
+    severity = Severity.WARNS
+    skip_on_catch_up = True
     collectors = (CONTROL_PLANE_NODES,)
 
     def applies(self, plan: Plan) -> bool:
@@ -53,10 +54,11 @@ class ClusterApi(Surveyed, id="ClusterApi"):
             yield self.ok("", "no readable Node names a Cluster")
 
 
-class ClusterApiRestore(ClusterApi, id="ClusterApiRestore"):
+class ClusterApiRestore(ClusterApi, LookingCheck[Content | Unread], id="ClusterApiRestore"):
     """No live or restored Node belongs to Cluster API."""
 
-    slow, fetches_snapshot = True, True
+    slow = True
+    fetches_snapshot = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks."""

@@ -20,7 +20,7 @@ from runbook.model.finding import DEAD_WORKER, Finding, Severity, TriageAdvice
 from runbook.model.login_options import effective_login
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.trouble import Cause, HostFailure, sudo_remedy
 from runbook.survey.facts.machine import CLOCKS_AGREE
 
@@ -58,10 +58,14 @@ SILENT = (Cause.UNREACHABLE, Cause.LOST)
 WORKER = "; the run goes on without this worker, and you restart its kubelet by hand later"
 
 
-def _silent(plan: Plan, answers: Answers) -> list[str]:
-    """Return the nodes that may be dead."""
-    first = {node.name: result for node in plan.members for result in answers.get(node.name, ())[:1]}
-    return [name for name, r in first.items() if r.unknown and (not r.trouble or r.trouble.cause in SILENT)]
+def _find_silent_members(plan: Plan, answers: Answers) -> list[str]:
+    """Return the members that may be dead."""
+    names = []
+    for node in plan.members:
+        for result in answers.get(node.name, ()):
+            if result.unknown and (not result.trouble or result.trouble.cause in SILENT):
+                names.append(node.name)
+    return names
 
 
 def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequence[str], most: int) -> Finding:
@@ -78,40 +82,44 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
 
 
-def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str]) -> Iterator[Finding]:
-    silent, most = _silent(plan, answers), (len(plan.members) - 1) // 2
-    if isinstance(check, StillReachable) or plan.repair or plan.fresh_hosts:
-        silent = []
-    without: dict[str, str] = {}
-    if len(silent) + len(absent) <= most:
-        without = {n: f"; if {n} stays dead, add --without {n} to `runbook run` or `runbook resume`" for n in silent}
-    elif silent and most:
-        yield _quorum_lost(check, plan, silent, absent, most)
-    for place in plan_hosts(plan):
-        spare = isinstance(place, Worker) and not isinstance(check, StillReachable)
-        say, more = (check.warns, WORKER) if spare else (check.blocks, "")
-        if isinstance(place, Worker) and not spare:
-            more = f"; if it stays dead, add --without {place.name} to `runbook resume`"
-        for result in answers.get(place.name, ())[:1]:
-            if result.unknown:
-                trouble = result.trouble or HostFailure(result.tail() or "no answer")
-                saw, do = f"{with_port(place.host, place.ssh.port)}: {trouble.text}", _advice(place, trouble)
-                found = say(place.name, saw, do + without.get(place.name, more))
-                yield replace(found, code=trouble.cause, data=DEAD_WORKER if spare and trouble.cause in SILENT else {})
-            elif not result.ok:
-                saw = f"cannot run commands as root on this host: {result.tail() or f'exit code {result.code}'}"
-                do = _advice(place, replace(SUDO, text=result.err))
-                yield replace(say(place.name, saw, do + more), code=SUDO.cause)
-            elif result.out.strip() != "0":
-                saw = f"commands on this host run with the user ID {brief(result.out)}, not as root (0)"
-                do = (
-                    f"set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD){more}"
-                )
-                yield replace(say(place.name, saw, do), code=SUDO.cause)
-            else:
-                yield check.ok(
-                    place.name, f"{effective_login(place).user}@{place.host} answers, and runs commands as root"
-                )
+def _judge_logins(check: Check, plan: Plan, answers: Answers, absent: Sequence[str]) -> Iterator[Finding]:
+    is_verification = isinstance(check, StillReachable)
+    can_leave_out = not (is_verification or plan.repair or plan.fresh_hosts)
+    silent = _find_silent_members(plan, answers) if can_leave_out else []
+    tolerated = (len(plan.members) - 1) // 2
+    dispensable = silent if len(silent) + len(absent) <= tolerated else []
+    if silent and tolerated and not dispensable:
+        yield _quorum_lost(check, plan, silent, absent, tolerated)
+    for host in plan_hosts(plan):
+        is_optional = isinstance(host, Worker) and not is_verification
+        way_out = ""
+        if is_optional:
+            way_out = WORKER
+        elif isinstance(host, Worker):
+            way_out = f"; if it stays dead, add --without {host.name} to `runbook resume`"
+        elif host.name in dispensable:
+            way_out = f"; if {host.name} stays dead, add --without {host.name} to `runbook run` or `runbook resume`"
+        for user_id in answers.get(host.name, ()):
+            yield _judge_login(check, host, user_id, way_out, is_optional=is_optional)
+
+
+def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: str, *, is_optional: bool) -> Finding:
+    """``way_out`` ends the advice."""
+    report = check.warns if is_optional else check.blocks
+    if user_id.unknown:
+        trouble = user_id.trouble or HostFailure(user_id.tail() or "no answer")
+        saw = f"{with_port(host.host, host.ssh.port)}: {trouble.text}"
+        data = DEAD_WORKER if is_optional and trouble.cause in SILENT else {}
+        return replace(report(host.name, saw, _advice(host, trouble) + way_out), code=trouble.cause, data=data)
+    if not user_id.ok:
+        saw = f"cannot run commands as root on this host: {user_id.tail() or f'exit code {user_id.code}'}"
+        do = _advice(host, replace(SUDO, text=user_id.err))
+        return replace(report(host.name, saw, do + way_out), code=SUDO.cause)
+    if user_id.out.strip() != "0":
+        saw = f"commands on this host run with the user ID {brief(user_id.out)}, not as root (0)"
+        do = f"set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD){way_out}"
+        return replace(report(host.name, saw, do), code=SUDO.cause)
+    return check.ok(host.name, f"{effective_login(host).user}@{host.host} answers, and runs commands as root")
 
 
 class Reachable(Check, id=check_ids.REACHABLE):
@@ -129,7 +137,7 @@ class Reachable(Check, id=check_ids.REACHABLE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The only check that reports hosts that do not answer."""
-        return _reached(self, plan, answers, inputs.absent)
+        return _judge_logins(self, plan, answers, inputs.absent)
 
 
 class StillReachable(Reachable, id="StillReachable"):
@@ -147,7 +155,8 @@ class Clocks(Surveyed, id="Clocks"):
     """The hosts' clocks match this machine's within one second."""
 
     advice = "Synchronize the clocks."
-    severity, round = Severity.WARNS, 1
+    severity = Severity.WARNS
+    round = 1
     collectors = (MACHINE,)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:

@@ -13,25 +13,23 @@ from typing import Any
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
-from runbook.checks.preflight.running_keys import Living, living
+from runbook.checks.preflight.running_keys import KEY_LISTING, Living, living
 from runbook.checks.preflight.snapshot_content import OfContent
-from runbook.cluster import identity, key_listing
+from runbook.cluster import identity
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.object_names import RESTLESS
 from runbook.etcd_files.wal.summary import Tail
-from runbook.hosts.commands import is_member
 from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.counted_loss import SALVAGED, VERBS
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import Stakes
-from runbook.model.step import Command, Target
 from runbook.sources import newer_copies
 from runbook.stores.catalogue import AHEAD
 from runbook.stores.sidecar import is_name
@@ -101,21 +99,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     goes_stale = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity = Severity.WARNS
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """All keys with their revisions. Of members with the same data, only the first lists them."""
-        return [running_keys.listing(target)] if is_member(target) else ()
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Ask an etcd that has listed keys which Kubernetes cluster it holds."""
-        rows = key_listing.lines(answers[target.name][0])[0]
-        if not any(row.startswith("page ") for row in rows):
-            return ()
-        return running_keys.which_cluster(target, key_listing.prefix(rows))
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the list has the prefix."""
-        return running_keys.which_cluster(target, "$PREFIX") if is_member(target) else ()
+    collectors = (KEY_LISTING,)
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Only warn: the responder decides which losses are acceptable.
@@ -123,7 +107,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
         """
-        seen = [(node, living(keys, more)) for node, (keys, *more) in hosts_that_answered(answers, plan.members)]
+        seen = [(node, living(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()]
         running = {node.name: member for node, member in seen if member and member.revision}
         revisions = running_keys.revisions_at_stake(list(running.values()))
         findings = list(self._describe_loss(plan, content, seen, now))

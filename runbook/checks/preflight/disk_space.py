@@ -12,7 +12,11 @@ from runbook.base.text import listed, plural, size
 from runbook.base.untrusted import whole
 from runbook.checks.facts.host import DISKS
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed, looked
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+)
 from runbook.cluster import clients
 from runbook.hosts.commands import is_member, read_only_command, read_only_script, ssh_command
 from runbook.model import check_ids, data_directories
@@ -76,7 +80,7 @@ DISCARDED_BYTES = Fact(
 )
 
 
-class DiskSpace(Surveyed, id=check_ids.DISK_SPACE):
+class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
@@ -97,7 +101,7 @@ class DiskSpace(Surveyed, id=check_ids.DISK_SPACE):
 
     def judge_room(self, plan: Plan, inputs: RunInputs, answers: Answers, to_defragment: int = 0) -> Iterator[Finding]:
         """Judge each host. ``to_defragment``: the bytes of the copy that etcd will write beside its database."""
-        octets = snapshot_size(plan, looked(self.look, answers), answers) or inputs.expected_size
+        octets = snapshot_size(plan, self.look_result(answers), answers) or inputs.expected_size
         if octets is None:
             return  # reported by the snapshot's own check
         for node, disks in DISKS.of(answers).items():

@@ -19,22 +19,25 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, on_api_hosts
 from runbook.cluster import kubernetes
 from runbook.cluster.clients import kubectl
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.host_yaml import KEY_NAMES
 from runbook.etcd_files.format.content import Content, Encrypted
-from runbook.hosts.commands import is_api_host, read_only_script, ssh_command
+from runbook.hosts.commands import read_only_script, ssh_command
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 FLAG = "encryption-provider-config"
 
 NAMES = Script("encryption.NAMES", KEY_NAMES + shell("encryption_key_names", "encryption.NAMES"))
 
 _SOCKET = re.compile(r"/[^\x00-\x1f]{1,200}")
+_NOT_ASKED = Result(0)
 
 
 @dataclass
@@ -92,36 +95,53 @@ def configurations(text: str) -> Mapping[str, Names]:
     return found
 
 
+@dataclass(frozen=True)
+class EncryptionAnswers:
+    """The names in an API server's encryption configuration, and its /readyz. Both are empty if it has no such file."""
+
+    names: Result = _NOT_ASKED
+    health: Result = _NOT_ASKED
+
+
+def _read_encryption(visit: Visit) -> Collecting[EncryptionAnswers]:
+    api = (yield from CONFIG.collect(visit)).api
+    container_path = api.flag(FLAG) if api else ""
+    host_path = api.on_host(container_path) if api and container_path else None
+    if api is None or host_path is None:
+        return EncryptionAnswers()
+    names = read_only_script(NAMES, host_path, *(word for mount in api.mounts for word in mount))
+    return EncryptionAnswers(**(yield {"names": names, "health": _health(visit.target)}))
+
+
+ENCRYPTION = Fact(
+    "encryption",
+    "the encryption configuration",
+    Cost.REQUEST,
+    _read_encryption,
+    on_api_hosts,
+    lambda target: [read_only_script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _health(target)],
+    keeps_failures=True,
+)
+
+
 class Encryption(OfContent, id="Encryption"):
     """Every API server has the snapshot's keys, and its KMS plugins."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
     if_ignored = "the API server cannot read the encrypted objects, and may not become ready"
-    collectors = (CONFIG, CONTROL_PLANE_NODES)
+    collectors = (CONFIG, CONTROL_PLANE_NODES, ENCRYPTION)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """The API servers' hosts."""
         return place in plan.api_hosts
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Read the names in the configuration that the API server's manifest refers to, and ask for its health."""
-        api = CONFIG.of(answers)[target.node].api
-        inside = api.flag(FLAG) if api else ""
-        path = api.on_host(inside) if api and inside else None
-        if api is None or path is None:
-            return ()
-        return [read_only_script(NAMES, path, *(word for pair in api.mounts for word in pair)), _health(target)]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Return the same commands for a file that only the manifest names."""
-        return [read_only_script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _health(target)] if is_api_host(target) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
         serves = any(listing.answer.ok for listing in CONTROL_PLANE_NODES.of(answers).values())
         for node, config in CONFIG.of(answers).items():
             api = config.api
-            names, health = answers.get(node.name) or (Result(0), Result(0))
+            encryption = ENCRYPTION.of(answers)[node]
+            names = encryption.names
             if api is None:
                 continue  # reported by the checks of the manifests
             if not names.ok:
@@ -133,7 +153,7 @@ class Encryption(OfContent, id="Encryption"):
                 continue
             files = configurations(names.out)
             of_keys = self._one(node, api, content, files)
-            failure = _plugin_failure(api, files, health)
+            failure = _plugin_failure(api, files, encryption.health)
             if not failure or of_keys.severity is Severity.BLOCKS:
                 yield of_keys
             if failure:

@@ -11,7 +11,12 @@ from runbook.base.text import listed, printable
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed, looked, on_members
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+    on_members,
+)
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
@@ -66,17 +71,19 @@ _IMAGE_TAG = "3.5.21-0"
 _REPLACE = '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
 
 
-def inventory(target: Target) -> list[Command]:
-    """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
+def system_program_questions(target: Target) -> list[Command]:
+    """Return the questions for the programs that a host lacks, and for the options that its programs lack."""
     if not is_node(target):
         return [read_only_script(MISSING, *COMMON), read_only_script(OPTIONS, "worker")]
-    needed = {"kubectl": is_api_host(target), "crictl": has_pods(target)}
-    programs = [name for name in NODES if needed.get(name, True)]
-    return [
-        read_only_script(MISSING, *COMMON, *programs),
-        read_only_script(OPTIONS, "node"),
-        *([tools.where(target)] if is_member(target) else []),
-    ]
+    is_needed = {"kubectl": is_api_host(target), "crictl": has_pods(target)}
+    programs = [name for name in NODES if is_needed.get(name, True)]
+    return [read_only_script(MISSING, *COMMON, *programs), read_only_script(OPTIONS, "node")]
+
+
+def inventory(target: Target) -> list[Command]:
+    """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
+    questions = system_program_questions(target)
+    return [*questions, tools.where(target)] if is_member(target) else questions
 
 
 @dataclass(frozen=True)
@@ -102,18 +109,26 @@ def lacks(
 
     ``uploads`` are brought along. With etcd's ``version`` and the ``machine``, the advice has the exact download.
     """
-    missing, options, *where = answers
-    gone = [name for name in missing.out.split() if name not in uploads] + list(filter(None, options.out.splitlines()))
-    etcd = [name for r in where if r.ok for name in tools.ETCD_TOOLS if name not in (*tools.found(r), *uploads)]
-    todo = []
-    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in gone):
-        todo.append(f"install the package{'s' * (len(packages) > 1)} {listed(packages)} on the host")
-    if "crictl" in gone:
-        todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
-    if etcd:
+    programs, options, *searches = answers
+    missing = [name for name in programs.out.split() if name not in uploads]
+    missing += [line for line in options.out.splitlines() if line]
+    missing_of_etcd: list[str] = []
+    for search in searches:
+        if search.ok:
+            available = {*tools.found(search), *uploads}
+            missing_of_etcd += [name for name in tools.ETCD_TOOLS if name not in available]
+    remedies = []
+    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in missing):
+        noun = "packages" if len(packages) > 1 else "package"
+        remedies.append(f"install the {noun} {listed(packages)} on the host")
+    if "crictl" in missing:
+        remedies.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
+    if missing_of_etcd:
         why = "etcd's image does not provide" if has_image else "etcd is a systemd service, and the host has no"
-        todo.append(f"{why} {listed(etcd)}: {_upload(version, machine)}")
-    return Lack(tuple(printable(name[:200]) for name in (*gone, *etcd)), "; ".join(todo)) if todo else None
+        remedies.append(f"{why} {listed(missing_of_etcd)}: {_upload(version, machine)}")
+    if not remedies:
+        return None
+    return Lack(tuple(printable(name[:200]) for name in (*missing, *missing_of_etcd)), "; ".join(remedies))
 
 
 def _upload(version: Version | None, machine: str) -> str:
@@ -133,11 +148,13 @@ class Programs:
 
     of_etcd: Mapping[str, tools.Found]
     machine: str
+    search: Result
+    """The answer that shows the tools."""
 
 
 def _programs(visit: Visit) -> Collecting[Programs]:
-    said = yield {"where": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
-    return Programs(tools.found(said["where"]), said["machine"].out.strip())
+    answers = yield {"search": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
+    return Programs(tools.found(answers["search"]), answers["machine"].out.strip(), answers["search"])
 
 
 PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _programs, on_members)
@@ -152,78 +169,115 @@ class Tools(Surveyed, id="Tools"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Which programs and options are missing for the host's part in the plan."""
-        return inventory(target)
+        return system_program_questions(target)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         has_image = not plan.runs_as.etcd_unit
-        for place, results in hosts_that_answered(answers, plan_hosts(plan)):
-            asked, version, machine = results, None, ""
-            if isinstance(place, Node) and place.is_member:
-                version, machine = _etcd_version(answers, place), PROGRAMS.of(answers)[place].machine
-            if version and version < OLDEST and not plan.repair:
-                asked = asked[:2]  # the check of the versions says how etcd and its tools are replaced
-            if failed := next((r for r in asked if not r.ok), None):
-                saw = f"cannot find out which tools the host has: {failed.tail()}"
-                yield self.blocks(
-                    place.name, saw, f"check the host's PATH: {ssh_command(place, 'sh', '-c', 'echo $PATH')}"
-                )
-            elif lack := lacks(asked, tools.uploaded(plan, inputs), version, machine, has_image=has_image):
-                yield self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do)
+        for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
+            results = [missing_programs, missing_options]
+            version = None
+            machine = ""
+            etcd_tools: Mapping[str, tools.Found] = {}
+            if isinstance(host, Node) and host.is_member:
+                version = _etcd_version(answers, host)
+                programs = PROGRAMS.of(answers)[host]
+                machine = programs.machine
+                # For an etcd that is too old, the check of the versions says how it is replaced, with its tools.
+                is_too_old = version and version < OLDEST and not plan.repair
+                if not is_too_old:
+                    results.append(programs.search)
+                    etcd_tools = programs.of_etcd
+            if failure := next((result for result in results if not result.ok), None):
+                saw = f"cannot find out which tools the host has: {failure.tail()}"
+                do = f"check the host's PATH: {ssh_command(host, 'sh', '-c', 'echo $PATH')}"
+                yield self.blocks(host.name, saw, do)
+            elif lack := lacks(results, tools.uploaded(plan, inputs), version, machine, has_image=has_image):
+                yield self.blocks(host.name, f"missing on the host: {listed(lack.programs)}", lack.do)
             else:
-                found = {name: it for r in asked[2:] for name, it in tools.found(r).items() if it.origin != "host"}
-                taken = listed(name for name in tools.of_hosts(plan, inputs) if name in found)
-                yield self.ok(place.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
+                in_image = {name for name, tool in etcd_tools.items() if tool.origin != "host"}
+                taken = listed(name for name in tools.of_hosts(plan, inputs) if name in in_image)
+                yield self.ok(host.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
 
 
 RESTORE_HELP = ("snapshot", "restore", "--help")
-OPTION_QUESTIONS = (
-    ("etcdctl", "endpoint", "hashkv", "--help"),
-    ("etcdctl", "version"),
-    ("etcdutl", *RESTORE_HELP),
-)
+HASHKV_HELP = ("endpoint", "hashkv", "--help")
+OPTION_QUESTIONS = {
+    "hashkv": ("etcdctl", *HASHKV_HELP),
+    "version": ("etcdctl", "version"),
+    "restore": ("etcdutl", *RESTORE_HELP),
+}
+"""By their fields in :class:`ToolHelp`."""
 
 
-def _own_tools(target: Target) -> tuple[str, ...]:
+@dataclass(frozen=True)
+class ToolHelp:
+    """What etcdctl and etcdutl print about themselves; None for a tool that was not asked."""
+
+    hashkv: Result | None = None
+    version: Result | None = None
+    restore: Result | None = None
+
+
+def _hosts_tools(target: Target) -> tuple[str, ...]:
+    """Return the tools that are not uploaded."""
     return tools.of_hosts(target.plan, target.inputs) if is_member(target) else ()
 
 
-class EtcdTools(Surveyed, id=check_ids.ETCD_TOOLS):
+def _uses_hosts_tools(visit: Visit) -> bool:
+    return any(name in tools.ETCD_TOOLS for name in _hosts_tools(visit.target))
+
+
+def _restore_help_question(target: Target, known_path: str = "") -> Command:
+    return read_only_command(*tools.early(target, "etcdutl", known_path=known_path), *RESTORE_HELP)
+
+
+def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
+    """Etcdctl gets all flags that the steps use. Etcdutl waits for its path: a second search starts many programs."""
+    target = visit.target
+    answers: dict[str, Result] = {}
+    if "etcdctl" in _hosts_tools(target):
+        answers |= yield {
+            "hashkv": clients.etcdctl(target, *HASHKV_HELP, early=True),
+            "version": clients.etcdctl(target, "version", early=True),
+        }
+    if "etcdutl" in _hosts_tools(target):
+        programs = yield from PROGRAMS.collect(visit)
+        etcdutl = programs.of_etcd.get("etcdutl")
+        answers |= yield {"restore": _restore_help_question(target, etcdutl.path if etcdutl else "")}
+    return ToolHelp(**answers)
+
+
+TOOL_HELP = Fact(
+    "tool_help",
+    "the options of etcd's tools",
+    Cost.LOCAL,
+    _ask_for_help,
+    _uses_hosts_tools,
+    lambda target: [_restore_help_question(target)] if "etcdutl" in _hosts_tools(target) else [],
+    keeps_failures=True,
+)
+
+
+def _upload_questions(plan: Plan, inputs: RunInputs) -> dict[str, Command]:
+    uploads = tools.uploaded(plan, inputs)
+    return {
+        name: read_only_command(f"{plan.tools.upload}/{tool}", *words)
+        for name, (tool, *words) in OPTION_QUESTIONS.items()
+        if tool in uploads
+    }
+
+
+class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
     """Etcdctl and etcdutl have all options that the steps need."""
 
     advice = "Set `spec.tools.upload` to a directory with newer tools."
     if_ignored = "the preparation fails, or the run cannot verify the restored etcd and halts with the cluster down"
-    collectors = (PROGRAMS,)
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """Etcdctl's help text. It is called with all flags that the steps use."""
-        if "etcdctl" not in _own_tools(target):
-            return ()
-        return [clients.etcdctl(target, *words, early=True) for name, *words in OPTION_QUESTIONS if name == "etcdctl"]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Etcdutl's help text. It waits for the tool's path, because a second search would start several programs."""
-        if "etcdutl" not in _own_tools(target):
-            return ()
-        programs = PROGRAMS.of(answers).get(target.node)
-        etcdutl = programs and programs.of_etcd.get("etcdutl")
-        path = etcdutl.path if etcdutl else ""
-        return [read_only_command(*tools.early(target, "etcdutl", known_path=path), *RESTORE_HELP)]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Etcdutl's help text."""
-        if "etcdutl" not in _own_tools(target):
-            return ()
-        return [read_only_command(*tools.early(target, "etcdutl"), *RESTORE_HELP)]
+    collectors = (PROGRAMS, TOOL_HELP)
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The same for tools that will be uploaded, if they run on this machine."""
-        uploads = tools.uploaded(plan, inputs)
-        return [
-            read_only_command(f"{plan.tools.upload}/{name}", *words)
-            for name, *words in OPTION_QUESTIONS
-            if name in uploads
-        ]
+        """The help texts of the tools that will be uploaded, if they run on this machine."""
+        return list(_upload_questions(plan, inputs).values())
 
     def look(self, plan: Plan, inputs: RunInputs) -> Sequence[str]:
         """Tools to upload that are not executable files."""
@@ -234,33 +288,33 @@ class EtcdTools(Surveyed, id=check_ids.ETCD_TOOLS):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
-        uploads, own = tools.uploaded(plan, inputs), tools.of_hosts(plan, inputs)
-        if uploads:
-            asked = answers[""]
-            if unusable := looked(self.look, answers):
-                do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
-                yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
-            elif any(r.code in (126, 127) for r in asked):
-                saw = (
-                    f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
-                )
-                do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
-                yield self.warns("", saw, do)
-            elif asked:
-                yield self._one(plan, "", uploads, asked)
-        questions = [name for name, *_ in OPTION_QUESTIONS if name in own]
-        for node, results in hosts_that_answered(answers, plan.members):
-            found = PROGRAMS.of(answers)[node].of_etcd
+        if tools.uploaded(plan, inputs):
+            yield from self._judge_uploads(plan, inputs, answers)
+        not_uploaded = tools.of_hosts(plan, inputs)
+        for node, help_texts in TOOL_HELP.of(answers).items():
+            installed = PROGRAMS.of(answers)[node].of_etcd
             # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
-            usable = [name for name, it in found.items() if name in own and it.origin != "unopened"]
+            usable = [name for name, tool in installed.items() if name in not_uploaded and tool.origin != "unopened"]
             if usable:
-                said = [result for name, result in zip(questions, results, strict=True) if name in usable]
-                yield self._one(plan, node.name, usable, said)
+                yield self._judge_options(plan, node.name, usable, help_texts)
 
-    def _one(self, plan: Plan, host: str, names: Collection[str], results: Sequence[Result]) -> Finding:
-        """Judge the answers of these tools to :data:`OPTION_QUESTIONS`."""
-        given = iter(results)
-        hashkv, version, restore = (next(given) if name in names else None for name, *_ in OPTION_QUESTIONS)
+    def _judge_uploads(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        results = dict(zip(_upload_questions(plan, inputs), answers[""], strict=True))
+        if unusable := self.look_result(answers):
+            do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
+            yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
+        elif any(result.code in (126, 127) for result in results.values()):
+            saw = f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
+            do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
+            yield self.warns("", saw, do)
+        elif results:
+            yield self._judge_options(plan, "", tools.uploaded(plan, inputs), ToolHelp(**results))
+
+    def _judge_options(self, plan: Plan, host: str, names: Collection[str], help_texts: ToolHelp) -> Finding:
+        """Judge only the tools with these names."""
+        hashkv = help_texts.hashkv if "etcdctl" in names else None
+        version = help_texts.version if "etcdctl" in names else None
+        restore = help_texts.restore if "etcdutl" in names else None
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
         if plan.restore.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]

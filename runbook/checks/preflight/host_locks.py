@@ -37,50 +37,41 @@ class Locks(Check, id="Locks"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at the same time would undo each other."""
-        one: dict[str, str] = {}  # by run: adopt takes over all hosts of a run, from any of them
-        for node, (result,) in hosts_that_answered(answers, plan.nodes):
-            found = parse_lock_output(result.out)
-            if not result.ok:
-                yield self.blocks(
-                    node.name,
-                    f"cannot read {HOST_LOCK_PATH}: {result.tail()}",
-                    f"check the file: {ssh_command(node, 'ls', '-l', HOST_LOCK_PATH)}",
-                )
-            elif found is None:
+        adopt_commands: dict[str, str] = {}  # by run: adopt takes over all hosts of a run, from any of them
+        for node, (lock_file,) in hosts_that_answered(answers, plan.nodes):
+            lock = parse_lock_output(lock_file.out)
+            if not lock_file.ok:
+                do = f"check the file: {ssh_command(node, 'ls', '-l', HOST_LOCK_PATH)}"
+                yield self.blocks(node.name, f"cannot read {HOST_LOCK_PATH}: {lock_file.tail()}", do)
+            elif lock is None:
                 yield self.ok(node.name, "not locked")
-            elif found.run == inputs.run:
+            elif lock.run == inputs.run:
                 yield self.ok(node.name, "locked by this run")
             else:
-                adopt = one.setdefault(found.run, adopt_command(node, found.run, found.workspace))
-                yield self._held(node, found, adopt)
+                adopt = adopt_commands.setdefault(lock.run, adopt_command(node, lock.run, lock.workspace))
+                yield self._judge_foreign_lock(node, lock, adopt)
 
-    def _held(self, node: Node, found: LockHolder, adopt: str) -> Finding:
-        if found.later_format:
-            saw = (
-                f"locked{f' by run {found.run}' if found.run else ''}: "
-                f"the lock file {HOST_LOCK_PATH} is {found.later_format}"
-            )
-            return self.reports_lock(
-                node.name, saw, f"leave the lock there, and {formats.UPGRADE} to see whose run it is"
-            )
-        if not found.run:
-            saw = f"the lock file {HOST_LOCK_PATH} exists, but names no run: {found.holder or 'the file is empty'}"
+    def _judge_foreign_lock(self, node: Node, lock: LockHolder, adopt: str) -> Finding:
+        if lock.later_format:
+            by_run = f" by run {lock.run}" if lock.run else ""
+            saw = f"locked{by_run}: the lock file {HOST_LOCK_PATH} is {lock.later_format}"
+            do = f"leave the lock there, and {formats.UPGRADE} to see whose run it is"
+        elif not lock.run:
+            saw = f"the lock file {HOST_LOCK_PATH} exists, but names no run: {lock.holder or 'the file is empty'}"
             do = f"find out who created the lock file, then remove it: {ssh_command(node, 'rm', HOST_LOCK_PATH)}"
-            return self.reports_lock(node.name, saw, do)
-        life = (
-            f"last activity {found.last_sign_of_life}"
-            if found.last_sign_of_life
-            else "no activity in the run's directory"
-        )
-        saw = (
-            f"locked by run {found.run} of {found.holder or 'an unknown user'} since "
-            f"{found.since or 'an unknown time'}; {life}"
-        )
-        do = (
-            f"ask that user to type `runbook status {found.run}` on their machine, and to resume, roll back or finish "
-            f"the run; only if their machine is lost: {adopt}"
-        )
-        return self.reports_lock(node.name, saw, do)
+        else:
+            activity = "no activity in the run's directory"
+            if lock.last_sign_of_life:
+                activity = f"last activity {lock.last_sign_of_life}"
+            saw = (
+                f"locked by run {lock.run} of {lock.holder or 'an unknown user'} since "
+                f"{lock.since or 'an unknown time'}; {activity}"
+            )
+            do = (
+                f"ask that user to type `runbook status {lock.run}` on their machine, and to resume, roll back or "
+                f"finish the run; only if their machine is lost: {adopt}"
+            )
+        return Finding(self.id(), node.name, Severity.LOCKED_BY_OTHER_RUN, saw, do)
 
 
 class OtherJobs(Check, id="OtherJobs"):

@@ -7,7 +7,7 @@ take part.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 
 from runbook.base.text import listed, plural
@@ -23,6 +23,7 @@ from runbook.model.finding import SETTLED_BY_RESTORE, Finding, TriageAdvice
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
+from runbook.survey.facts.member import MemberState
 from runbook.survey.requests import roster_in
 
 DOWN = (
@@ -79,37 +80,41 @@ class Members(Surveyed, id=check_ids.MEMBERS):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
-        answered, said = STATUS.of(answers), list(answering(answers).values())
-        in_lists = {m.id: m for listing in MEMBER_LIST.of(answers).values() for m in listing.members}
-        for _, (*listings, everyone) in hosts_that_answered(answers, plan.members):
-            said += statuses(everyone)
-            in_lists |= {m.id: m for listing in listings for m in roster_in(listing).members}
-        living, clusters = {one.member_id for one in said}, {one.cluster_id for one in said}
-        if all(own.answer.code in (126, 127) for own in answered.values()):
-            if answered:
-                do = COMPARE_MEMBERS
-                saw = (
-                    "cannot query any etcd member: no host has etcdctl, installed or in the image of its etcd container"
-                )
-                yield self.warns("", saw, do)
-            return
-        if not living:
-            refused = [
-                f"{node.name}: {found[0]}"
-                for node, own in answered.items()
-                if (found := REFUSED.search(own.answer.err))
-            ]
-            if refused:
-                saw = f"etcdctl cannot log in to etcd: {listed(refused)}"
-                do = (
-                    "correct spec.paths.etcdCA, etcdCert and etcdKey in the plan, so that runbook can find out whether "
-                    "an etcd member outside the plan is running"
-                )
-                yield self.warns("", saw, do)
+        states = STATUS.of(answers)
+        rosters = MEMBER_LIST.of(answers)
+        known_statuses = list(answering(answers).values())
+        members = {member.id: member for roster in rosters.values() for member in roster.members}
+        for node, follow_ups in hosts_that_answered(answers, plan.members):
+            if rosters[node].members:
+                (everyone,) = follow_ups
             else:
-                yield self.ok("", "no etcd answers, so there is no member list to compare with the plan")
+                listing, everyone = follow_ups
+                members |= {member.id: member for member in roster_in(listing).members}
+            known_statuses += statuses(everyone)
+        if not states:
             return
-        yield from self._listed(plan, inputs, in_lists, living, clusters)
+        if all(state.answer.code in (126, 127) for state in states.values()):
+            saw = "cannot query any etcd member: no host has etcdctl, installed or in the image of its etcd container"
+            yield self.warns("", saw, COMPARE_MEMBERS)
+        elif not known_statuses:
+            yield self._judge_silence(states)
+        else:
+            running_ids = {status.member_id for status in known_statuses}
+            cluster_ids = {status.cluster_id for status in known_statuses}
+            yield from self._listed(plan, inputs, members, running_ids, cluster_ids)
+
+    def _judge_silence(self, states: Mapping[Node, MemberState]) -> Finding:
+        refusals = []
+        for node, state in states.items():
+            if refusal := REFUSED.search(state.answer.err):
+                refusals.append(f"{node.name}: {refusal[0]}")
+        if not refusals:
+            return self.ok("", "no etcd answers, so there is no member list to compare with the plan")
+        do = (
+            "correct spec.paths.etcdCA, etcdCert and etcdKey in the plan, so that runbook can find out whether "
+            "an etcd member outside the plan is running"
+        )
+        return self.warns("", f"etcdctl cannot log in to etcd: {listed(refusals)}", do)
 
     def _listed(
         self, plan: Plan, inputs: RunInputs, members: dict[int, etcd.Member], living: set[int], clusters: set[int]

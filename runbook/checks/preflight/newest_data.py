@@ -10,9 +10,10 @@ from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.restore_needed import identity_questions
+from runbook.checks.preflight.running_keys import ask_identity
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
@@ -22,6 +23,7 @@ from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
+from runbook.survey.collecting import Cost
 
 WRITTEN = shell("log_written", "newest_data.WRITTEN")
 BEHIND = 60
@@ -93,29 +95,39 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})
 
 
+CLUSTER_AT_ANY_PREFIX = Fact(
+    "cluster_at_any_prefix",
+    "the cluster in etcd",
+    Cost.REQUEST,
+    lambda visit: ask_identity(identity_questions(visit.target)),
+    on_members,
+    keeps_failures=True,
+)
+
+
 class BackupsCluster(OfContent, id="BackupsCluster"):
     """The newest backup in the directory is of this cluster."""
 
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
     guards = "the data of another cluster could replace this one's"
+    collectors = (CLUSTER_AT_ANY_PREFIX,)
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""
         return bool(plan.restore.snapshot.by_date)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The cluster's CA, and which cluster a running etcd holds."""
-        if not is_node(target):
-            return ()
-        return [ca_question(target), *(identity_questions(target) if is_member(target) else ())]
+        """The cluster's CA."""
+        return [ca_question(target)] if is_node(target) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count."""
-        cas, uids = [], set()
-        for _, (ca, *of_etcd) in hosts_that_answered(answers, plan.nodes):
-            cas.append(ca.out)
-            if (held := identity_keys.answered(of_etcd)) and held.kubeadm_config and held.uid:
-                uids.add(held.uid)
+        cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
+        uids = set()
+        for results in CLUSTER_AT_ANY_PREFIX.of(answers).values():
+            running = identity_keys.answered(results)
+            if running and running.kubeadm_config and running.uid:
+                uids.add(running.uid)
         source = plan.restore.snapshot
         if why := objection(content, plan.members, cas, uids):
             do = "name one file in spec.snapshot.from: a backup of this cluster, or this one if you do mean it"

@@ -8,7 +8,6 @@ from runbook.base.text import size
 from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.disk_space import DiskSpace, Sizes, snapshot_size
-from runbook.checks.surveyed import looked
 from runbook.cluster.clients import etcdctl_by_hand
 from runbook.cluster.host_config import DEFAULT_QUOTA, MemberConfig
 from runbook.etcd_files.format.content import Content
@@ -29,7 +28,6 @@ class Quota(DiskSpace, id="Quota"):
     advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
     if_ignored = "the restored etcd raises NOSPACE, and refuses every write"
     collectors = (CONFIG, *DiskSpace.collectors)
-    judges_accepted = False
     slow = True
     fetches_snapshot = True
 
@@ -49,7 +47,7 @@ class Quota(DiskSpace, id="Quota"):
 
         If the snapshot has that alarm, the run drops its history. Then only the rest must fit.
         """
-        sizes = looked(self.look, answers)
+        sizes = self.look_result(answers)
         octets = snapshot_size(plan, sizes, answers)
         if octets is None:
             return  # reported by the snapshot's own check

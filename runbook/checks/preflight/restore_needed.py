@@ -9,24 +9,45 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATU
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.running_keys import which_cluster
+from runbook.checks.preflight.running_keys import ask_identity, which_cluster
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, LookingCheck, Surveyed, on_members
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
-from runbook.hosts.commands import is_member
 from runbook.model import check_ids
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.stakes import ServiceLevel, Stakes
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 
-class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
+def _ask_running_etcd(visit: Visit) -> Collecting[Sequence[Result]]:
+    """Ask an etcd that answers which Kubernetes cluster it holds. Only the API server's manifest has the prefix."""
+    member = yield from STATUS.collect(visit)
+    if not member.status:
+        return ()
+    api = (yield from CONFIG.collect(visit)).api
+    questions = which_cluster(visit.target, api.etcd_prefix) if api else identity_questions(visit.target)
+    return (yield from ask_identity(questions))
+
+
+RUNNING_CLUSTER = Fact(
+    "running_cluster",
+    "the cluster in etcd",
+    Cost.REQUEST,
+    _ask_running_etcd,
+    on_members,
+    lambda target: which_cluster(target, "$PREFIX"),
+    keeps_failures=True,
+)
+
+
+class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTORE_NEEDED):
     """State of the cluster before the restore."""
 
     advice = (
@@ -35,20 +56,10 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
     )
     skip_on_catch_up = True
     goes_stale = True
-    slow, fetches_snapshot = True, True
+    slow = True
+    fetches_snapshot = True
     severity = Severity.WARNS
-    collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES)
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Ask an etcd that answers which Kubernetes cluster it holds."""
-        if target.node not in answering(answers):
-            return ()
-        api = CONFIG.of(answers)[target.node].api
-        return which_cluster(target, api.etcd_prefix) if api else identity_questions(target)
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the API server's manifest has the prefix."""
-        return which_cluster(target, "$PREFIX") if is_member(target) else ()
+    collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, RUNNING_CLUSTER)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks."""
@@ -66,7 +77,9 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
 
     def _state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         held = {
-            node.name: identity_keys.answered(results) for node, results in hosts_that_answered(answers, plan.members)
+            node.name: identity_keys.answered(results)
+            for node, results in RUNNING_CLUSTER.of(answers).items()
+            if results
         }
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it

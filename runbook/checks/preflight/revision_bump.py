@@ -15,7 +15,11 @@ from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.earlier_restores import SEEN_REVISION, earlier_restores
 from runbook.checks.preflight.snapshot_content import Unread, fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
-from runbook.checks.surveyed import Surveyed, examined, looked
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    LookingCheck,
+    Surveyed,
+)
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
@@ -87,7 +91,7 @@ def local_revision(path: Path) -> int | None:
         os.close(fd)
 
 
-class Bump(Surveyed, id=check_ids.BUMP):
+class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids.BUMP):
     """The restored revision is above the cluster's current one."""
 
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
@@ -95,7 +99,8 @@ class Bump(Surveyed, id=check_ids.BUMP):
     skip_on_catch_up = True
     goes_stale = True
     always_recorded = True
-    slow, fetches_snapshot = True, True
+    slow = True
+    fetches_snapshot = True
     collectors = (STATUS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -129,7 +134,7 @@ class Bump(Surveyed, id=check_ids.BUMP):
         revisions = {
             node.name: status.revision for node, status in answering(answers).items() if status.revision <= MAX_REVISION
         }
-        highest = max(_on_disks(plan), examined(self.examine, answers) or 0, *revisions.values())
+        highest = max(_on_disks(plan), self.examine_result(answers) or 0, *revisions.values())
         for finding in self._judge_bump(plan, inputs, answers, revisions, highest):
             yield replace(finding, data={**finding.data, SEEN_REVISION: highest}) if highest else finding
 
@@ -137,7 +142,9 @@ class Bump(Surveyed, id=check_ids.BUMP):
         self, plan: Plan, inputs: RunInputs, answers: Answers, revisions: Mapping[str, int], highest: int
     ) -> Iterator[Finding]:
         """With a lower revision, watches would continue at revisions that now have another meaning."""
-        snapshot = _snapshot_revision(plan, answers)
+        snapshot = self.look_result(answers)
+        if snapshot is None:
+            snapshot = _snapshot_revision_on_host(plan, answers)
         if snapshot is None:
             if STATUS.of(answers):
                 do = "no action needed: runbook checks the bump again during the outage, before it stops etcd"
@@ -285,10 +292,7 @@ def _on_disks(plan: Plan) -> int:
     return max(int(note["data"].get(name) or 0) for note in notes for name in ("revision", "last"))
 
 
-def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:
-    revision = looked(Bump.look, answers)
-    if revision is not None:
-        return revision
+def _snapshot_revision_on_host(plan: Plan, answers: Answers) -> int | None:
     for _, (status,) in hosts_that_answered(answers, plan.members):
         if status.ok:
             try:

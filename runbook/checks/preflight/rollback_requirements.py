@@ -20,14 +20,17 @@ from runbook.checks.facts.host import DISKS
 from runbook.checks.preflight.disk_space import SNAPSHOT_BYTES, WAL, Sizes, measure_local_snapshot, snapshot_size
 from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount, remount
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed, looked
+from runbook.checks.surveyed import (
+    LookingCheck,
+    Surveyed,
+)
 from runbook.cluster import tools
 from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import NO_WAY_BACK, SETTLED_BY_RESTORE, Finding, Severity
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan
 from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.facts.machine import Disk, reserve
@@ -41,7 +44,7 @@ READING = 60.0
 """Seconds for etcdutl to check the pages of a database."""
 
 
-class WayBack(Surveyed, id=check_ids.WAY_BACK):
+class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
     """What a rollback needs after the API servers have started."""
 
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
@@ -60,60 +63,69 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
-        snapshot = snapshot_size(plan, looked(self.look, answers), answers) or 0
+        snapshot_bytes = snapshot_size(plan, self.look_result(answers), answers) or 0
         if not inputs.joining:  # one node that catches up says nothing about the others
-            yield from self._old_data(plan, answers)
-        for node, (look, mount, _) in hosts_that_answered(answers, plan.members):
-            room = DISKS.of(answers).get(node)
-            words = [line.split() for line in look.out.splitlines()]
-            sizes = [whole(row[-1]) or 0 for row in words if row[:1] == ["bytes"]]
-            database = sum(sizes[:1])
-            short = _short(Target(plan, inputs, node), room, max(snapshot, database), database, sum(sizes))
+            yield from self._judge_old_data(plan, answers)
+        for node, (requirements, mount, _fault) in hosts_that_answered(answers, plan.members):
+            target = Target(plan, inputs, node)
+            rows = [line.split() for line in requirements.out.splitlines()]
+            sizes = [whole(row[-1]) or 0 for row in rows if row[:1] == ["bytes"]]
+            database_bytes = sizes[0] if sizes else 0
+            disks = DISKS.of(answers).get(node)
+            shortage = _describe_shortage(
+                target, disks, max(snapshot_bytes, database_bytes), database_bytes, sum(sizes)
+            )
             # Other checks report a runtime that does not answer, and a unit without its program.
-            has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in words)
+            has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in rows)
+            warnings = []
             if why := noexec(node, mount):
                 saw = f"{why}, so a rollback is impossible once API servers have started: it runs a copy of etcd there"
-                yield self.warns(node.name, saw, move_or_remount(node, mount))
+                warnings.append(self.warns(node.name, saw, move_or_remount(node, mount)))
             if not has_server:
-                saw = (
-                    "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "
-                    "on this host nor the PATH has the program"
-                )
-                do = (
-                    "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH; without "
-                    "it, a rollback may be impossible once API servers have started"
-                )
-                yield self.warns(
-                    node.name, saw, do, SETTLED_BY_RESTORE
-                )  # KeptServer says whether a copy was kept after all
-            if short:
-                places = (
-                    data_directories.hidden_dirs_parent(Target(plan, inputs, node)),
-                    node.paths.workspace.rpartition("/")[0] or "/",
-                )
-                do = (
-                    "free disk space on this host before the run, but do not delete etcd's data; to see the free "
-                    f"space: {ssh_command(node, 'df', '-h', *dict.fromkeys(places))}"
-                )
-                saw = f"there may not be enough disk space for a rollback after API servers have started: {short}"
-                yield self.warns(node.name, saw, do)
-            if has_server and not short and not why:
-                yield self.ok(node.name, "this host has the etcd program and the disk space for a rollback")
+                warnings.append(self._warn_of_missing_server(node))
+            if shortage:
+                warnings.append(self._warn_of_shortage(target, shortage))
+            yield from warnings or [
+                self.ok(node.name, "this host has the etcd program and the disk space for a rollback")
+            ]
 
-    def _old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
-        """One host with readable data is enough."""
-        faults = {node.name: fault.out.strip() for node, (*_, fault) in hosts_that_answered(answers, plan.members)}
-        stakes = Stakes(
-            old_data={
-                node.name: old_data_in(look, fault)
-                for node, (look, _, fault) in hosts_that_answered(answers, plan.members)
-                if fault.ok
-            }
+    def _warn_of_missing_server(self, node: Node) -> Finding:
+        """:class:`KeptServer` says whether a copy was kept after all."""
+        saw = (
+            "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "
+            "on this host nor the PATH has the program"
         )
+        do = (
+            "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH; without "
+            "it, a rollback may be impossible once API servers have started"
+        )
+        return self.warns(node.name, saw, do, SETTLED_BY_RESTORE)
+
+    def _warn_of_shortage(self, target: Target, shortage: str) -> Finding:
+        workspace_parent = target.node.paths.workspace.rpartition("/")[0] or "/"
+        directories = dict.fromkeys((data_directories.hidden_dirs_parent(target), workspace_parent))
+        saw = f"there may not be enough disk space for a rollback after API servers have started: {shortage}"
+        do = (
+            "free disk space on this host before the run, but do not delete etcd's data; to see the free "
+            f"space: {ssh_command(target.node, 'df', '-h', *directories)}"
+        )
+        return self.warns(target.name, saw, do)
+
+    def _judge_old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
+        """One host with readable data is enough."""
+        faults: dict[str, str] = {}
+        old_data: dict[str, OldData] = {}
+        for node, (requirements, _mount, fault) in hosts_that_answered(answers, plan.members):
+            faults[node.name] = fault.out.strip()
+            if fault.ok:
+                old_data[node.name] = old_data_in(requirements, fault)
+        stakes = Stakes(old_data=old_data)
         if faults and all(faults.values()):
-            kinds = dict.fromkeys(faults.values())
-            each = "; ".join(f"{listed(name for name in faults if faults[name] == kind)}: {kind}" for kind in kinds)
-            saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({each})"
+            hosts_by_fault: dict[str, list[str]] = {}
+            for name, text in faults.items():
+                hosts_by_fault.setdefault(text, []).append(name)
+            causes = "; ".join(f"{listed(names)}: {text}" for text, names in hosts_by_fault.items())
+            saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({causes})"
             do = "make sure that this is the right source; old files stay until `runbook finish`"
             warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})
             yield replace(warning, stakes=stakes)
@@ -143,30 +155,33 @@ def old_data_in(look: Result, fault: Result) -> OldData:
     return OldData(state, directory[1] if directory else "", files[1] if files else "")
 
 
-def _short(target: Target, room: Mapping[str, Disk] | None, snapshot: int, database: int, data: int) -> str:
+def _describe_shortage(
+    target: Target, disks: Mapping[str, Disk] | None, snapshot_bytes: int, database_bytes: int, data_bytes: int
+) -> str:
     """Describe the missing space; "" if there is enough, or if the space is unknown.
 
-    :class:`DiskSpace` reports missing space for the restore itself. The restore takes two copies of the snapshot and a
+    ``DiskSpace`` reports missing space for the restore itself. The restore takes two copies of the snapshot and a
     WAL. The rollback takes a copy of the old data with its WAL, two snapshots of it, the restored data with a WAL, and
     a snapshot of the discarded data.
     """
-    if not room:
+    if not disks:
         return ""
-    found = (room[data_directories.hidden_dirs_parent(target)], room[target.node.paths.workspace])
-    forward = (snapshot + WAL, snapshot)
-    back = (data + WAL + database + WAL, 2 * database)
-    wanted: dict[int, int] = {}
-    first: dict[int, int] = {}
-    free: dict[int, int] = {}
-    for disk, there, again in zip(found, forward, back, strict=True):
-        device = disk.number
-        first[device] = first.get(device, 0) + there
-        wanted[device] = wanted.get(device, 0) + there + again
-        free[device] = disk.free - reserve(disk.size)
-    if any(free[device] < first[device] for device in first):
+    data_disk = disks[data_directories.hidden_dirs_parent(target)]
+    workspace_disk = disks[target.node.paths.workspace]
+    free = {disk.number: disk.free - reserve(disk.size) for disk in (data_disk, workspace_disk)}
+    needed = dict.fromkeys(free, 0)
+
+    needed[data_disk.number] += snapshot_bytes + WAL
+    needed[workspace_disk.number] += snapshot_bytes
+    if any(free[device] < needed[device] for device in needed):
         return ""
+
+    needed[data_disk.number] += data_bytes + WAL + database_bytes + WAL
+    needed[workspace_disk.number] += 2 * database_bytes
     return listed(
-        f"{size(wanted[d])} may be needed, {size(max(0, free[d]))} free" for d in wanted if free[d] < wanted[d]
+        f"{size(needed[device])} may be needed, {size(max(0, free[device]))} free"
+        for device in needed
+        if free[device] < needed[device]
     )
 
 
@@ -182,22 +197,19 @@ class KeptServer(Check, id=check_ids.KEPT_SERVER):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
-        versions = {
-            node.name: kept_version(result) for node, (result, *_) in hosts_that_answered(answers, plan.members)
-        }
-        kept = [name for name, version in versions.items() if version]
-        for node, (_, mount) in hosts_that_answered(answers, plan.members):
-            name = node.name
-            if version := versions[name]:
-                yield self.ok(name, f"etcd {'.'.join(map(str, version))} is kept for a rollback")
+        answered = list(hosts_that_answered(answers, plan.members))
+        is_kept_anywhere = any(kept_version(server) for _, (server, _mount) in answered)
+        for node, (server, mount) in answered:
+            if version := kept_version(server):
+                yield self.ok(node.name, f"etcd {'.'.join(map(str, version))} is kept for a rollback")
             elif why := noexec(node, mount):
                 saw = f"this host keeps no copy of the etcd program, because {why}"
-                yield self.warns(name, saw, f"before a rollback, {remount(node, mount)}")
-            elif kept:
+                yield self.warns(node.name, saw, f"before a rollback, {remount(node, mount)}")
+            elif is_kept_anywhere:
                 saw = "this host has no copy of the etcd program; a rollback may need it once API servers have started"
                 do = "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH"
-                yield self.warns(name, saw, do)
+                yield self.warns(node.name, saw, do)
             else:
                 saw = "no host has a copy of the etcd program: a rollback needs one once API servers have started"
                 do = "before a rollback, install `etcd` in the cluster's version on the PATH of each host"
-                yield self.warns(name, saw, do)
+                yield self.warns(node.name, saw, do)

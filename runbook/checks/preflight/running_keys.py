@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base.text import duration
 from runbook.base.untrusted import whole
+from runbook.checks.surveyed import Fact, on_members
 from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
@@ -21,6 +22,7 @@ from runbook.etcd_files.format.object_names import kind_of
 from runbook.hosts.commands import read_only_script
 from runbook.model.stakes import Stakes
 from runbook.model.step import Command, Result, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 SECONDS = 900
 """Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
@@ -75,6 +77,41 @@ def listing(target: Target) -> Command:
 def which_cluster(target: Target, prefix: str) -> list[Command]:
     """Return the questions for ``identity_keys.answered``."""
     return [clients.etcdctl(target, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]
+
+
+def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
+    """Put the questions of :func:`which_cluster`, and return the results for ``identity_keys.answered``."""
+    namespace, config = questions
+    answers = yield {"namespace": namespace, "config": config}
+    return answers["namespace"], answers["config"]
+
+
+@dataclass(frozen=True)
+class KeyListing:
+    """A member's answers to :func:`listing` and, if it has listed keys, to :func:`which_cluster`."""
+
+    keys: Result
+    identity: Sequence[Result] = ()
+
+
+def _list_keys(visit: Visit) -> Collecting[KeyListing]:
+    """Of members with the same data, only the first lists the keys. Only that list has their prefix."""
+    keys = (yield {"keys": listing(visit.target)})["keys"]
+    rows, _ = key_listing.lines(keys)
+    if not any(row.startswith("page ") for row in rows):
+        return KeyListing(keys)
+    return KeyListing(keys, (yield from ask_identity(which_cluster(visit.target, key_listing.prefix(rows)))))
+
+
+KEY_LISTING = Fact(
+    "key_listing",
+    "etcd's keys",
+    Cost.EXPENSIVE,
+    _list_keys,
+    on_members,
+    lambda target: which_cluster(target, "$PREFIX"),
+    keeps_failures=True,
+)
 
 
 def mismatch(now: Living, content: Content) -> str:

@@ -18,7 +18,11 @@ from runbook.base.text import listed, plural, some
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG, plane_of
 from runbook.checks.preflight.earlier_restores import CLUSTER_UID
-from runbook.checks.surveyed import Surveyed, looked
+from runbook.checks.surveyed import (
+    LookingCheck,
+    Seen,
+    Surveyed,
+)
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import series
 from runbook.etcd_files.format.content import Content
@@ -113,7 +117,7 @@ def look(plan: Plan, inputs: RunInputs) -> Content | Unread:
 
 def content_in(answers: Answers) -> Content | None:
     """Return the content for a check whose ``look`` is :func:`look`; None if it was not read."""
-    content = looked(look, answers)
+    content = answers.looked if isinstance(answers, Seen) else None
     return content if isinstance(content, Content) else None
 
 
@@ -129,12 +133,12 @@ def names(them: Sequence[str], most: int = 20) -> str:
     return some(them, most)
 
 
-class OfContent(Surveyed):
+class OfContent(Surveyed, LookingCheck[Content | Unread]):
     """A check of what the snapshot holds."""
 
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
-    judges_accepted = False
+    slow = True
+    fetches_snapshot = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
@@ -142,7 +146,7 @@ class OfContent(Surveyed):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Skipped if the content cannot be read, which one check reports."""
-        content = looked(self.look, answers)
+        content = self.look_result(answers)
         if isinstance(content, Content):
             yield from self.of(plan, content, answers, time.time())
         elif isinstance(self, SnapshotContent):

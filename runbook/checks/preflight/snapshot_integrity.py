@@ -14,13 +14,15 @@ from runbook.base.untrusted import whole
 from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import looked
+from runbook.checks.surveyed import (
+    LookingCheck,
+)
 from runbook.cluster import clients, etcd, tools
 from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import read_only_script, runtime_command, ssh_command
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Severity
 from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -82,13 +84,14 @@ def status_there(target: Target) -> Command:
     return read_only_script(STATUS, path, *words, timeout=5 * target.plan.timeouts.command)
 
 
-class SnapshotWhole(Check, id=check_ids.SNAPSHOT_WHOLE):
+class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
     """The snapshot is complete, undamaged, and the planned one."""
 
     advice = "Use another copy, or another snapshot."
     guards = "damaged data, or data that nobody has approved, could replace the cluster's"
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
+    slow = True
+    fetches_snapshot = True
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Checksums and status, only from the node that has the snapshot."""
@@ -112,7 +115,7 @@ class SnapshotWhole(Check, id=check_ids.SNAPSHOT_WHOLE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
-        copy = looked(self.look, answers)
+        copy = self.look_result(answers)
         if plan.restore.snapshot.node is None and copy:
             yield from self._looked(plan, inputs, "", copy)
         for node, (read, status) in hosts_that_answered(

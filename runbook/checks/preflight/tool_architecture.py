@@ -8,14 +8,19 @@ from pathlib import Path
 from runbook.base.text import listed
 from runbook.checks.preflight.workspace_programs import uploads_in_use
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import looked
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+)
 from runbook.cluster import tools
 from runbook.cluster.etcd_versions import ARCHITECTURES
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 HEADER = shell("program_header", "tools.HEADER")
 _ELF, _MACH_O = "7f454c46", ("cffaedfe", "cafebabe")
@@ -39,24 +44,35 @@ def _built_for(header: str) -> str:
     return "macOS" if digits.startswith(_MACH_O) else ""
 
 
-class ToolArchitecture(Check, id="ToolArchitecture"):
+def _has_planned_server(visit: Visit) -> bool:
+    """Return True if the plan names an etcd server on this host, for a rollback."""
+    plan = visit.target.plan
+    return bool(plan.tools.etcd) and is_member(visit.target) and not plan.repair
+
+
+def _read_server_header(visit: Visit) -> Collecting[Result]:
+    return (yield {"header": read_only_script(HEADER, visit.target.plan.tools.etcd)})["header"]
+
+
+SERVER_HEADER = Fact(
+    "server_header", "the etcd program", Cost.LOCAL, _read_server_header, _has_planned_server, keeps_failures=True
+)
+
+
+class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitecture"):
     """The plan's programs are built for the hosts."""
 
     advice = "Use builds for the hosts' architecture in `spec.tools`."
     if_ignored = "the first step that needs such a program fails"
+    collectors = (SERVER_HEADER,)
 
     def applies(self, plan: Plan) -> bool:
         """Other checks start the host's own etcdctl and etcdutl."""
         return bool(plan.tools.upload or plan.tools.etcd)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The host's architecture, and the header of the server that the plan names for a rollback."""
-        server = (
-            [read_only_script(HEADER, target.plan.tools.etcd)]
-            if target.plan.tools.etcd and is_member(target) and not target.plan.repair
-            else []
-        )
-        return [read_only_command("uname", "-m"), *server] if is_node(target) else ()
+        """The host's architecture."""
+        return [read_only_command("uname", "-m")] if is_node(target) else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> dict[str, str]:
         """The system that each tool to upload is built for."""
@@ -67,26 +83,26 @@ class ToolArchitecture(Check, id="ToolArchitecture"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A run might otherwise start the wrong program for the first time in the outage."""
-        uploads = looked(self.look, answers) or {}
-        hosts = dict(hosts_that_answered(answers, plan.nodes))
-        is_mixed = len({machine.out for machine, *_ in hosts.values() if machine.ok}) > 1
-        for node, (machine, *server) in hosts.items():
-            built = {
-                f"{plan.tools.upload}/{name}": uploads[name] for name in uploads_in_use(Target(plan, inputs, node))
-            }
-            if server:
-                built[plan.tools.etcd] = _built_for(server[0].out)
+        upload_systems = self.look_result(answers) or {}
+        machines = {node: machine for node, (machine,) in hosts_that_answered(answers, plan.nodes)}
+        is_mixed = len({machine.out for machine in machines.values() if machine.ok}) > 1
+        for node, machine in machines.items():
+            uploads = uploads_in_use(Target(plan, inputs, node))
+            systems = {f"{plan.tools.upload}/{name}": upload_systems[name] for name in uploads}
+            server_header = SERVER_HEADER.of(answers).get(node)
+            if server_header:
+                systems[plan.tools.etcd] = _built_for(server_header.out)
             architecture = ARCHITECTURES.get(machine.out.strip())
             needed = f"linux-{architecture}"
-            wrong = {path: system for path, system in built.items() if system not in ("", needed)}
+            wrong = {path: system for path, system in systems.items() if system not in ("", needed)}
             saw = listed(f"{path} is for {system}" for path, system in wrong.items())
             if wrong and architecture:
                 do = f"replace {listed(wrong)} with the build for {needed}"
                 if is_mixed and set(wrong) != {plan.tools.etcd}:
                     do = "the hosts' architectures differ: install the tools on each, and leave spec.tools.upload empty"
                 yield self.blocks(node.name, f"the host is {needed}, but {saw}", do)
-            elif wrong or not all(header.ok for header in server):
-                saw = f"cannot tell whether {listed(built)} can run on the host"
+            elif wrong or (server_header and not server_header.ok):
+                saw = f"cannot tell whether {listed(systems)} can run on the host"
                 yield self.warns(node.name, saw, "compare `file PROGRAM` with `uname -m` on the host")
             else:
                 yield self.ok(node.name, "no program of the plan is for another architecture")

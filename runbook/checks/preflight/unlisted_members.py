@@ -15,18 +15,24 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
-from runbook.checks.surveyed import Fact, Surveyed, looked
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+    on_members,
+)
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import members_named_in
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, data_directories
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 READING = 15
 """Seconds to read the members in a host's data."""
@@ -56,10 +62,21 @@ def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
     )
 
 
+def _read_member_names(visit: Visit) -> Collecting[Result]:
+    database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
+    question = read_only_script(member_database.NAMED, database, str(READING), timeout=READING + 5)
+    return (yield {"names": question})["names"]
+
+
+MEMBERS_IN_DATA = Fact(
+    "members_in_data", "the members in etcd's data", Cost.LOCAL, _read_member_names, on_members, keeps_failures=True
+)
+
+
 def _search(target: Target, answers: Answers) -> Search:
-    """Return a host's search, from its answers to :meth:`Peers.host_commands` and from the snapshot."""
+    """Return a host's search, from its facts and from the snapshot."""
     config = CONFIG.of(answers)[target.node]
-    data = answers[target.name][0]
+    data = MEMBERS_IN_DATA.of(answers)[target.node]
     content = snapshot_content.content_in(answers)
     stored = members_named_in(content, target.node) if content else []
     listing = (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node]
@@ -72,27 +89,21 @@ def _remembers_peers(search: Search) -> bool:
     return len({known.peer_urls for known in search.known if known.source in (Source.LISTING, Source.DATA)}) > 1
 
 
-class Peers(Surveyed, id=check_ids.PEERS):
+class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
-    collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST)
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The members that the host's data names."""
-        if not is_member(target):
-            return ()
-        db = f"{data_directories.data_dir_before_swap(target)}/member/snap/db"
-        return [read_only_script(member_database.NAMED, db, str(READING), timeout=READING + 5)]
+    slow = True
+    fetches_snapshot = True
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST, MEMBERS_IN_DATA)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.look(plan, inputs)
 
-    def commands_after_look(self, target: Target, answers: Answers) -> Sequence[Command]:
+    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
         return _search(target, answers).questions() if is_member(target) else ()
 
@@ -105,7 +116,8 @@ class Peers(Surveyed, id=check_ids.PEERS):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
         searches, own_ids = [], {one.member_id for one in answering(answers).values()}
-        for node, (data, *replies) in hosts_that_answered(answers, plan.members):
+        for node, data in MEMBERS_IN_DATA.of(answers).items():
+            replies = answers.get(node.name, ())
             search = _search(Target(plan, inputs, node), answers)
             searches.append((search, replies))
             yield from self._unfinished(search, data, replies)
@@ -115,7 +127,7 @@ class Peers(Surveyed, id=check_ids.PEERS):
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
             said.append(self.warns("", saw, KEEP_APART, COPY))
-        content = looked(self.look, answers)
+        content = self.look_result(answers)
         unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
         if unread and searches and not any(_remembers_peers(search) for search, _ in searches):
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
@@ -173,8 +185,9 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     advice = "Add the other members to `spec.nodes`."
     guards = "a member could move away from peers that still count on its vote"
-    slow = fetches_snapshot = False
-    collectors = (CONFIG, STATUS, CLUSTER_VIEW)
+    slow = False
+    fetches_snapshot = False
+    collectors = (CONFIG, STATUS, CLUSTER_VIEW, MEMBERS_IN_DATA)
 
     def applies(self, plan: Plan) -> bool:
         """With other members in the plan, one of them shows the member list."""

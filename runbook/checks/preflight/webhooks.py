@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from runbook.checks.surveyed import looked
-from runbook.model.check import Answers, Check
+from runbook.checks.surveyed import (
+    LookingCheck,
+)
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
@@ -14,7 +16,7 @@ from runbook.model.webhook import MEANINGS, Webhook
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets
 
 
-class Webhooks(Check, id="Webhooks"):
+class Webhooks(LookingCheck[list[UnusableSecret | None]], id="Webhooks"):
     """This machine has the URLs of the webhooks."""
 
     advice = "Set the variable, or create the file, that `spec.notify` names. The restore works without it."
@@ -30,7 +32,7 @@ class Webhooks(Check, id="Webhooks"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing or wrong secret never stops a restore: the webhook gets no events."""
-        for index, error in enumerate(looked(self.look, answers) or ()):
+        for index, error in enumerate(self.look_result(answers) or ()):
             where = f"spec.notify[{index}]"
             if error is None:
                 yield self.ok("", f"{where}: the URL is there")

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import LISTING
 from runbook.checks.preflight.node_names import kube_name, workers_of
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients, kubernetes, node_listing
 from runbook.hosts.commands import is_api_host, read_only_script
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.workers import MAX_PARALLEL_WORKERS, NOT_READY, WORKING, workers_beyond_limit
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 LEASES = node_listing.HEARTBEATS.partition("?")[0]
 HEARTBEAT = 11
@@ -25,60 +27,87 @@ HEARTBEAT = 11
 PAUSE = shell("after_a_pause", "workers.PAUSE")
 
 
-class Workers(Check, id=check_ids.WORKERS):
+@dataclass(frozen=True)
+class WorkerNodes:
+    """The workers' Nodes as one API server lists them, and the names of those that renewed their Lease meanwhile."""
+
+    nodes: Sequence[kubernetes.KubeNode] = ()
+    renewing: frozenset[str] = frozenset()
+
+
+def _lists_nodes(visit: Visit) -> bool:
+    return is_api_host(visit.target) and visit.target.plan.verify.nodes_ready
+
+
+def _lease_questions(target: Target) -> dict[str, Command]:
+    return now_and_later(clients.kubectl(target, "get", "--raw", LEASES, timeout=LISTING))
+
+
+def _shared_lease_questions(target: Target, cluster: str) -> dict[str, Command]:
+    """Of the hosts that show the same cluster, only one is asked."""
+    questions = now_and_later(node_listing.all_heartbeats(target))
+    return {
+        name: replace(command, shared_key=f"heartbeat {number} of {cluster}")
+        for number, (name, command) in enumerate(questions.items())
+    }
+
+
+def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
+    """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
+    target = visit.target
+    listing = (yield {"listing": node_listing.ask(target, LISTING, early=True)})["listing"]
+    nodes = _workers(target.plan, listing)
+    ready_nodes = [node for node in nodes if node.ready]
+    if len(workers_of(target.plan, ready_nodes)) == len(ready_nodes):
+        return WorkerNodes(nodes)
+    cluster = node_listing.fingerprint(listing.out)
+    leases = yield _shared_lease_questions(target, cluster) if cluster else _lease_questions(target)
+    return WorkerNodes(nodes, find_renewed_leases(**leases))
+
+
+WORKER_NODES = Fact(
+    "worker_nodes",
+    "the workers",
+    Cost.REQUEST,
+    _watch_workers,
+    _lists_nodes,
+    lambda target: list(_lease_questions(target).values()),
+    keeps_failures=True,
+)
+
+
+class Workers(Surveyed, id=check_ids.WORKERS):
     """State of the workers before the outage."""
 
     advice = "Once the worker is back, restart its kubelet. If it is gone for good, delete its Node."
-    severity, skip_on_catch_up = Severity.WARNS, True
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The Nodes."""
-        return (
-            [node_listing.ask(target, LISTING, early=True)]
-            if is_api_host(target) and target.plan.verify.nodes_ready
-            else ()
-        )
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
-        ready = [one for one in _workers(target.plan, answers[target.name][0]) if one.ready]
-        if len(workers_of(target.plan, ready)) == len(ready):
-            return ()
-        if cluster := node_listing.fingerprint(answers[target.name][0].out):
-            both = now_and_later(node_listing.all_heartbeats(target))
-            return [replace(command, shared_key=f"heartbeat {at} of {cluster}") for at, command in enumerate(both)]
-        return self.possible_follow_ups(target)
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The Nodes' Leases, now and one heartbeat later."""
-        return (
-            now_and_later(clients.kubectl(target, "get", "--raw", LEASES, timeout=LISTING))
-            if self.host_commands(target)
-            else ()
-        )
+    severity = Severity.WARNS
+    skip_on_catch_up = True
+    collectors = (WORKER_NODES,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Use the longest list, because a wiped host may serve an empty cluster."""
-        lists = [
-            (_workers(plan, listing), leases) for _, (listing, *leases) in hosts_that_answered(answers, plan.api_hosts)
-        ]
-        nodes, leases = max(lists, key=lambda pair: len(pair[0]), default=([], []))
-        if more := len(workers_beyond_limit(plan)):
-            yield self.ok(
-                "", f"only the first {MAX_PARALLEL_WORKERS} workers are asked; {more} more are visited after the outage"
+        longest = max(WORKER_NODES.of(answers).values(), key=lambda view: len(view.nodes), default=WorkerNodes())
+        nodes = longest.nodes
+        if unasked := len(workers_beyond_limit(plan)):
+            saw = (
+                f"only the first {MAX_PARALLEL_WORKERS} workers are asked; {unasked} more are visited after the outage"
             )
+            yield self.ok("", saw)
         if nodes:
-            alive = {*renewed(leases), *workers_of(plan, nodes)}
-            working = [one.name for one in nodes if one.ready and one.name in alive]
-            data = {WORKING: working, NOT_READY: [one.name for one in nodes if not one.ready]}
-            ready = sum(one.ready for one in nodes)
-            yield self.ok("", f"Ready before the outage: {ready} of {plural(len(nodes), 'worker')}", data)
+            alive = {*longest.renewing, *workers_of(plan, nodes)}
+            working = [node.name for node in nodes if node.ready and node.name in alive]
+            data = {WORKING: working, NOT_READY: [node.name for node in nodes if not node.ready]}
+            ready_count = sum(node.ready for node in nodes)
+            yield self.ok("", f"Ready before the outage: {ready_count} of {plural(len(nodes), 'worker')}", data)
 
 
-def now_and_later(now: Command) -> list[Command]:
-    """Return the question, and the same one heartbeat later."""
+def now_and_later(now: Command) -> dict[str, Command]:
+    """Return the question, and the same one heartbeat later, for :func:`find_renewed_leases`."""
     later = read_only_script(PAUSE, str(HEARTBEAT), *now.unmasked_argv(), timeout=HEARTBEAT + now.timeout)
-    return [replace(command, large_output=True, parallel=True) for command in (now, later)]
+    return {
+        "now": replace(now, large_output=True, parallel=True),
+        "later": replace(later, large_output=True, parallel=True),
+    }
 
 
 def nodes_of(listing: Result) -> Sequence[kubernetes.KubeNode]:
@@ -95,10 +124,11 @@ def _workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
     return [one for one in nodes if not one.control_plane and one.name not in planned]
 
 
-def renewed(listings: Sequence[Result]) -> set[str]:
+def find_renewed_leases(now: Result, later: Result) -> frozenset[str]:
     """Return the names of the Leases that were written between two listings."""
     try:
-        first, second = [node_listing.heartbeats(listing.out) for listing in listings] or ({}, {})
+        revisions_before = node_listing.heartbeats(now.out)
+        revisions_after = node_listing.heartbeats(later.out)
     except ParseError:
-        return set()
-    return {name for name, revision in second.items() if revision > first.get(name, 0)}
+        return frozenset()
+    return frozenset(name for name, revision in revisions_after.items() if revision > revisions_before.get(name, 0))

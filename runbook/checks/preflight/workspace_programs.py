@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, printable
 from runbook.checks.facts.host import plane_of
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import tools
 from runbook.hosts.commands import is_node, read_only_script, ssh_command
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 NOEXEC = shell("noexec_mount", "workspace.NOEXEC")
 
@@ -38,22 +40,35 @@ def move_or_remount(node: Node, answer: Result) -> str:
     return f"set spec.paths.workspace to a directory without noexec, or {remount(node, answer)}"
 
 
-class WorkspacePrograms(Check, id="WorkspacePrograms"):
+def _search_tools(visit: Visit) -> Collecting[Mapping[str, tools.Found]]:
+    return tools.found((yield {"search": tools.where(visit.target)})["search"])
+
+
+TOOL_ORIGINS = Fact(
+    "tool_origins",
+    "etcd's tools",
+    Cost.LOCAL,
+    _search_tools,
+    lambda visit: _needs_etcds_tools(visit.target),
+    keeps_failures=True,
+)
+
+
+class WorkspacePrograms(Surveyed, id="WorkspacePrograms"):
     """The tools can run in the directory for runs."""
 
     advice = "Set `spec.paths.workspace` to a directory on a file system without noexec."
     if_ignored = "the first step that needs such a tool fails"
+    collectors = (TOOL_ORIGINS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The mount, and where the tools would come from."""
-        if not is_node(target):
-            return ()
-        return [noexec_mount(target), tools.where(target)] if _needs_etcds_tools(target) else [noexec_mount(target)]
+        """The workspace's mount."""
+        return [noexec_mount(target)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The host's own tools are only linked, so they run in any case."""
-        for node, (mount, *where) in hosts_that_answered(answers, plan.nodes):
-            copied = listed(_copied(Target(plan, inputs, node), where))
+        for node, (mount,) in hosts_that_answered(answers, plan.nodes):
+            copied = listed(_list_copied_tools(Target(plan, inputs, node), TOOL_ORIGINS.of(answers).get(node)))
             if copied and (why := noexec(node, mount)):
                 yield self.blocks(node.name, f"{why}, so {copied} cannot run there", move_or_remount(node, mount))
             elif copied and not mount.ok:
@@ -77,16 +92,12 @@ def uploads_in_use(target: Target) -> list[str]:
     ]
 
 
-def _copied(target: Target, where: Sequence[Result]) -> list[str]:
-    """Return the tools that would run from a copy in the run's directory."""
+def _list_copied_tools(target: Target, origins: Mapping[str, tools.Found] | None) -> list[str]:
+    """Return the tools that would run from a copy in the run's directory. Without ``origins``, only uploads do."""
     names = uploads_in_use(target)
-    for answer in where:
-        found = tools.found(answer)
-        names += [
-            name
-            for name in tools.of_hosts(target.plan, target.inputs)
-            if _is_from_image(target.plan, name, found.get(name))
-        ]
+    if origins is not None:
+        not_uploaded = tools.of_hosts(target.plan, target.inputs)
+        names += [name for name in not_uploaded if _is_from_image(target.plan, name, origins.get(name))]
     return names
 
 

@@ -2,45 +2,92 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, ClusterView, answering, view_of, view_questions
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
 from runbook.cluster import below_prefix, clients, etcd, membership, repair_files
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS
-from runbook.hosts.commands import is_member, read_only_command, ssh_command
+from runbook.hosts.commands import read_only_command, ssh_command
 from runbook.model import repair_order
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.network_address import host_and_port, is_self_url
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors import fence
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 NAME_THE_OTHERS = TriageAdvice(f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}")
 LIFTED_BY = "only a rollback, `replace`, `add` or a restore starts it again"
+_NOT_ASKED = Result(1)
 
 
 def _targets(plan: Plan) -> list[str]:
     return [repair.target for repair in plan.repair if repair.fences_host]
 
 
-class _Answers(NamedTuple):
-    """One host's answers to :class:`FenceSafe`. Only a member that may answer is asked the last four questions."""
+@dataclass(frozen=True)
+class _FenceAnswers:
+    """One host's answers for :class:`FenceSafe`. Only a member that may answer is asked the last four questions."""
 
     log: Result
     port: Result
     api: Result
-    listing: Result = Result(1)
-    everyone: Result = Result(1)
-    kubeadm_config: Result = Result(1)
-    workloads: Result = Result(1)
+    listing: Result = _NOT_ASKED
+    everyone: Result = _NOT_ASKED
+    kubeadm_config: Result = _NOT_ASKED
+    workloads: Result = _NOT_ASKED
+
+
+def _cluster_questions(target: Target, prefix: str) -> dict[str, Command]:
+    """Return the questions for the member list, all statuses, and the signs of a real cluster."""
+    listing, everyone = view_questions(target)
+    return {
+        "listing": listing,
+        "everyone": everyone,
+        "kubeadm_config": below_prefix.setup_question(target, BY_KUBEADM, prefix),
+        "workloads": below_prefix.setup_question(target, BY_WORKLOADS, prefix),
+    }
+
+
+def _look_at_data(visit: Visit) -> Collecting[_FenceAnswers]:
+    """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
+    target = visit.target
+    readyz = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
+    asks_api = target.plan.is_stacked and target.name in _targets(target.plan)
+    host_answers = yield {
+        "log": repair_files.list_log(target),
+        "port": read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}"),
+        "api": readyz if asks_api else read_only_command("false"),
+    }
+    api = (yield from CONFIG.collect(visit)).api
+    member = yield from STATUS.collect(visit)
+    client = None
+    if member.status:
+        client = target
+    elif host_answers["api"].ok and api:
+        client = _as_api_server(target, api)
+    if client is None:
+        return _FenceAnswers(**host_answers)
+    cluster_answers = yield _cluster_questions(client, below_prefix.prefix_of(api))
+    return _FenceAnswers(**host_answers, **cluster_answers)
+
+
+FENCE_ANSWERS = Fact(
+    "fence_answers",
+    "etcd's data",
+    Cost.REQUEST,
+    _look_at_data,
+    on_members,
+    lambda target: list(_cluster_questions(target, "$PREFIX").values()),
+    keeps_failures=True,
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,14 +101,15 @@ class _Copy(ClusterView):
     empty: bool
 
     @classmethod
-    def of(cls, own: etcd.EndpointStatus | None, said: _Answers) -> _Copy:
+    def from_answers(cls, status: etcd.EndpointStatus | None, answers: _FenceAnswers) -> _Copy:
+        signs = (answers.kubeadm_config, answers.workloads)
         return cls(
-            **vars(view_of(own, said.listing, said.everyone)),
-            has_log=bool(said.log.out.strip()),
-            listens=bool(said.port.out.strip()),
-            api_ready=said.api.ok,
-            by_kubeadm=bool(said.kubeadm_config.out.strip()),
-            empty=all(one.ok and not below_prefix.shows(one) for one in (said.kubeadm_config, said.workloads)),
+            **vars(view_of(status, answers.listing, answers.everyone)),
+            has_log=bool(answers.log.out.strip()),
+            listens=bool(answers.port.out.strip()),
+            api_ready=answers.api.ok,
+            by_kubeadm=bool(answers.kubeadm_config.out.strip()),
+            empty=all(sign.ok and not below_prefix.shows(sign) for sign in signs),
         )
 
 
@@ -74,48 +122,22 @@ class FenceSafe(Surveyed, id="FenceSafe"):
 
     advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
     guards = "the fence could stop the real cluster, or the only copy of its data"
-    collectors = (CONFIG, STATUS)
+    collectors = (CONFIG, STATUS, FENCE_ANSWERS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan fences a host."""
         return bool(_targets(plan))
 
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The write-ahead log, the member's port, and the API's state."""
-        if not is_member(target):
-            return ()
-        port = read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}")
-        api = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
-        asks_api = target.plan.is_stacked and target.name in _targets(target.plan)
-        return [repair_files.list_log(target), port, api if asks_api else read_only_command("false")]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
-        if not is_member(target):
-            return ()
-        said, api = _Answers(*answers[target.name]), CONFIG.of(answers)[target.node].api
-        if target.node in answering(answers):
-            return self._of_cluster(target, below_prefix.prefix_of(api))
-        if said.api.ok and api and (client := _as_api_server(target, api)):
-            return self._of_cluster(client, below_prefix.prefix_of(api))
-        return ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The member list, all statuses, and the signs of a real cluster."""
-        return self._of_cluster(target, "$PREFIX") if is_member(target) else ()
-
-    def _of_cluster(self, target: Target, prefix: str) -> Sequence[Command]:
-        signs = (below_prefix.setup_question(target, s, prefix) for s in (BY_KUBEADM, BY_WORKLOADS))
-        return [*view_questions(target), *signs]
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host is judged as if all of the plan's fences stood."""
-        asked = [(node, _Answers(*results)) for node, results in hosts_that_answered(answers, plan.members)]
         fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
         copies = {
-            node.name: _Copy.of(answering(answers).get(node), said) for node, said in asked if node.name not in fenced
+            node.name: _Copy.from_answers(answering(answers).get(node), host_answers)
+            for node, host_answers in FENCE_ANSWERS.of(answers).items()
+            if node.name not in fenced
         }
-        others = {name: c for name, c in copies.items() if name not in _targets(plan) and c.has_log and not c.empty}
+        with_data = {name: copy for name, copy in copies.items() if copy.has_log and not copy.empty}
+        others = {name: copy for name, copy in with_data.items() if name not in _targets(plan)}
         for name in _targets(plan):
             if not plan.node(name).is_member:
                 saw = "this host has no member, so neither `replace` nor `add` can lift its fence"
@@ -212,12 +234,31 @@ class StaysFenced(Surveyed, id="StaysFenced"):
                 yield self.ok(node.name, "this host is not fenced")
 
 
+def _list_held_addresses(visit: Visit) -> Collecting[Result]:
+    """Ask which of the API's addresses the host has, and which of kube-vip's and keepalived's."""
+    urls = yield from API_URLS.collect(visit)
+    addresses = filter(None, (host_and_port(url, 0) for url in urls))
+    endpoints = dict.fromkeys(host for host, _ in addresses)
+    return (yield {"held": fence.held_addresses(visit.target, *endpoints)})["held"]
+
+
+HELD_ADDRESSES = Fact(
+    "held_addresses",
+    "the virtual IPs",
+    Cost.LOCAL,
+    _list_held_addresses,
+    on_api_hosts,
+    lambda target: [fence.held_addresses(target, "$ENDPOINT")],
+    keeps_failures=True,
+)
+
+
 class FencedAddress(Surveyed, id="FencedAddress"):
     """A fenced host has given up its virtual IP."""
 
     advice = "Stop what holds the address on that host, and remove the address."
     severity = Severity.WARNS
-    collectors = (API_URLS,)
+    collectors = (API_URLS, HELD_ADDRESSES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan leaves a host fenced."""
@@ -227,18 +268,9 @@ class FencedAddress(Surveyed, id="FencedAddress"):
         """The fenced hosts."""
         return place.name in repair_order.fenced_nodes(plan.repair)
 
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Which of the API's addresses the host has, and which of kube-vip's and keepalived's."""
-        called = (host_and_port(url, 0) for url in API_URLS.of(answers)[target.node])
-        return [fence.held_addresses(target, *dict.fromkeys(one[0] for one in called if one))]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        return [fence.held_addresses(target, "$ENDPOINT")] if self.collectors_on(target) else ()
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Clients of an address that stays here reach no API server."""
-        for node, (result,) in hosts_that_answered(answers, plan.nodes):
+        for node, result in HELD_ADDRESSES.of(answers).items():
             if not result.ok:
                 saw = f"it is unknown whether this host still has a virtual IP: {result.tail(1)}"
                 yield self.warns(node.name, saw, f"look at its addresses: {ssh_command(node, 'ip', 'address')}")

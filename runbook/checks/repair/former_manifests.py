@@ -13,7 +13,10 @@ from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS
 from runbook.checks.static_pods.manifests import differences
-from runbook.checks.surveyed import Surveyed, examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Surveyed,
+)
 from runbook.cluster import tools
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.tested_versions import series
@@ -30,7 +33,7 @@ from runbook.supervisors.kubeadm.reverting.change import Change, Objection
 from runbook.supervisors.kubeadm.reverting.host import Host, Read, questions
 
 
-class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
+class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORMER_MANIFESTS):
     """The former manifests fit the host, its data and its versions."""
 
     advice = "Correct the copy, or name another one."
@@ -73,7 +76,7 @@ class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield what the rules have found."""
-        yield from examined(self.examine, answers)
+        yield from self.examine_result(answers)
 
 
 def _is_guard(objection: Objection) -> bool:

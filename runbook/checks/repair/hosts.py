@@ -14,7 +14,7 @@ from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import clients, repair_files, tools
 from runbook.cluster.repair_files import CERTIFICATES, RENEWAL_LACKS
 from runbook.hosts.commands import is_api_host, read_only_command, read_only_script
@@ -30,6 +30,7 @@ from runbook.supervisors.static_pods.edits import mended
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.certificates import Kind
 from runbook.survey.facts.machine import room_for_member
 
@@ -217,8 +218,35 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         yield saw, "start etcd directly and with plain values, as kubeadm does"
 
 
-def _lacks(target: Target, *named: str) -> Command:
-    return read_only_script(RENEWAL_LACKS, *repair_files.renewal_places(target), *named, timeout=repair_files.SIGNING)
+def _renewal_question(target: Target, *certificates: str) -> Command:
+    places = repair_files.renewal_places(target)
+    return read_only_script(RENEWAL_LACKS, *places, *certificates, timeout=repair_files.SIGNING)
+
+
+def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
+    """Outside stacked etcd, also look at the certificates that the services' settings name."""
+    target = visit.target
+    paths: list[str] = []
+    if not target.plan.is_stacked:
+        config = yield from CONFIG.collect(visit)
+        for file in credentials.expected(target.plan, target.node, config):
+            if file.needed and file.path and file.kind in (Kind.AUTHORITY, Kind.CERTIFICATE):
+                paths.append(file.path)
+    answer = (yield {"obstacles": _renewal_question(target, *dict.fromkeys(paths))})["obstacles"]
+    if answer.out.splitlines() or answer.ok:
+        return answer.out.splitlines()
+    return [answer.tail()]
+
+
+RENEWAL_OBSTACLES = Fact(
+    "renewal_obstacles",
+    "the CAs",
+    Cost.LOCAL,
+    _find_renewal_obstacles,
+    on_nodes,
+    lambda target: [] if target.plan.is_stacked else [_renewal_question(target, "$CERTIFICATES")],
+    keeps_failures=True,
+)
 
 
 class Renewal(Surveyed, id="Renewal"):
@@ -227,7 +255,7 @@ class Renewal(Surveyed, id="Renewal"):
     advice = "Correct the clock, or have the owner of the CA issue the certificates."
     if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
     round = 1
-    collectors = (CONFIG, MACHINE)
+    collectors = (CONFIG, MACHINE, RENEWAL_OBSTACLES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan renews certificates."""
@@ -239,45 +267,22 @@ class Renewal(Surveyed, id="Renewal"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Outside stacked etcd, the API server's state."""
-        return (
-            [clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)]
-            if is_api_host(target) and not target.plan.is_stacked
-            else ()
-        )
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """What is in the way, also of the certificates that the services' settings name."""
-        if target.plan.is_stacked or not self.concerns(target.plan, target.host):
-            return self.possible_follow_ups(target)
-        config = CONFIG.of(answers)[target.node]
-        files = (one for one in credentials.expected(target.plan, target.node, config) if one.needed and one.path)
-        return [
-            _lacks(target, *dict.fromkeys(one.path for one in files if one.kind in (Kind.AUTHORITY, Kind.CERTIFICATE)))
-        ]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        if not self.concerns(target.plan, target.host):
+        if target.plan.is_stacked or not is_api_host(target):
             return ()
-        return [_lacks(target) if target.plan.is_stacked else _lacks(target, "$CERTIFICATES")]
+        return [clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
-        ready = [
-            node.name
-            for node, results in hosts_that_answered(answers, plan.api_hosts)
-            if results[0].ok and not plan.is_stacked
-        ]
-        if saw := last_api_server(ready, [r.target for r in plan.repair if r.restarts_api]):
+        ready = [node.name for node, (readyz,) in hosts_that_answered(answers, plan.api_hosts) if readyz.ok]
+        if saw := last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
         for node, machine in MACHINE.of(answers).items():
-            lacks = answers[node.name][-1]
+            obstacles = RENEWAL_OBSTACLES.of(answers)[node]
             if not machine.may_sign:
                 yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
-            elif reasons := lacks.out.splitlines() or ([] if lacks.ok else [lacks.tail()]):
-                yield self.blocks(
-                    node.name, "; ".join(reasons), "renew these certificates by hand, as kubeadm documents"
-                )
+            elif obstacles:
+                do = "renew these certificates by hand, as kubeadm documents"
+                yield self.blocks(node.name, "; ".join(obstacles), do)
             else:
                 yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")
 
@@ -299,36 +304,35 @@ class RepairRoom(Surveyed, id="RepairRoom"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Whether etcdutl can verify the snapshot."""
-        return (
-            [read_only_command(*tools.early(target, "etcdutl"), "version")]
-            if _saves(target.plan, target.inputs) == target.name
-            else ()
-        )
+        if target.name != _saves(target.plan, target.inputs):
+            return ()
+        return [read_only_command(*tools.early(target, "etcdutl"), "version")]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each copy is taken to be as large as the largest database."""
-        copy = max((status.db_size for status in answering(answers).values()), default=0)
+        copy_bytes = max((status.db_size for status in answering(answers).values()), default=0)
         defragments = any(repair.defragments for repair in plan.repair)
-        for node, room in DISKS.of(answers).items():
-            workspace, data, version = room[node.paths.workspace], room[node.paths.data_dir], answers.get(node.name)
-            # A newcomer receives a snapshot next to its own, nearly empty database.
-            in_data = room_for_member(copy) if repair_files.joins(plan, node.name) else copy * defragments
-            in_workspace = copy if version else 0
-            needs = {workspace: in_workspace, data: in_data}
-            if workspace.number == data.number:
-                needs = {data: in_workspace + in_data}
-            found = [
-                self.blocks(
-                    node.name,
-                    f"{disk.directory} has {size(disk.free)} free, and needs {size(need)}",
-                    "free space there",
-                )
-                for disk, need in needs.items()
-                if need > disk.free
-            ]
-            if version and not version[0].ok:
-                found.append(self.blocks(node.name, version[0].tail(1), "install etcdutl, to verify the snapshot"))
-            yield from found or [self.ok(node.name, "there is enough room")]
+        etcdutl_versions = {node: version for node, (version,) in hosts_that_answered(answers, plan.members)}
+        for node, disks in DISKS.of(answers).items():
+            takes_snapshot = node in etcdutl_versions
+            workspace_bytes = copy_bytes if takes_snapshot else 0
+            data_bytes = copy_bytes if defragments else 0
+            if repair_files.joins(plan, node.name):  # it receives a snapshot next to its own, nearly empty database
+                data_bytes = room_for_member(copy_bytes)
+            workspace_disk = disks[node.paths.workspace]
+            data_disk = disks[node.paths.data_dir]
+            needs = {workspace_disk: workspace_bytes, data_disk: data_bytes}
+            if workspace_disk.number == data_disk.number:
+                needs = {data_disk: workspace_bytes + data_bytes}
+            findings = []
+            for disk, need in needs.items():
+                if need > disk.free:
+                    saw = f"{disk.directory} has {size(disk.free)} free, and needs {size(need)}"
+                    findings.append(self.blocks(node.name, saw, "free space there"))
+            if takes_snapshot and not etcdutl_versions[node].ok:
+                saw = etcdutl_versions[node].tail(1)
+                findings.append(self.blocks(node.name, saw, "install etcdutl, to verify the snapshot"))
+            yield from findings or [self.ok(node.name, "there is enough room")]
 
 
 def _saves(plan: Plan, inputs: RunInputs) -> str:

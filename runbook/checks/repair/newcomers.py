@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from runbook.base.text import listed, printable, size
 from runbook.base.untrusted import ParseError
@@ -12,12 +12,12 @@ from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.static_pods import manifests
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster.tested_versions import series
 from runbook.hosts.commands import is_member, read_only_command, read_only_script
 from runbook.model import repair_order
 from runbook.model.bundle import Bundle
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Plan
@@ -26,19 +26,31 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import capture, comparison, donation, kernel, kubelet, needs
 from runbook.supervisors.kubeadm.newcomer import Newcomer
 from runbook.supervisors.static_pods import blank_host, pod_manifest
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 BLANK = "the host has none of kubeadm's files"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
 SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
 """By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
-PROGRAMS = (
-    read_only_command("kubeadm", "version", "-o", "short"),
-    read_only_command("systemctl", "show", "kubelet", "-p", "LoadState"),
-    read_only_command("ip", "-o", "addr"),
-    read_only_command("kubelet", "--version"),
-    read_only_script(kernel.READ),
-)
+KUBEADM_QUESTIONS = {
+    "kubeadm_version": read_only_command("kubeadm", "version", "-o", "short"),
+    "kubelet_unit": read_only_command("systemctl", "show", "kubelet", "-p", "LoadState"),
+    "addresses": read_only_command("ip", "-o", "addr"),
+    "kubelet_version": read_only_command("kubelet", "--version"),
+    "kernel": read_only_script(kernel.READ),
+}
 """The questions to a host that kubeadm is to set up."""
+
+
+@dataclass(frozen=True)
+class KubeadmAnswers:
+    """The answers to :data:`KUBEADM_QUESTIONS`."""
+
+    kubeadm_version: Result
+    kubelet_unit: Result
+    addresses: Result
+    kubelet_version: Result
+    kernel: Result
 
 
 class NewcomerFits(Surveyed, id="NewcomerFits"):
@@ -75,61 +87,83 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
                 yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")
 
 
-class BlankHosts(Check, id="BlankHosts"):
+@dataclass(frozen=True)
+class NewcomerAnswers(KubeadmAnswers):
+    """``blank`` is ok if the host has none of kubeadm's files."""
+
+    blank: Result
+
+
+def _is_newcomer(visit: Visit) -> bool:
+    target = visit.target
+    is_donor = target.name == blank_host.donor(target.plan, target.inputs.absent)
+    return not is_donor and target.name in repair_order.newcomers(target.plan.repair)
+
+
+def _ask_newcomer(visit: Visit) -> Collecting[NewcomerAnswers]:
+    blank = read_only_script(blank_host.IS_BLANK, *blank_host.places(visit.target.node))
+    return NewcomerAnswers(**(yield {"blank": blank, **KUBEADM_QUESTIONS}))
+
+
+NEWCOMER_ANSWERS = Fact(
+    "newcomer_answers", "kubeadm's programs", Cost.LOCAL, _ask_newcomer, _is_newcomer, keeps_failures=True
+)
+
+
+class BlankHosts(Surveyed, id="BlankHosts"):
     """A newcomer without kubeadm's files can get them from a serving member."""
 
     advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
     if_ignored = "the host gets no working control plane, and the repair may halt with one member fewer"
+    collectors = (NEWCOMER_ANSWERS,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node joins kubeadm's stacked etcd."""
         return plan.is_stacked and bool(repair_order.newcomers(plan.repair))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The donor shows what it would give, without its private keys. A newcomer says whether it needs that."""
+        """The donor shows what it would give, without its private keys. The others show an outline of their files."""
         if target.name == blank_host.donor(target.plan, target.inputs.absent):
             return [capture.question(target, with_keys=False)]
-        if target.name in repair_order.newcomers(target.plan.repair):
-            return [
-                capture.outline(target),
-                read_only_script(blank_host.IS_BLANK, *blank_host.places(target.node)),
-                *PROGRAMS,
-            ]
-        return [capture.outline(target)] if is_member(target) else ()
+        if is_member(target) or target.name in repair_order.newcomers(target.plan.repair):
+            return [capture.outline(target)]
+        return ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The keys of the CAs leave their host, so the responder is told before the question."""
-        asked = {node.name: results for node, results in hosts_that_answered(answers, plan.nodes)}
+        files_by_host = {node.name: files for node, (files,) in hosts_that_answered(answers, plan.nodes)}
         donor = blank_host.donor(plan, inputs.absent)
-        for name, at in repair_order.newcomers(plan.repair).items():
-            if name == donor or not {name, donor} <= asked.keys():
+        for name, index in repair_order.newcomers(plan.repair).items():
+            if name == donor or not {name, donor} <= files_by_host.keys():
                 continue
-            _, blank, *_ = asked[name]
-            if blank.ok:
-                yield from self._of_blank(plan, at, plan.node(donor), asked)
+            host_answers = NEWCOMER_ANSWERS.of(answers)[plan.node(name)]
+            if host_answers.blank.ok:
+                yield from self._judge_blank_host(plan, index, plan.node(donor), host_answers, files_by_host)
             else:
                 yield self.ok(name, "the host needs no files from another one")
 
-    def _of_blank(self, plan: Plan, at: int, donor: Node, asked: Mapping[str, Sequence[Result]]) -> Iterator[Finding]:
-        name = plan.repair[at].target
-        *_, kubeadm, unit, addresses, kubelet_version, of_kernel = asked[name]
+    def _judge_blank_host(
+        self, plan: Plan, index: int, donor: Node, host_answers: KubeadmAnswers, files_by_host: Mapping[str, Result]
+    ) -> Iterator[Finding]:
+        name = plan.repair[index].target
         try:
-            given = capture.parse(donor, asked[donor.name][0])
+            donated = capture.parse(donor, files_by_host[donor.name])
         except ParseError as error:
             yield self.blocks(name, f"{BLANK}, and {donor.name} does not show its own: {error}", "check that host")
             return
-        new = donation.newcomer(plan, at, donor, given)
-        faults = [*_of_newcomer(new.node, kubeadm, unit, addresses)] or [*_of_donor(plan, new, given.causes)]
+        newcomer = donation.newcomer(plan, index, donor, donated)
+        faults = [*_find_host_faults(newcomer.node, host_answers)] or [*_of_donor(plan, newcomer, donated.causes)]
         if not faults:
-            version = needs.pods(new.bundle)[API_SERVER].version
-            faults = [*_of_versions(version, SKEW, kubeadm=kubeadm, kubelet=kubelet_version)]
-            faults += kernel.refusals(of_kernel.out, kubelet_version.out, new.bundle)
+            version = needs.pods(newcomer.bundle)[API_SERVER].version
+            faults = [*_find_version_faults(version, SKEW, host_answers)]
+            faults += kernel.refusals(host_answers.kernel.out, host_answers.kubelet_version.out, newcomer.bundle)
         if faults:
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
             return
-        saw = f"{BLANK}: it gets {listed(_gets(new))} and the manifests from {donor.name}"
-        yield self.warns(name, "; ".join([saw, *given.warnings]), "if you give the repair up, remove those keys there")
-        if lacking := list(_not_given(new, donor, _outlines(plan, asked))):
+        saw = f"{BLANK}: it gets {listed(_gets(newcomer))} and the manifests from {donor.name}"
+        do = "if you give the repair up, remove those keys there"
+        yield self.warns(name, "; ".join([saw, *donated.warnings]), do)
+        if lacking := list(_not_given(newcomer, donor, _parse_outlines(plan, files_by_host))):
             do = f"give {name} its own version of what it needs of these: {'; '.join(lacking)}"
             yield self.warns(name, f"the host does not get {'; '.join(lacking)}", do, ADVICE_FOR_LATER)
 
@@ -143,12 +177,12 @@ def _gets(new: Newcomer) -> Iterator[str]:
         yield f"the kubelet's --node-ip={address}"
 
 
-def _outlines(plan: Plan, asked: Mapping[str, Sequence[Result]]) -> dict[str, Bundle]:
-    found = {}
-    for name, (outline, *_) in asked.items():
+def _parse_outlines(plan: Plan, files_by_host: Mapping[str, Result]) -> dict[str, Bundle]:
+    bundles = {}
+    for name, files in files_by_host.items():
         with contextlib.suppress(ParseError):
-            found[name] = capture.parse(plan.node(name), outline).bundle
-    return found
+            bundles[name] = capture.parse(plan.node(name), files).bundle
+    return bundles
 
 
 def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
@@ -167,41 +201,39 @@ def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Itera
             yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
 
 
-def unfit(node: Node, answers: Sequence[Result], version: str, bundle: Bundle) -> list[tuple[str, str]]:
-    """Judge the answers to :data:`PROGRAMS` for a new cluster of this version. A newer kubeadm may need other roles."""
-    kubeadm, unit, addresses, kubelet, of_kernel = answers
-    versions = _of_versions(version, SKEW | {"kubeadm": range(1)}, kubeadm=kubeadm, kubelet=kubelet)
+def find_new_machine_faults(node: Node, answers: KubeadmAnswers, version: str, bundle: Bundle) -> list[tuple[str, str]]:
+    """Judge a host for a new cluster of this version. A newer kubeadm may need other roles."""
     return [
-        *_of_newcomer(node, kubeadm, unit, addresses),
-        *versions,
-        *kernel.refusals(of_kernel.out, kubelet.out, bundle),
+        *_find_host_faults(node, answers),
+        *_find_version_faults(version, SKEW | {"kubeadm": range(1)}, answers),
+        *kernel.refusals(answers.kernel.out, answers.kubelet_version.out, bundle),
     ]
 
 
-def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result) -> Iterator[tuple[str, str]]:
-    if not kubeadm.ok:
-        yield (
-            f"kubeadm does not run there: {kubeadm.tail(1)}",
-            "install kubeadm and the kubelet in the cluster's version",
-        )
-    if "not-found" in kubelet.out:
+def _find_host_faults(node: Node, answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
+    if not answers.kubeadm_version.ok:
+        saw = f"kubeadm does not run there: {answers.kubeadm_version.tail(1)}"
+        yield saw, "install kubeadm and the kubelet in the cluster's version"
+    if "not-found" in answers.kubelet_unit.out:
         yield "it has no kubelet", "install the kubelet in the cluster's version"
     if blank_host.places(node)[-1] != blank_host.KUBEADMS_OWN:
         yield f"the cluster's certificates are not below {blank_host.KUBEADMS_OWN}", BY_HAND
-    wanted = parse_ip_address(node.address)
-    if wanted is None:
+    planned_address = parse_ip_address(node.address)
+    host_addresses = (parse_ip_address(word.partition("/")[0]) for word in answers.addresses.out.split())
+    if planned_address is None:
         yield "kubeadm needs an IP address", "write the host's address into peerURLs"
-    elif addresses.ok and wanted not in (parse_ip_address(word.partition("/")[0]) for word in addresses.out.split()):
-        yield f"it does not have the address {wanted}", "correct peerURLs, or the host's network"
+    elif answers.addresses.ok and planned_address not in host_addresses:
+        yield f"it does not have the address {planned_address}", "correct peerURLs, or the host's network"
 
 
-def _of_versions(version: str, skew: Mapping[str, range], **programs: Result) -> Iterator[tuple[str, str]]:
+def _find_version_faults(version: str, skew: Mapping[str, range], answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
     """A version that does not show is not judged: an image may have only a digest."""
-    major, cluster = series(version) or (0, 0)
-    for name, said in programs.items():
-        own_major, own = series(said.out) or (0, 0)
-        if major == own_major == 1 and own - cluster not in skew[name]:
-            yield f"its {name} is 1.{own}, but the cluster has Kubernetes 1.{cluster}", f"install {name} 1.{cluster}"
+    cluster_major, cluster_minor = series(version) or (0, 0)
+    for program, result in (("kubeadm", answers.kubeadm_version), ("kubelet", answers.kubelet_version)):
+        major, minor = series(result.out) or (0, 0)
+        if cluster_major == major == 1 and minor - cluster_minor not in skew[program]:
+            saw = f"its {program} is 1.{minor}, but the cluster has Kubernetes 1.{cluster_minor}"
+            yield saw, f"install {program} 1.{cluster_minor}"
 
 
 def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:

@@ -12,7 +12,10 @@ from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.facts.cluster import CLUSTER_VIEW
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.surveyed import Surveyed, examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Surveyed,
+)
 from runbook.cluster import clients, divergence, membership
 from runbook.cluster.etcd import statuses
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -112,7 +115,7 @@ def _witness(plan: Plan, inputs: RunInputs) -> str:
     return "".join(repair_order.witnesses(plan, inputs.absent)[:1])
 
 
-class NewerData(Surveyed, id=check_ids.NEWER_DATA):
+class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NEWER_DATA):
     """No host that joins has writes that the cluster lacks.
 
     Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one, or has
@@ -145,9 +148,8 @@ class NewerData(Surveyed, id=check_ids.NEWER_DATA):
             return ()
         api = CONFIG.of(answers)[plan.node(name)].api
         serving = _Serving(hosts, Target(plan, inputs, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
-        with_data = [
-            node for node, (has, *_) in hosts_that_answered(answers, _joining(plan)) if has.ok and node.name != name
-        ]
+        answered = hosts_that_answered(answers, _joining(plan))
+        with_data = [node for node, (has_database,) in answered if has_database.ok and node.name != name]
         found = []
         with host_disks([Target(plan, inputs, node) for node in with_data]) as disks:
             for disk in disks:
@@ -158,7 +160,7 @@ class NewerData(Surveyed, id=check_ids.NEWER_DATA):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member only warns, unless it has the better data: it was outvoted, or a restore was meant for it too."""
-        for joining in examined(self.examine, answers):
+        for joining in self.examine_result(answers):
             found = joining.comparison
             node = plan.node(joining.host)
             newer = _at_stake(found)

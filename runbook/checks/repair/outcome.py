@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
@@ -10,7 +11,10 @@ from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.surveyed import Surveyed, examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Surveyed,
+)
 from runbook.cluster import clients, etcd, node_listing
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.protobuf import fields
@@ -30,6 +34,15 @@ from runbook.supervisors.registry import supervisor
 READY = "the API server is ready"
 _KIND = 2
 """The number of that field in etcd's ``AlarmMember``."""
+
+
+@dataclass(frozen=True)
+class _ApiAnswers:
+    """The answers of a host whose API server the repair has started."""
+
+    readyz: Result
+    containers: Result
+    listing: Result
 
 
 class Repaired(Surveyed, id=check_ids.REPAIRED):
@@ -62,39 +75,64 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
-        replies = STATUS.of(answers)
-        asked = dict.fromkeys(replies, ()) | dict(hosts_that_answered(answers, plan.nodes))
+        states = STATUS.of(answers)
+        api_answers = {
+            node: _ApiAnswers(readyz, containers, listing)
+            for node, (readyz, containers, listing) in hosts_that_answered(answers, plan.nodes)
+        }
         serving = {node.name: status for node, status in answering(answers).items() if status.leader}
         witnesses = repair_order.witnesses(plan, inputs.absent)
-        ours = {serving[name].cluster_id for name in witnesses if name in serving}
-        only_renewed = {r.target for r in plan.repair if r.renews_certificates or r.reissues_certificates}
-        only_renewed -= {
-            r.target for r in plan.repair if r.revives_etcd or not (r.renews_certificates or r.reissues_certificates)
-        }
-        for node, more in asked.items():
+        cluster_ids = {serving[name].cluster_id for name in witnesses if name in serving}
+        only_renewed = _find_only_renewed(plan)
+        for node in {**states, **api_answers}:
             if node.name not in (*witnesses, *_subjects(plan)):
                 continue
-            own = serving.get(node.name)
+            target = Target(plan, inputs, node)
+            status = serving.get(node.name)
+            is_only_renewed = node.name in only_renewed
             if not node.is_member:
-                amiss = list(_amiss(Target(plan, inputs, node), *more))
-                if amiss and node.name in only_renewed and not serving:
-                    yield self.warns(node.name, "; ".join((*amiss, "no member of the plan serves")), TRIAGE)
-                else:
-                    yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
-            elif not own:
-                reply = replies[node]
-                saw = "etcd has no leader" if reply.status else f"etcd does not answer: {reply.answer.tail(1)}"
-                yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
-            elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
+                yield self._judge_api_host(target, api_answers[node], is_excused=is_only_renewed and not serving)
+            elif not status:
+                state = states[node]
+                saw = "etcd has no leader" if state.status else f"etcd does not answer: {state.answer.tail(1)}"
+                report = self.warns if is_only_renewed else self.blocks
+                yield report(node.name, saw, TRIAGE)
+            elif not is_only_renewed and (status.is_learner or cluster_ids - {status.cluster_id}):
                 yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
-            elif more and (amiss := list(_amiss(Target(plan, inputs, node), *more))):
-                # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
-                waits = any("alarm:" in error for error in own.errors) or (own.is_learner and plan.is_stacked)
-                yield (self.warns if waits else self.blocks)(node.name, "; ".join((*amiss, *own.errors)), TRIAGE)
-            elif own.errors:
-                yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)
             else:
-                yield self.ok(node.name, f"etcd serves, and {READY}" if more else "etcd serves")
+                yield self._judge_serving_member(target, status, api_answers.get(node))
+
+    def _judge_api_host(self, target: Target, api: _ApiAnswers, *, is_excused: bool) -> Finding:
+        faults = list(_find_api_faults(target, api))
+        if not faults:
+            return self.ok(target.name, READY)
+        if is_excused:
+            return self.warns(target.name, "; ".join((*faults, "no member of the plan serves")), TRIAGE)
+        return self.blocks(target.name, "; ".join(faults), TRIAGE)
+
+    def _judge_serving_member(self, target: Target, status: etcd.EndpointStatus, api: _ApiAnswers | None) -> Finding:
+        faults = list(_find_api_faults(target, api)) if api else []
+        if faults:
+            # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
+            has_alarm = any("alarm:" in error for error in status.errors)
+            waits_for_etcd = has_alarm or (status.is_learner and target.plan.is_stacked)
+            report = self.warns if waits_for_etcd else self.blocks
+            return report(target.name, "; ".join((*faults, *status.errors)), TRIAGE)
+        if status.errors:
+            return self.warns(target.name, f"etcd reports {'; '.join(status.errors)}", TRIAGE)
+        return self.ok(target.name, f"etcd serves, and {READY}" if api else "etcd serves")
+
+
+def _find_only_renewed(plan: Plan) -> set[str]:
+    """Return the nodes that get nothing but new certificates."""
+    renewed = set()
+    otherwise_repaired = set()
+    for repair in plan.repair:
+        if (repair.renews_certificates or repair.reissues_certificates) and not repair.revives_etcd:
+            renewed.add(repair.target)
+        else:
+            otherwise_repaired.add(repair.target)
+    return renewed - otherwise_repaired
 
 
 def _subjects(plan: Plan) -> list[str]:
@@ -113,31 +151,34 @@ def _clients_run(target: Target) -> Question:
     return question
 
 
-def _amiss(target: Target, ready: Result, running: Result, nodes: Result) -> Iterator[str]:
-    if not ready.ok:
-        yield f"the API server is not ready: {ready.tail(1)}"
+def _find_api_faults(target: Target, api: _ApiAnswers) -> Iterator[str]:
+    if not api.readyz.ok:
+        yield f"the API server is not ready: {api.readyz.tail(1)}"
         return
-    plan, node = target.plan, target.node
-    if stopped := _clients_run(target).judge(running):
+    if stopped := _clients_run(target).judge(api.containers):
         yield str(stopped)
-    if not plan.pod_services(node):  # a control plane of units may have no kubelet, and so no Node
+    if not target.plan.pod_services(target.node):  # a control plane of units may have no kubelet, and so no Node
+        return
+    if not target.plan.verify.nodes_ready:
         return
     try:
-        known = node_listing.nodes(nodes.out) if plan.verify.nodes_ready else ()
+        kube_nodes = node_listing.nodes(api.listing.out)
     except ParseError as error:
         yield str(error)
         return
-    own = next((one for one in known if one.name == kube_name(node, known)), None)
-    if plan.verify.nodes_ready and not (own and own.ready):
-        yield f"the node is not Ready: {own.why if own else 'it is not registered'}"
+    name = kube_name(target.node, kube_nodes)
+    kube_node = next((node for node in kube_nodes if node.name == name), None)
+    if not (kube_node and kube_node.ready):
+        yield f"the node is not Ready: {kube_node.why if kube_node else 'it is not registered'}"
 
 
-class AlarmsBefore(Surveyed, id=check_ids.ALARMS_BEFORE):
+class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_BEFORE):
     """Etcd's alarms before the repair."""
 
     advice = "Nothing is needed. The verification compares the alarms with these."
     if_ignored = "the verification may take an old alarm for a new one"
-    always_recorded = skip_on_catch_up = True
+    always_recorded = True
+    skip_on_catch_up = True
     collectors = (STATUS,)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
@@ -157,7 +198,7 @@ class AlarmsBefore(Surveyed, id=check_ids.ALARMS_BEFORE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Note them in the journal."""
-        kinds = sorted(_kinds(_current(answers)) | set(examined(self.examine, answers)))
+        kinds = sorted(_kinds(_current(answers)) | set(self.examine_result(answers)))
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
         yield self.ok("", saw, {"alarms": kinds})
 

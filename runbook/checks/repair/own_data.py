@@ -10,19 +10,23 @@ from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.quorum import DEEP_TRIAGE, TRIAGE
-from runbook.checks.surveyed import Surveyed, examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Fact,
+    Surveyed,
+)
 from runbook.cluster import repair_files
 from runbook.etcd_files.wal.reader import Reader
 from runbook.etcd_files.wal.summary import Tail
-from runbook.hosts.commands import is_member
 from runbook.members import remote_reader
 from runbook.members.recovery import skimming
 from runbook.members.recovery.disks import HostDisk, host_disks
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 HEAD = 64
 """Bytes that hold the first two records of a log file: a checksum and the IDs. Entries with values come later."""
@@ -33,7 +37,42 @@ class _Owner(NamedTuple):
     member: int
 
 
-class OwnData(Check, id="OwnData"):
+@dataclass(frozen=True)
+class _LogHead:
+    """The name of a log's newest file, and its first bytes. Both are missing if the host shows no file."""
+
+    file: str = ""
+    piece: Result | None = None
+
+
+def _keeps_log(visit: Visit) -> bool:
+    plan = visit.target.plan
+    node = visit.target.node
+    return node.is_member and not concerns.moves_data(plan, node) and not concerns.is_only_fenced(plan, node)
+
+
+def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
+    question = remote_reader.command(remote_reader.LIST, repair_files.wal(visit.target.node))
+    listing = (yield {"listing": question})["listing"]
+    files = remote_reader.sizes(listing, "") if listing.ok else {}
+    if not files:
+        return _LogHead()
+    newest = max(files)
+    return _LogHead(newest, (yield {"piece": _head(visit.target, newest)})["piece"])
+
+
+LOG_HEAD = Fact(
+    "log_head",
+    "the write-ahead log",
+    Cost.LOCAL,
+    _read_log_head,
+    _keeps_log,
+    lambda target: [_head(target, "$FILE")],
+    keeps_failures=True,
+)
+
+
+class OwnData(Surveyed, id="OwnData"):
     """A member that starts on its data shares its ID with no other host.
 
     etcd takes the ID from the log. Two hosts would vote and acknowledge as one member, which can lose writes.
@@ -41,36 +80,15 @@ class OwnData(Check, id="OwnData"):
 
     advice = "Type `runbook triage`, which finds the host with the copy, and replaces its member."
     guards = "two hosts could vote as one member, which can lose acknowledged writes"
+    collectors = (LOG_HEAD,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data, and has another one."""
         return len(plan.members) > 1 and any(starts_as_it_is(plan, node) for node in plan.members)
 
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The files of each log that stays in use."""
-        if (
-            not is_member(target)
-            or concerns.moves_data(target.plan, target.node)
-            or concerns.is_only_fenced(target.plan, target.node)
-        ):
-            return ()
-        return [remote_reader.command(remote_reader.LIST, repair_files.wal(target.node))]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """The beginning of the newest file."""
-        (listing,) = answers[target.name]
-        files = remote_reader.sizes(listing, "") if listing.ok else {}
-        return [_head(target, max(files))] if files else ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        return [_head(target, "$FILE")] if self.host_commands(target) else ()
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check reports a missing log, and etcd itself refuses one without IDs."""
-        owners = {
-            node.name: _owner(*results) for node, results in hosts_that_answered(answers, plan.nodes) if results[1:]
-        }
+        owners = {node.name: _parse_owner(head) for node, head in LOG_HEAD.of(answers).items()}
         for name, owner in owners.items():
             if not (owner and starts_as_it_is(plan, plan.node(name))):
                 continue
@@ -92,18 +110,28 @@ def _head(target: Target, file: str) -> Command:
     return remote_reader.command(remote_reader.PIECE, repair_files.wal(target.node), file, "1", str(HEAD))
 
 
-def _owner(listing: Result, head: Result) -> _Owner | None:
-    reader, file = Reader(), max(remote_reader.sizes(listing, ""))
-    reader.begin(file)
+def _parse_owner(head: _LogHead) -> _Owner | None:
+    if head.piece is None:
+        return None
+    reader = Reader()
+    reader.begin(head.file)
     try:
-        reader.feed(remote_reader.piece(remote_reader.checked(head, file), file))
+        reader.feed(remote_reader.piece(remote_reader.checked(head.piece, head.file), head.file))
     except remote_reader.Unreadable:
         return None
     log = reader.log()
     return _Owner(log.cluster_id, log.node_id) if log.node_id else None
 
 
-class WholeLog(Surveyed, id="WholeLog"):
+@dataclass(frozen=True)
+class _LogState:
+    """A log's damage, or why it is ``unread``."""
+
+    damage: str = ""
+    unread: str | None = None
+
+
+class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
     """Without a quorum, no stopped member starts on a write-ahead log with a hole.
 
     etcd cuts its log at a hole, and drops the acknowledged writes behind it. A quorum that serves still has them.
@@ -127,7 +155,7 @@ class WholeLog(Surveyed, id="WholeLog"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With other members, this only warns, because they may have the writes too."""
-        for node, log in zip(_at_risk(plan, answers), examined(self.examine, answers), strict=False):
+        for node, log in zip(_at_risk(plan, answers), self.examine_result(answers), strict=False):
             if log.unread is not None:
                 yield self.warns(node.name, f"the write-ahead log could not be checked: {log.unread}", TRIAGE)
             elif log.damage:
@@ -144,14 +172,6 @@ def _at_risk(plan: Plan, answers: Answers) -> list[Node]:
     if len([own for own in said.values() if own.has_leader]) > len(plan.members) // 2:
         return []
     return [node for node, own in said.items() if not own.status and starts_as_it_is(plan, node)]
-
-
-@dataclass(frozen=True)
-class _LogState:
-    """A log's damage, or why it is ``unread``."""
-
-    damage: str = ""
-    unread: str | None = None
 
 
 def _damage(disk: HostDisk) -> _LogState:

@@ -10,7 +10,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, read_only_script
@@ -20,10 +20,51 @@ from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses least")
 DEEP_TRIAGE = TriageAdvice("type `runbook triage --deep` with all hosts")
 UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
+_NOT_ASKED = Result(None)
+
+
+@dataclass(frozen=True)
+class ClusterSigns:
+    """Whether a member's cluster may have started empty, and the state of the API server beside it."""
+
+    config: Result = _NOT_ASKED
+    workloads: Result = _NOT_ASKED
+    api: Result = _NOT_ASKED
+
+
+def _sign_questions(target: Target, prefix: str) -> dict[str, Command]:
+    questions = {
+        "config": below_prefix.setup_question(target, setup_of(target.plan), prefix),
+        "workloads": below_prefix.setup_question(target, BY_WORKLOADS, prefix),
+    }
+    if target.plan.is_stacked:
+        questions["api"] = clients.kubectl(target, "get", "--raw", "/readyz")
+    return questions
+
+
+def _look_for_signs(visit: Visit) -> Collecting[ClusterSigns]:
+    """Only a member that serves is asked."""
+    view = yield from CLUSTER_VIEW.collect(visit)
+    if not view.serves:
+        return ClusterSigns()
+    config = yield from CONFIG.collect(visit)
+    return ClusterSigns(**(yield _sign_questions(visit.target, below_prefix.prefix_of(config.api))))
+
+
+CLUSTER_SIGNS = Fact(
+    "cluster_signs",
+    "the cluster in etcd",
+    Cost.REQUEST,
+    _look_for_signs,
+    on_members,
+    lambda target: list(_sign_questions(target, "$PREFIX").values()),
+    keeps_failures=True,
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,13 +77,12 @@ class _View(ClusterView):
     may_have_log: bool
 
     @classmethod
-    def of(cls, view: ClusterView, results: Sequence[Result]) -> _View:
-        log, config, workloads, api = (*results, *[Result(None)] * 4)[:4]
+    def from_answers(cls, view: ClusterView, log: Result, signs: ClusterSigns) -> _View:
         return cls(
             **vars(view),
-            unconfigured=config.ok and not below_prefix.shows(config),
-            api_ready=api.ok,
-            has_workloads=below_prefix.shows(workloads),
+            unconfigured=signs.config.ok and not below_prefix.shows(signs.config),
+            api_ready=signs.api.ok,
+            has_workloads=below_prefix.shows(signs.workloads),
             may_have_log=log.unknown or bool(log.out.strip()),
         )
 
@@ -68,32 +108,18 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
 
     advice = "Change the plan as the message says, or type `runbook triage`."
     guards = "the repair could cost the quorum, or spread the data of the wrong cluster"
-    collectors = (CONFIG, CLUSTER_VIEW)
+    collectors = (CONFIG, CLUSTER_VIEW, CLUSTER_SIGNS)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The write-ahead log."""
         return [repair_files.list_log(target)] if is_member(target) else ()
 
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Only a member that serves is asked for more."""
-        if not (is_member(target) and CLUSTER_VIEW.of(answers)[target.node].serves):
-            return ()
-        api = CONFIG.of(answers)[target.node].api
-        return self._of_cluster(target, below_prefix.prefix_of(api))
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Whether the cluster may have started empty, and the API server's state."""
-        return self._of_cluster(target, "$PREFIX") if is_member(target) else ()
-
-    def _of_cluster(self, target: Target, prefix: str) -> Sequence[Command]:
-        config = below_prefix.setup_question(target, setup_of(target.plan), prefix)
-        workloads = below_prefix.setup_question(target, BY_WORKLOADS, prefix)
-        api = [clients.kubectl(target, "get", "--raw", "/readyz")] if target.plan.is_stacked else []
-        return [config, workloads, *api]
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
-        views = {node.name: _View.of(view, answers[node.name]) for node, view in CLUSTER_VIEW.of(answers).items()}
+        views = {}
+        for node, view in CLUSTER_VIEW.of(answers).items():
+            (log,) = answers[node.name]
+            views[node.name] = _View.from_answers(view, log, CLUSTER_SIGNS.of(answers)[node])
         witnesses = list(dict.fromkeys(repair_order.witnesses(plan, inputs.absent)))
         yield from self._interruptions(plan, views)
         if not witnesses:
@@ -217,6 +243,33 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
                     )
 
 
+def _is_first_witness(visit: Visit) -> bool:
+    target = visit.target
+    return is_member(target) and target.name in repair_order.witnesses(target.plan, target.inputs.absent)[:1]
+
+
+def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
+    """The witness asks only those that answer it for their hashes: etcdctl would wait minutes for any other."""
+    plan = visit.target.plan
+    view = yield from CLUSTER_VIEW.collect(visit)
+    staying_urls = {url for name in _staying(plan) for url in plan.node(name).client_urls}
+    urls = {status.member_id: status.endpoint for status in view.everyone if status.endpoint in staying_urls}
+    if not (urls and view.serves):
+        return UNASKED
+    return (yield {"hashes": _hashes(visit.target, ",".join(urls.values()))})["hashes"]
+
+
+STAYING_HASHES = Fact(
+    "staying_hashes",
+    "the members' hashes",
+    Cost.EXPENSIVE,
+    _ask_for_hashes,
+    _is_first_witness,
+    lambda target: [_hashes(target, "$URLS")],
+    keeps_failures=True,
+)
+
+
 class SameData(Surveyed, id="SameData"):
     """The members that stay have the same data.
 
@@ -225,7 +278,7 @@ class SameData(Surveyed, id="SameData"):
 
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
     guards = "wrong data could be copied to another member, or the difference hidden for good"
-    collectors = (CLUSTER_VIEW,)
+    collectors = (CLUSTER_VIEW, STAYING_HASHES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""
@@ -235,43 +288,29 @@ class SameData(Surveyed, id="SameData"):
         """A member may be a moment behind, in a compaction, or apply a write while it reports its status."""
         return 5.0
 
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """The witness asks only those that answer it for their hashes: etcdctl would wait minutes for any other."""
-        view = CLUSTER_VIEW.of(answers)[target.node]
-        staying = {url for name in _staying(target.plan) for url in target.plan.node(name).client_urls}
-        urls = {s.member_id: s.endpoint for s in view.everyone if s.endpoint in staying}
-        return (
-            [_hashes(target, ",".join(urls.values()))]
-            if urls and view.serves and self.possible_follow_ups(target)
-            else ()
-        )
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The hashes of the members that stay and answer."""
-        return (
-            [_hashes(target, "$URLS")]
-            if target.name == repair_order.witnesses(target.plan, target.inputs.absent)[0]
-            else ()
-        )
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
-        views = {node.name: view for node, view in CLUSTER_VIEW.of(answers).items()}
-        said = {name: view.own for name, view in views.items() if view.own and view.serves and name in _staying(plan)}
-        if divergence.sides(points := divergence.of_statuses(said)):
+        statuses = {
+            node.name: view.own
+            for node, view in CLUSTER_VIEW.of(answers).items()
+            if view.own and view.serves and node.name in _staying(plan)
+        }
+        points = divergence.of_statuses(statuses)
+        if divergence.sides(points):
             yield self.blocks("", f"the members' data differs: {divergence.described(points)}", TRIAGE)
             return
-        serving = {own.member_id for own in said.values()}
-        if serving and (witness := repair_order.witnesses(plan, inputs.absent)[0]) in views:
-            (result,) = answers.get(witness, (UNASKED,))
+        serving_ids = {status.member_id for status in statuses.values()}
+        if not serving_ids:
+            return
+        for hashes in STAYING_HASHES.of(answers).values():
             try:
-                hashed = {one.member_id for one in etcd.hashkv(result.out)}
+                hashed_ids = {member_hash.member_id for member_hash in etcd.hashkv(hashes.out)}
             except untrusted.ParseError:
-                hashed = set()
-            if objection := membership.unequal(replace(result, code=0 if hashed and hashed >= serving else 1)):
+                hashed_ids = set()
+            if objection := membership.unequal(replace(hashes, code=0 if hashed_ids >= serving_ids else 1)):
                 yield self.blocks("", objection, DEEP_TRIAGE)
             else:
-                yield self.ok("", f"{len(hashed)} of the members that stay have answered, with the same hash")
+                yield self.ok("", f"{len(hashed_ids)} of the members that stay have answered, with the same hash")
 
 
 def _hashes(target: Target, urls: str) -> Command:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import islice
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.surveyed import examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+)
 from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
@@ -37,7 +39,15 @@ def _naming(finding: Finding, names: Iterable[object]) -> Finding:
     return replace(finding, data={NOT_BACK: [str(one) for one in islice(names, JOURNALLED)]})
 
 
-class Undeleted(Check, id=check_ids.UNDELETED):
+@dataclass(frozen=True)
+class UndeleteOutcome:
+    """How the objects compare with their source, and the UID of each one that the run has created."""
+
+    comparison: account.Account
+    uids: Mapping[str, str]
+
+
+class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDELETED):
     """Each object exists, and equals its source but for what the cluster assigns.
 
     A difference only warns: a controller or a webhook may change an object at any time.
@@ -50,43 +60,41 @@ class Undeleted(Check, id=check_ids.UNDELETED):
         """The items, and the new UIDs."""
         return [sight.look_at_run(target)] if target.name == sight.host_of(target.plan, target.inputs).name else ()
 
-    def examine(
-        self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts
-    ) -> tuple[account.Account, dict[str, str]] | ParseError:
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> UndeleteOutcome | ParseError:
         """Read the objects page by page. Only the names of the fields that differ are kept."""
         target = sight.host_of(plan, inputs)
+        (listing,) = answers[target.name]
         try:
-            seen = sight.parsed(sight.answer(answers[target.name][0]))
-            found = account.compared(seen, seen.items, sight.through(hosts, target), target)
+            seen = sight.parsed(sight.answer(listing))
+            comparison = account.compared(seen, seen.items, sight.through(hosts, target), target)
         except ParseError as error:
             return error
         uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
-        return found, uids
+        return UndeleteOutcome(comparison, uids)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The journal gets each new UID."""
-        result = examined(self.examine, answers)
-        if isinstance(result, ParseError):
-            yield self.blocks("", f"cannot list the objects: {result}", AGAIN)
+        outcome = self.examine_result(answers)
+        if isinstance(outcome, ParseError):
+            yield self.blocks("", f"cannot list the objects: {outcome}", AGAIN)
             return
-        found, uids = result
+        comparison = outcome.comparison
         data = {
-            "uids": dict(islice(uids.items(), JOURNALLED)),
-            "existing": [one for one in found.back if one not in uids][:JOURNALLED],
+            "uids": dict(islice(outcome.uids.items(), JOURNALLED)),
+            "existing": [name for name in comparison.back if name not in outcome.uids][:JOURNALLED],
         }
-        yield self.ok("", f"this run has created {plural(len(uids), 'object')}", data)
-        if found.missing:
-            say = self.warns if sight.is_partial(plan) else self.blocks
-            saw = f"these do not exist: {some(found.missing)}"
-            yield _naming(say("", saw, "find out what refuses or deletes them"), found.missing)
-        if found.differing:
-            yield _naming(
-                self.warns("", f"these differ from the source: {found.differences()}", OLD_ONE), found.differing
-            )
-        if found.unmanaged:
-            saw = f"these lack their old field managers: {some(found.unmanaged)}"
+        yield self.ok("", f"this run has created {plural(len(outcome.uids), 'object')}", data)
+        if comparison.missing:
+            report = self.warns if sight.is_partial(plan) else self.blocks
+            saw = f"these do not exist: {some(comparison.missing)}"
+            yield _naming(report("", saw, "find out what refuses or deletes them"), comparison.missing)
+        if comparison.differing:
+            saw = f"these differ from the source: {comparison.differences()}"
+            yield _naming(self.warns("", saw, OLD_ONE), comparison.differing)
+        if comparison.unmanaged:
+            saw = f"these lack their old field managers: {some(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
-            yield _naming(self.warns("", saw, do), found.unmanaged)
+            yield _naming(self.warns("", saw, do), comparison.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):

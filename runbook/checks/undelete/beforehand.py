@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
-from runbook.checks.surveyed import examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Fact,
+    Surveyed,
+)
 from runbook.cluster import admission, clients
 from runbook.etcd_files.objects.order import Wave
 from runbook.hosts.commands import read_only_command
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import TASK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.undelete import account, parcel, sight, volumes, work
 from runbook.undelete.item import ACCOUNT, JOB, NAMESPACE, POD, SERVICE, Id, Item, addresses, some
 from runbook.undelete.scopes import WEBHOOKS
@@ -60,43 +66,67 @@ _NAMES = 2000
 _PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan"
 
 
-class Undeletable(Check, id=check_ids.UNDELETABLE):
+@dataclass(frozen=True)
+class LiveObjects:
+    """The objects that exist, and by Service, whether each pod of a webhook is ready."""
+
+    listing: Result
+    webhook_pods: Mapping[str, Result]
+
+
+def _is_asked(target: Target) -> bool:
+    return target.name == sight.host_of(target.plan, target.inputs).name
+
+
+def _list_live_objects(visit: Visit) -> Collecting[LiveObjects]:
+    target = visit.target
+    listing = (yield {"listing": sight.look_first(target, parcel.items(target.plan.deleted_objects))})["listing"]
+    services: list[str] = []
+    if listing.ok:
+        with contextlib.suppress(ParseError):  # the check reports that
+            services = list(_webhooks(sight.parsed(listing.out)))
+    if not services:
+        return LiveObjects(listing, {})
+    return LiveObjects(listing, (yield {service: _ready_pods(target, service) for service in services}))
+
+
+LIVE_OBJECTS = Fact(
+    "live_objects",
+    "the objects",
+    Cost.CLUSTER,
+    _list_live_objects,
+    lambda visit: _is_asked(visit.target),
+    lambda target: [_ready_pods(target, "$NAMESPACE/$SERVICE")],
+    keeps_failures=True,
+)
+
+
+class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None], id=check_ids.UNDELETABLE):
     """The API server can take the deleted objects. What cannot come back is named."""
 
     needs_download = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
     if_ignored = "the API server refuses those objects, and the run stops before all are back"
     guards = "objects could be created without knowing what the cluster has in their place"
+    collectors = (LIVE_OBJECTS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The objects that exist, the versions that are served, and the scripts' programs."""
-        if target.name != sight.host_of(target.plan, target.inputs).name:
+        """The scripts' programs, and the versions that are served."""
+        if not _is_asked(target):
             return ()
-        look = sight.look_first(target, parcel.items(target.plan.deleted_objects))
         return [
             read_only_command("sh", "-c", "command -v gzip && command -v awk"),
             clients.kubectl(target, "api-versions", timeout=target.plan.timeouts.command),
-            look,
         ]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Whether the Service of each webhook has a pod."""
-        listing = answers[target.name][2]
-        services = _webhooks(sight.parsed(listing.out)) if listing.ok else {}
-        return [_ready_pods(target, service) for service in services]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same for the preview."""
-        return [_ready_pods(target, "$NAMESPACE/$SERVICE")] if self.host_commands(target) else ()
 
     def examine(
         self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts
     ) -> account.Account | ParseError | None:
         """Compare the objects that exist with the deleted ones."""
         target = sight.host_of(plan, inputs)
-        for _, (_, _, listing, *_) in hosts_that_answered(answers, plan.nodes):
+        for live in LIVE_OBJECTS.of(answers).values():
             try:
-                seen = sight.parsed(sight.answer(listing))
+                seen = sight.parsed(sight.answer(live.listing))
                 existing = (item for item in parcel.items(plan.deleted_objects) if seen.lasting(item.id))
                 return account.compared(seen, existing, sight.through(hosts, target), target)
             except ParseError as error:
@@ -105,19 +135,20 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only an object that cannot be created at all blocks."""
-        for node, (programs, versions, listing, *pods) in hosts_that_answered(answers, plan.nodes):
+        for node, (programs, versions) in hosts_that_answered(answers, plan.nodes):
+            live = LIVE_OBJECTS.of(answers)[node]
             if not programs.ok:
                 yield self.blocks(node.name, f"{'awk' if programs.out else 'gzip'} is missing", "install it")
                 return
             try:
-                seen = replace(sight.parsed(sight.answer(listing)), items=parcel.items(plan.deleted_objects))
+                seen = replace(sight.parsed(sight.answer(live.listing)), items=parcel.items(plan.deleted_objects))
             except ParseError as error:
                 do = "use a host whose API server works; `runbook triage` shows why this one does not"
                 yield self.blocks(node.name, f"cannot list the objects: {error}", do)
                 return
             new = work.to_create(seen)
             yield from self._summary(plan, seen, new)
-            if compared := examined(self.examine, answers):
+            if compared := self.examine_result(answers):
                 yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.predicts("", saw, f"{do}; {_PARTIAL}")
@@ -126,7 +157,11 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
                 saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
                 yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
             kubeconfig = node.paths.kubeconfig
-            warnings = (*_losses(seen, new), *_hindrances(seen, new, pods, kubeconfig), *_of_volumes(seen, kubeconfig))
+            warnings = (
+                *_losses(seen, new),
+                *_hindrances(seen, new, live.webhook_pods, kubeconfig),
+                *_of_volumes(seen, kubeconfig),
+            )
             yield from (self.warns("", saw, do, {"about": about}) for about, saw, do in warnings)
 
     def _summary(self, plan: Plan, seen: Sight, new: Sequence[Item]) -> Iterator[Finding]:
@@ -229,7 +264,7 @@ def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
-def _hindrances(seen: Sight, new: Sequence[Item], pods: Sequence[Result], kubeconfig: str) -> Warnings:
+def _hindrances(seen: Sight, new: Sequence[Item], webhook_pods: Mapping[str, Result], kubeconfig: str) -> Warnings:
     if saw := work.still_deleting(seen):
         do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
         yield "finalizers", saw, work.setting_aside(seen, kubeconfig) or do
@@ -237,18 +272,28 @@ def _hindrances(seen: Sight, new: Sequence[Item], pods: Sequence[Result], kubeco
     if groups:
         saw = f"the operators of {some(groups)} see their resources for a moment without status and owners"
         yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
+    patterns = _list_resource_patterns(seen, new)
+    for service, hooks in _webhooks(seen).items():
+        if "true" in webhook_pods[service].out.split():
+            continue
+        for hook in hooks:
+            if patterns.intersection(hook.resources):
+                saw = f"the webhook {hook.name} may refuse the objects, because its Service {service} has no ready pod"
+                suspend = admission.suspend_command(kubeconfig, hook.configuration, [hook.name])
+                yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
+
+
+def _list_resource_patterns(seen: Sight, new: Sequence[Item]) -> set[str]:
+    """Return each way in which a webhook's rule can name a resource that the run or a controller creates."""
     resources = {seen.served[item.id.kind].name for item in new if item.id.kind in seen.served}
     resources |= {item.id.name for item in new if item.defines}
     if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in new):
         resources |= {"pods", "replicasets.apps"}
-    patterns = {
-        one for name in resources for one in (name, name.partition(".")[0], f"*.{name.partition('.')[2]}", "*", "*/*")
-    }
-    for (service, hooks), ready in zip(_webhooks(seen).items(), pods, strict=True):
-        for hook in (hook for hook in hooks if patterns & {*hook.resources} and "true" not in ready.out.split()):
-            saw = f"the webhook {hook.name} may refuse the objects, because its Service {service} has no ready pod"
-            suspend = admission.suspend_command(kubeconfig, hook.configuration, [hook.name])
-            yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
+    patterns: set[str] = set()
+    for resource in resources:
+        plural_name, _, group = resource.partition(".")
+        patterns |= {resource, plural_name, f"*.{group}", "*", "*/*"}
+    return patterns
 
 
 def _of_volumes(seen: Sight, kubeconfig: str) -> Warnings:

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from runbook.checks.facts.host import API_URLS
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts
 from runbook.checks.verify.workloads import GRACE, QUICK
 from runbook.cluster import clients
-from runbook.hosts.commands import is_api_host
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.requests import error_of
 
 
@@ -22,30 +22,42 @@ def _request(target: Target, server: str) -> Command:
     return Command((*words, "get", "--raw", "/readyz"), QUICK, changes=False)
 
 
+def _ask_endpoints(visit: Visit) -> Collecting[Mapping[str, Result]]:
+    """Send one request to the kubelet's URL, and one to the administrator's."""
+    servers = yield from API_URLS.collect(visit)
+    if not servers:
+        return {}
+    return (yield {server: _request(visit.target, server) for server in servers})
+
+
+ENDPOINT_REPLIES = Fact(
+    "endpoint_replies",
+    "the API's endpoint",
+    Cost.REQUEST,
+    _ask_endpoints,
+    on_api_hosts,
+    lambda target: [_request(target, "$SERVER")],
+    keeps_failures=True,
+)
+"""By URL."""
+
+
 class EndpointAnswers(Surveyed, id="EndpointAnswers"):
     """The API answers at the endpoint that its clients use."""
 
     advice = "Check the load balancer or virtual IP. `runbook triage` names the cause."
     severity = Severity.WARNS
     proves = "the API's endpoint answers"
-    collectors = (API_URLS,)
+    collectors = (API_URLS, ENDPOINT_REPLIES)
 
     def retry_seconds(self, plan: Plan) -> float:
         """A load balancer needs a few health checks before it uses an API server again."""
         return GRACE
 
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """One request to the kubelet's URL, and one to the administrator's."""
-        return [_request(target, server) for server in API_URLS.of(answers)[target.node]]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same for the preview."""
-        return [_request(target, "$SERVER")] if is_api_host(target) else ()
-
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: some load balancers do not lead back to the hosts behind them."""
-        for node, requests in hosts_that_answered(answers, plan.api_hosts):
-            for server, answer in zip(API_URLS.of(answers)[node], requests, strict=True):
+        for node, replies in ENDPOINT_REPLIES.of(answers).items():
+            for server, answer in replies.items():
                 if answer.ok:
                     yield self.ok(node.name, f"the API answers at {server}")
                 else:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_view
 from runbook.cluster.clients import HASHES, etcdctl, hashing
 from runbook.cluster.member_view import total
@@ -19,14 +20,29 @@ from runbook.model.plan import Plan
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.registry import supervisor
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 
-class EtcdHealthy(Check, id="EtcdHealthy"):
+def _is_first_member(visit: Visit) -> bool:
+    return is_member(visit.target) and visit.target.name == visit.target.present_members[0].name
+
+
+def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
+    return (yield {"hashes": _hashes_of_all(visit.target)})["hashes"]
+
+
+ALL_HASHES = Fact(
+    "all_hashes", "the members' hashes", Cost.EXPENSIVE, _ask_for_hashes, _is_first_member, keeps_failures=True
+)
+
+
+class EtcdHealthy(Surveyed, id="EtcdHealthy"):
     """All members have the same data and no alarm."""
 
     advice = "Check etcd's log on the host."
     guards = UNVERIFIED_RESULT
     proves = "etcd is healthy"
+    collectors = (ALL_HASHES,)
 
     def retry_seconds(self, plan: Plan) -> float:
         """The members were healthy before the API servers started, so the time for a quorum is enough."""
@@ -37,33 +53,32 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
         return _StillNoAlarm()
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Each member's view of the cluster; one of them also gets the hashes of all members."""
+        """Each member's view of the cluster."""
         if not is_member(target):
             return ()
-        views = [
+        return [
             etcdctl(target, "member", "list", "-w", "json"),
             etcdctl(target, "endpoint", "status", "-w", "json", timeout=15, everyone=True),
             etcdctl(target, "alarm", "list", "-w", "json"),
         ]
-        return [*views, *([_hashes_of_all(target)] if target.name == target.present_members[0].name else [])]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Every host must see the same cluster, and it must be the planned one."""
-        for node, results in hosts_that_answered(answers, plan.members):
+        for node, (members, statuses, alarms) in hosts_that_answered(answers, plan.members):
             target = Target(plan, inputs, node)
-            judges = (member_view.members, member_view.endpoints, member_view.alarms, _hashes)
-            bad = [
-                text for judge, one in zip(judges, results, strict=False) if (text := str(total(judge, target)(one)))
+            verdicts = [
+                total(member_view.members, target)(members),
+                total(member_view.endpoints, target)(statuses),
+                total(member_view.alarms, target)(alarms),
             ]
-            if bad:
+            if hashes := ALL_HASHES.of(answers).get(node):
+                verdicts.append(total(_hashes, target)(hashes))
+            if faults := [text for text in map(str, verdicts) if text]:
                 do = f"check etcd's log: {ssh_command(node, *supervisor(target).show_log(ETCD))}"
-                yield self.blocks(node.name, "; ".join(bad), do)
+                yield self.blocks(node.name, "; ".join(faults), do)
             else:
-                yield self.ok(
-                    node.name,
-                    f"{plural(len(target.present_members), 'etcd member')} in one cluster, "
-                    "with the same data and no alarm",
-                )
+                count = plural(len(target.present_members), "etcd member")
+                yield self.ok(node.name, f"{count} in one cluster, with the same data and no alarm")
 
 
 class _StillNoAlarm(Check, id="EtcdHealthy"):

@@ -10,54 +10,69 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.node_names import api_places
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.checks.verify.workloads import LISTING
 from runbook.cluster import add_ons, api_leases
 from runbook.cluster.api_leases import list_addresses
 from runbook.cluster.clients import kubectl
-from runbook.hosts.commands import is_api_host, is_member
+from runbook.hosts.commands import is_api_host
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import CNI, GITOPS, KUBE_PROXY, OLD_ADDRESSES, Finding, Severity
 from runbook.model.network_address import normalize_host
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 _TITLES = {KUBE_PROXY: "kube-proxy", CNI: "network plugin", GITOPS: "GitOps", OLD_ADDRESSES: "other API servers"}
+
+
+def _list_api_server_leases(visit: Visit) -> Collecting[Result]:
+    return (yield {"leases": list_addresses(visit.target)})["leases"]
+
+
+API_SERVER_LEASES = Fact(
+    "api_server_leases",
+    "the API servers' addresses",
+    Cost.REQUEST,
+    _list_api_server_leases,
+    on_members,
+    keeps_failures=True,
+)
 
 
 class WorkByHand(Surveyed, id=check_ids.WORK_BY_HAND):
     """It is known which add-ons need work by hand."""
 
     advice = "Read the condition of each item of the work by hand, and decide whether it applies."
-    severity, always_recorded = Severity.WARNS, True
-    collectors = (CONFIG,)
+    severity = Severity.WARNS
+    always_recorded = True
+    collectors = (CONFIG, API_SERVER_LEASES)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd."""
+        """The DaemonSets, and the Deployments of GitOps tools."""
         paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS) if is_api_host(target) else ()
-        lists = [replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True) for path in paths]
-        return [*lists, *([list_addresses(target)] if is_member(target) else [])]
+        return [replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True) for path in paths]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
         apis = (config.api for node, config in CONFIG.of(answers).items() if node.is_api_host)
-        own = api_places(plan, apis)
-        found: dict[str, list[str]] = {}
-        for _, (daemon_sets, deployments, *_) in hosts_that_answered(answers, plan.api_hosts):
+        planned = api_places(plan, apis)
+        names_by_topic: dict[str, list[str]] = {}
+        for _, (daemon_sets, deployments) in hosts_that_answered(answers, plan.api_hosts):
             with contextlib.suppress(ParseError):
-                found[KUBE_PROXY], found[CNI] = add_ons.network(daemon_sets.out)
+                names_by_topic[KUBE_PROXY], names_by_topic[CNI] = add_ons.network(daemon_sets.out)
             with contextlib.suppress(ParseError):
-                found[GITOPS] = add_ons.gitops(deployments.out)
-        for _, (*_, leases) in hosts_that_answered(answers, plan.members):
+                names_by_topic[GITOPS] = add_ons.gitops(deployments.out)
+        for leases in API_SERVER_LEASES.of(answers).values():
             if leases.ok:
-                found[OLD_ADDRESSES] = [
-                    a for a in api_leases.addresses(leases.out.split()) if normalize_host(a) not in own
+                addresses = api_leases.addresses(leases.out.split())
+                names_by_topic[OLD_ADDRESSES] = [
+                    address for address in addresses if normalize_host(address) not in planned
                 ]
-        if unknown := [title for key, title in _TITLES.items() if key not in found]:
+        if unknown := [title for topic, title in _TITLES.items() if topic not in names_by_topic]:
             saw = f"could not look for: {listed(unknown)}"
-            yield self.warns("", saw, "decide yourself whether the work by hand for these applies", found)
+            yield self.warns("", saw, "decide yourself whether the work by hand for these applies", names_by_topic)
         else:
-            yield self.ok(
-                "", "; ".join(f"{title}: {listed(found[key]) or 'none'}" for key, title in _TITLES.items()), found
-            )
+            saw = "; ".join(f"{title}: {listed(names_by_topic[topic]) or 'none'}" for topic, title in _TITLES.items())
+            yield self.ok("", saw, names_by_topic)

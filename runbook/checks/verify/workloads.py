@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from runbook.base import untrusted
@@ -14,13 +14,12 @@ from runbook.checks.local_scripts import directory_of_check
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
 from runbook.hosts.commands import (
     is_api_host,
-    is_member,
     read_only_command,
     read_only_script,
     runtime_command,
@@ -35,6 +34,7 @@ from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.runs.local_checks import WITHHELD, approval_digest
 from runbook.supervisors.static_pods import crictl
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 QUICK = 10.0
 RBAC_LOADS = 5.0
@@ -43,19 +43,11 @@ CHECK_API_SERVERS = "check the API servers' containers and logs on the control-p
 
 
 class OnCluster(Surveyed):
-    """A check of the serving cluster, asked on every host with an API server."""
+    """A check of the serving cluster."""
 
     def retry_seconds(self, plan: Plan) -> float:
         """Controllers need some time with a restored cluster."""
         return plan.timeouts.nodes_ready
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The same commands on each of these hosts."""
-        return self.of(target) if is_api_host(target) else ()
-
-    def of(self, target: Target) -> Sequence[Command]:
-        """Return the commands for one of these hosts."""
-        return ()
 
 
 LISTING = 30.0
@@ -70,6 +62,17 @@ NODES_PER_SECOND = 50
 """Sets the pause between two listings, so that waiting loads neither a large cluster nor a slow line."""
 
 
+def _read_snapshot_status(visit: Visit) -> Collecting[Result]:
+    question = Command(("cat", "--", f"{visit.target.generation_dir}/snapshot.json"), QUICK, changes=False)
+    return (yield {"status": question})["status"]
+
+
+RESTORED_SNAPSHOT = Fact(
+    "restored_snapshot", "the restored snapshot", Cost.LOCAL, _read_snapshot_status, on_members, keeps_failures=True
+)
+"""What `etcdutl snapshot status` has said of it."""
+
+
 class NodesReady(OnCluster, id="NodesReady"):
     """All nodes are Ready, with a heartbeat since the restore.
 
@@ -80,18 +83,17 @@ class NodesReady(OnCluster, id="NodesReady"):
     advice = "Check the kubelet's log on the node."
     guards = UNVERIFIED_RESULT
     proves = "{saw}"
+    collectors = (RESTORED_SNAPSHOT,)
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.nodes_ready
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The API's nodes and their Leases, and the members' figures of the restored snapshot."""
-        lists = []
-        if is_api_host(target):
-            lists = [node_listing.ask(target, LISTING), node_listing.ask_heartbeats(target, LISTING)]
-        figures = Command(("cat", "--", f"{target.generation_dir}/snapshot.json"), QUICK, changes=False)
-        return [*lists, figures] if is_member(target) else lists
+        """The API's nodes and their Leases."""
+        if not is_api_host(target):
+            return ()
+        return [node_listing.ask(target, LISTING), node_listing.ask_heartbeats(target, LISTING)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
@@ -100,40 +102,33 @@ class NodesReady(OnCluster, id="NodesReady"):
         So do workers that were not seen to work before the run.
         """
         try:
-            nodes, instead = self._nodes(plan, answers)
+            reasons = _explain_nodes(plan, answers)
         except untrusted.ParseError as error:
-            nodes, instead = {}, str(error)
-        absent = {kube_name(node, tuple(nodes)) for node in plan.nodes if node.name in inputs.absent}
-        outside = _outside(plan, tuple(nodes))
-        planned = {kube_name(node, tuple(nodes)) for node in plan.nodes}
-        late = {n: why for n, why in nodes.items() if why and n.name not in absent | outside}
-        expected = planned | _must_return(plan, inputs, tuple(late))
-        waiting = {n.name: why for n, why in late.items() if n.name in expected}
-        pause = min(GRACE, len(nodes) / NODES_PER_SECOND)
-        gone = [n.name for n, why in nodes.items() if why and n.name in outside]
-        if instead:
-            yield self.blocks("", f"cannot list the nodes: {instead}", CHECK_API_SERVERS)
-        elif not nodes:
-            yield self.blocks(
-                "", "the restored cluster has no nodes", "go back with `runbook rollback`, then type `runbook triage`"
-            )
-        elif waiting:
-            known = next((node for node in plan.api_hosts if kube_name(node, tuple(nodes)) in waiting), None)
-            look = f": {ssh_command(known, 'journalctl', '-u', 'kubelet', '-n', '50')}" if known else ""
-            saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in waiting.items()])}"
-            yield replace(self.blocks("", saw, f"check their kubelets' logs{look}"), retry_pause=pause)
+            yield self.blocks("", f"cannot list the nodes: {error}", CHECK_API_SERVERS)
+            return
+        if not reasons:
+            do = "go back with `runbook rollback`, then type `runbook triage`"
+            yield self.blocks("", "the restored cluster has no nodes", do)
+            return
+        kube_nodes = tuple(reasons)
+        absent = {kube_name(node, kube_nodes) for node in plan.nodes if node.name in inputs.absent}
+        outside = _outside(plan, kube_nodes)
+        planned = {kube_name(node, kube_nodes) for node in plan.nodes}
+        late = [node for node in kube_nodes if reasons[node] and node.name not in absent | outside]
+        expected = planned | _must_return(plan, inputs, late)
+        awaited = {node.name: reasons[node] for node in late if node.name in expected}
+        pause = min(GRACE, len(kube_nodes) / NODES_PER_SECOND)
+        if awaited:
+            host = next((node for node in plan.api_hosts if kube_name(node, kube_nodes) in awaited), None)
+            command = f": {ssh_command(host, 'journalctl', '-u', 'kubelet', '-n', '50')}" if host else ""
+            saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in awaited.items()])}"
+            yield replace(self.blocks("", saw, f"check their kubelets' logs{command}"), retry_pause=pause)
         else:
-            but = f" while the run went on without {listed(inputs.absent)}" if inputs.absent else ""
-            yield self.ok("", f"{plural(sum(not why for why in nodes.values()), 'node')} Ready{but}")
-        if gone:
-            saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
-            kubeconfig = plan.api_hosts[0].paths.kubeconfig
-            delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
-            join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
-            do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
-            places = {n.name: n.internal for n in nodes if n.name in gone and parse_ip_address(n.internal)}
-            yield self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE: places})
-        if excused := some([n.name for n in late if n.name not in waiting]):
+            without = f" while the run went on without {listed(inputs.absent)}" if inputs.absent else ""
+            yield self.ok("", f"{plural(sum(not why for why in reasons.values()), 'node')} Ready{without}")
+        if gone := [node.name for node in kube_nodes if reasons[node] and node.name in outside]:
+            yield self._warn_of_gone_control_planes(plan, gone, kube_nodes)
+        if excused := some([node.name for node in late if node.name not in awaited]):
             saw = f"these nodes are not Ready, and were not seen to work before the run either: {excused}"
             do = (
                 f"look after the nodes that are not Ready: {excused}; restart the kubelet of one that comes back, and "
@@ -141,30 +136,43 @@ class NodesReady(OnCluster, id="NodesReady"):
             )
             yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE, retry_pause=pause)
 
-    def _nodes(self, plan: Plan, answers: Answers) -> tuple[dict[kubernetes.KubeNode, str], str]:
-        """Return why each node is not ready, "" if it is; or the error texts if there is no list. Raises ParseError."""
-        restored: int | None = None
-        said = []
-        found: tuple[str, str] | None = None
-        for _, (*_, figures) in hosts_that_answered(answers, plan.members):
-            if figures.ok:
-                restored = max(restored or 0, etcd.snapshot_status(figures.out).revision)
-        for node, (listing, leases, *_) in hosts_that_answered(answers, plan.api_hosts):
-            if listing.ok and leases.ok:
-                found = found or (listing.out, leases.out)
-            else:
-                said.append(f"{node.name}: {(leases if listing.ok else listing).tail(1)}")
-        if found is None:
-            return {}, listed(said) or "no host was queried"
-        written = node_listing.heartbeats(found[1])
-        if restored is None:  # a Lease may be as old as the snapshot
-            silent = "its last heartbeat may be older than the restore"
-            return {n: n.why if not n.ready else silent for n in node_listing.nodes(found[0])}, ""
-        silent = "no heartbeat since the restore"
-        return {
-            n: n.why if not n.ready else "" if written.get(n.name, 0) > restored else silent
-            for n in node_listing.nodes(found[0])
-        }, ""
+    def _warn_of_gone_control_planes(
+        self, plan: Plan, gone: Sequence[str], nodes: Sequence[kubernetes.KubeNode]
+    ) -> Finding:
+        saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
+        kubeconfig = plan.api_hosts[0].paths.kubeconfig
+        delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
+        join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
+        do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
+        addresses = {
+            node.name: node.internal for node in nodes if node.name in gone and parse_ip_address(node.internal)
+        }
+        return self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE: addresses})
+
+
+def _explain_nodes(plan: Plan, answers: Answers) -> dict[kubernetes.KubeNode, str]:
+    """Return why each node is not ready, "" if it is. Raises ParseError if no host has a usable list."""
+    statuses = [status for status in RESTORED_SNAPSHOT.of(answers).values() if status.ok]
+    restored_revision = max((etcd.snapshot_status(status.out).revision for status in statuses), default=None)
+    errors = []
+    for host, (listing, leases) in hosts_that_answered(answers, plan.api_hosts):
+        if listing.ok and leases.ok:
+            lease_revisions = node_listing.heartbeats(leases.out)
+            return {
+                node: _why_not_ready(node, lease_revisions.get(node.name, 0), restored_revision)
+                for node in node_listing.nodes(listing.out)
+            }
+        failure = leases if listing.ok else listing
+        errors.append(f"{host.name}: {failure.tail(1)}")
+    raise untrusted.ParseError(listed(errors) or "no host was queried")
+
+
+def _why_not_ready(node: kubernetes.KubeNode, lease_revision: int, restored_revision: int | None) -> str:
+    if not node.ready:
+        return node.why
+    if restored_revision is None:  # a Lease may be as old as the snapshot
+        return "its last heartbeat may be older than the restore"
+    return "" if lease_revision > restored_revision else "no heartbeat since the restore"
 
 
 def _must_return(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
@@ -188,6 +196,49 @@ def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     return there - planned if planned <= there else set()
 
 
+@dataclass(frozen=True)
+class ControlPlanePods:
+    """A host's containers, its pods in kube-system, and the URLs of the probes that runbook has seen to pass."""
+
+    containers: Result
+    listing: Result
+    passed_probes: frozenset[str] = frozenset()
+
+
+def _has_static_pods(visit: Visit) -> bool:
+    return is_api_host(visit.target) and bool(visit.target.plan.pod_services(visit.target.node))
+
+
+def _probe_question(*urls: str) -> Command:
+    return read_only_script(PROBES, *urls, timeout=LISTING)
+
+
+def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
+    """The containers' names contain the kubelet's name for this node. Without that, list what kubeadm has labelled."""
+    target = visit.target
+    crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))
+    containers = (yield {"containers": crictl_ps})["containers"]
+    node_name = told_by_runtime(containers, COMPONENTS)
+    selector = f"{OF_NODE}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
+    listing = (yield {"listing": _system_pods(target, selector)})["listing"]
+    urls = [url for pod in _unprobed(target.node, containers, listing) for url in pod.probes]
+    if not urls:
+        return ControlPlanePods(containers, listing)
+    probes = (yield {"probes": _probe_question(*urls)})["probes"]
+    return ControlPlanePods(containers, listing, frozenset(probes.out.splitlines()))
+
+
+CONTROL_PLANE_PODS = Fact(
+    "control_plane_pods",
+    "the control-plane pods",
+    Cost.REQUEST,
+    _look_at_pods,
+    _has_static_pods,
+    lambda target: [_system_pods(target, f"{OF_NODE}$NODE"), _probe_question("$URLS")],
+    keeps_failures=True,
+)
+
+
 class Pods(OnCluster, id="Pods"):
     """The control-plane pods of every node are ready.
 
@@ -198,37 +249,11 @@ class Pods(OnCluster, id="Pods"):
     advice = "Check the containers on the host."
     guards = UNVERIFIED_RESULT
     proves = "control-plane pods are ready"
+    collectors = (CONTROL_PLANE_PODS,)
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.pods
-
-    def of(self, target: Target) -> Sequence[Command]:
-        """The host's containers, because their names contain the kubelet's name for this node."""
-        return (
-            [with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))]
-            if target.plan.pod_services(target.node)
-            else ()
-        )
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """This node's pods in kube-system. Without its name, those that kubeadm has labelled."""
-        name = told_by_runtime(answers[target.name][0], COMPONENTS)
-        return [_system_pods(target, f"{OF_NODE}{quote(name)}" if name else "labelSelector=tier=control-plane")]
-
-    def commands_after_look(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """The probes of the pods that only wait for the kubelet's verdict."""
-        runtime, listing = answers[target.name]
-        urls = [url for pod in _unprobed(target.node, runtime, listing) for url in pod.probes]
-        return [read_only_script(PROBES, *urls, timeout=LISTING)] if urls else ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the host knows the name and the probes."""
-        return (
-            [_system_pods(target, f"{OF_NODE}$NODE"), read_only_script(PROBES, "$URLS", timeout=LISTING)]
-            if self.host_commands(target)
-            else ()
-        )
 
     def final_check(self) -> Check:
         """All other pods are listed only once."""
@@ -236,25 +261,27 @@ class Pods(OnCluster, id="Pods"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host's own API server must list its pods as ready."""
-        for node, (runtime, listing, *probed) in hosts_that_answered(answers, plan.api_hosts):
+        for node, state in CONTROL_PLANE_PODS.of(answers).items():
             try:
-                pods = kubernetes.pods(listing.out)
+                pods = kubernetes.pods(state.listing.out)
             except untrusted.ParseError as error:
-                why = str(error) if listing.ok else listing.tail(1)
+                why = str(error) if state.listing.ok else state.listing.tail(1)
                 yield self.blocks(node.name, f"cannot list the pods: {why}", CHECK_API_SERVERS)
                 continue
-            name, mine, bad = _kube_node(node, runtime, pods), {p.name: p for p in pods}, []
-            passed = {url for result in probed for url in result.out.splitlines()}
-            proven = [pod for pod in _unprobed(node, runtime, listing) if passed.issuperset(pod.probes)]
+            node_name = _kube_node(node, state.containers, pods)
+            pods_by_name = {pod.name: pod for pod in pods}
+            unprobed = _unprobed(node, state.containers, state.listing)
+            proven = [pod for pod in unprobed if state.passed_probes.issuperset(pod.probes)]
+            faults = []
             for component in plan.pod_services(node):
-                pod = mine.get(f"{component}-{name}")
+                pod = pods_by_name.get(f"{component}-{node_name}")
                 if pod is None:
-                    bad.append(f"the pod {component}-{name} is missing")
+                    faults.append(f"the pod {component}-{node_name} is missing")
                 elif pod.phase != "Running" or not (pod.ready or pod in proven) or pod.waiting:
-                    bad.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
-            if bad:
+                    faults.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
+            if faults:
                 do = f"check the containers on this host: {runtime_command(node, 'crictl', 'ps', '-a')}"
-                yield self.blocks(node.name, "; ".join(bad), do)
+                yield self.blocks(node.name, "; ".join(faults), do)
             else:
                 yield self.ok(node.name, "the control-plane pods on this host are ready")
 
@@ -338,9 +365,9 @@ class _Objects(OnCluster):
         """Only if the plan names objects."""
         return bool(self.named(plan))
 
-    def of(self, target: Target) -> Sequence[Command]:
-        """Return one request per object. The host reports only whether the object could be read."""
-        if target.name in repair_order.fenced_nodes(target.plan.repair):
+    def host_commands(self, target: Target) -> Sequence[Command]:
+        """One request per object. The host reports only whether the object could be read."""
+        if not is_api_host(target) or target.name in repair_order.fenced_nodes(target.plan.repair):
             return ()
         gets = (kubectl(target, "get", "--raw", path, timeout=QUICK) for path in self.named(target.plan).values())
         return [read_only_script(THERE, *get.unmasked_argv(), timeout=QUICK + 2) for get in gets]

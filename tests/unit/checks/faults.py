@@ -168,7 +168,7 @@ def snapshot_of_newer_etcd(bench: Bench) -> Fault:
 def backup_of_another_cluster(bench: Bench) -> Fault:
     plan = fresh_hosts(bench)
     plan = replace(PLAN, snapshot=replace(plan.snapshot, by_date="etcd.db", bundle=None))
-    return Fault(plan, replies=[Result(0, bundles.OTHERS["pki/ca.crt"].decode()), NO])
+    return Fault(plan, replies=[Result(0, bundles.OTHERS["pki/ca.crt"].decode())])
 
 
 def upload_for_arm(bench: Bench) -> Fault:
@@ -284,7 +284,9 @@ def fresh_hosts(bench: Bench, endpoint: str = "10.0.1.10:6443", files: dict[str,
 
 
 def undeleting(*replies: Result) -> Fault:
-    return Fault(replace(deleted.PLAN, deleted_objects=deleted.packed(deleted.BOOK)), replies=replies)
+    """The last reply also answers the questions of the check's facts."""
+    plan = replace(deleted.PLAN, deleted_objects=deleted.packed(deleted.BOOK))
+    return Fault(plan, replies=replies, answer=lambda *_: replies[-1])
 
 
 def workload_without_pods(_: Bench) -> Fault:
@@ -341,7 +343,7 @@ IGNORABLE = {
         "nothing will serve port 8443",
         lambda bench: Fault(fresh_hosts(bench, "10.0.1.10:8443"), replies=[YES, Result(0, "124 10.0.1.10 8443")]),
     ),
-    "undeletable": Row("shop", lambda _: undeleting(YES, YES, YES, YES)),
+    "undeletable": Row("shop", lambda _: undeleting(YES)),
     "former-manifests": Row("quota", partial(former_manifest, former.SMALL_QUOTA)),
 }
 GUARDED = {
@@ -386,7 +388,7 @@ GUARDED = {
         ),
     ),
     "bundle-fits": Row("does not fit", lambda bench: Fault(fresh_hosts(bench, files=bundles.OTHERS))),
-    "undeletable": Row("cannot list the objects", lambda _: undeleting(YES, NO, NO, NO)),
+    "undeletable": Row("cannot list the objects", lambda _: undeleting(YES, NO)),
     "undeleted": Row("cannot list the objects", lambda _: undeleting(NO)),
     "undeleted-work": Row("fewer available pods", workload_without_pods),
     "former-manifests": Row("--force-new-cluster", partial(former_manifest, former.flag("--force-new-cluster"))),

@@ -6,12 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.newest_data import BackupsCluster
+from runbook.checks.preflight.newest_data import CLUSTER_AT_ANY_PREFIX, BackupsCluster
 from runbook.cluster.identity import PUBLISHED
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import Member
 from runbook.model.step import Result
 from tests.support import cluster_data
+from tests.support.check_facts import OWN, surveyed
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID
 from tests.support.cron_backups import authority
 from tests.support.healthy_cluster import PLAN
@@ -44,5 +45,6 @@ def test_the_best_evidence_decides(published, member, etcd, severity, tmp_path):
         cluster_data.snapshot_of(cluster_data.real() | {f"/registry{PUBLISHED}".encode(): published.encode()})
     )
     read = replace(content.read(file), members=(Member("1", member, ()),))
-    (finding,) = BackupsCluster().of(PLAN, read, {"m1": [Result(0, OURS), etcd]}, 0)
+    answers = surveyed(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
+    (finding,) = BackupsCluster().of(PLAN, read, answers, 0)
     assert finding.severity.name.lower() == severity

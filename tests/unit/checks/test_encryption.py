@@ -20,8 +20,8 @@ from runbook.checks.preflight.encryption import configurations
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
+from runbook.survey.collecting import Job, Visit
 from tests.examples import examples
-from tests.support.check_facts import surveyed
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
 from tests.support.snapshot_file import History
@@ -147,12 +147,11 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     (there / "config.yaml").write_text(config)
     text = edit(encrypted(manifest(PLAN.nodes[0], "kube-apiserver")).replace("/srv/enc", str(there)))
     read = Result(0, framed({"kube-apiserver.yaml": text}))
-    more = encryption.Encryption().follow_up_commands(
-        Target(PLAN, BOUND, PLAN.nodes[0]), surveyed(PLAN, {"m1": [read]}, *encryption.Encryption.collectors)
-    )
-    if not more:
+    job = Job(encryption.ENCRYPTION, Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
+    job.go_on({"config": read})
+    if not job.questions:
         return Result(0)
-    done = subprocess.run(more[0].unmasked_argv(), capture_output=True, text=True, check=False)
+    done = subprocess.run(job.questions["names"].unmasked_argv(), capture_output=True, text=True, check=False)
     return Result(done.returncode, done.stdout, done.stderr)
 
 

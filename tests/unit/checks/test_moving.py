@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.facts.host import MACHINE
-from runbook.checks.moving.addresses import NewAddresses, Signing
-from runbook.checks.moving.outcome import Moved, WorkersFollow
+from runbook.checks.facts.host import CONFIG, MACHINE
+from runbook.checks.moving.addresses import OLD_ADDRESS_USE, NewAddresses, Signing
+from runbook.checks.moving.outcome import PINNED_WORKLOADS, REACHABILITY, WORKERS_AFTER_MOVE, Moved, WorkersFollow
 from runbook.checks.repair.walk import Walk
 from runbook.cluster.etcd import Member
 from runbook.model.step import Result, RunInputs, Target
@@ -17,7 +17,7 @@ from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview.collect import gather
 from tests.support import repair_plans
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import NODES, PLAN, four, framed, leases_json, member_json, nodes_json, status_json
 
 YES, NO = Result(0), Result(1)
@@ -32,8 +32,15 @@ def machine(addresses: str, ahead: int = 0) -> Result:
     return Result(0, f"now {time.time() + ahead}\n" + "".join(f"address {one}\n" for one in addresses.split()))
 
 
+RECEIVERS = {
+    Moved: (REACHABILITY, MACHINE, *[REACHABILITY] * 3, PINNED_WORKLOADS),
+    NewAddresses: (CONFIG, MACHINE, *[OLD_ADDRESS_USE] * 2),
+    WorkersFollow: [WORKERS_AFTER_MOVE] * 3,
+}
+
+
 def judged(check, made, answers):
-    receivers = (OWN, MACHINE) if isinstance(check, Moved) else check.collectors
+    receivers = RECEIVERS.get(type(check), check.collectors)
     seen = surveyed(made, {"m1": answers["m1"]}, *receivers)
     seen.update({host: said for host, said in answers.items() if host != "m1"})
     return check.judge(made, RunInputs(), seen)

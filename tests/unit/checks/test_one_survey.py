@@ -7,10 +7,11 @@ import pytest
 
 from runbook.checks.repair.hosts import SET_THE_CLOCK
 from runbook.checks.runner import _Pass, inspect
+from runbook.checks.surveyed import Surveyed
 from runbook.model.check import CheckStep, plan_hosts
 from runbook.model.plan import FreshHosts
 from runbook.model.step import Result, Target
-from runbook.procedures.registry import procedure_for_plan
+from runbook.procedures.registry import known_checks, procedure_for_plan
 from runbook.supervisors.kubeadm import control_plane
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.analyzers.machine import clocks
@@ -69,6 +70,12 @@ def test_no_question_reaches_a_host_twice(operation):
         for step in (*procedure.steps, *procedure.rollback_steps):
             if isinstance(step, CheckStep):
                 assert asked_twice(plan, step.checks) == []
+
+
+def test_no_two_facts_share_a_field():
+    """The survey keeps each fact under its field, so one would answer for the other."""
+    facts = {fact for check in known_checks().values() if isinstance(check, Surveyed) for fact in check.collectors}
+    assert [field for field, count in Counter(fact.field for fact in facts).items() if count > 1] == []
 
 
 def checked(names, hosts, known=None, group="preflight"):

@@ -7,18 +7,20 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.facts.cluster import STATUS
-from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair.fences import FencedAddress, FenceSafe
+from runbook.checks.facts.host import API_URLS, CONFIG
+from runbook.checks.repair.fences import FENCE_ANSWERS, HELD_ADDRESSES, FencedAddress, FenceSafe
 from runbook.checks.verify.workloads import Secrets
 from runbook.model.step import Result, RunInputs, Target
 from tests.support.check_facts import surveyed
+from tests.support.healthy_cluster import NODES, framed, manifest
 from tests.support.repair_plans import plan
 from tests.unit.checks.test_repair_quorum import status
 from tests.unit.procedures.test_looking_again import listing
 
 YES, NO, FAILS = Result(0, "found"), Result(0), Result(1)
 WIPED, STOPPED = ((FAILS, FAILS, log, NO, FAILS) for log in (NO, YES))
-MUTE, MUTE_BUT_READY = ((FAILS, FAILS, YES, YES, api) for api in (FAILS, YES))
+API_MANIFEST = Result(0, framed({"kube-apiserver.yaml": manifest(NODES[0], "kube-apiserver")}))
+MUTE, MUTE_BUT_READY = ((FAILS, API_MANIFEST, YES, YES, api) for api in (FAILS, YES))
 
 
 def member(own: int, *, of=(1, 2, 3), down=(), config=YES, workloads=YES, leader=1) -> tuple[Result, ...]:
@@ -54,14 +56,15 @@ CASES = {
 @pytest.mark.parametrize(("fenced", "hosts", "severity"), CASES.values(), ids=CASES)
 def test_only_wrong_data_is_fenced(fenced: str, hosts: list, severity: str) -> None:
     planned = plan("; ".join(f"fence: {name}" for name in fenced.split()), len(hosts))
-    found = FenceSafe().judge(
-        planned, RunInputs(), surveyed(planned, {f"m{n}": host for n, host in enumerate(hosts, 1)}, STATUS, CONFIG)
-    )
+    answers = {f"m{number}": host for number, host in enumerate(hosts, 1)}
+    found = FenceSafe().judge(planned, RunInputs(), surveyed(planned, answers, STATUS, CONFIG, *[FENCE_ANSWERS] * 7))
     assert {one.host: one.severity for one in found} == dict.fromkeys(fenced.split(), severity)
 
 
 def test_an_address_that_stays_is_named_with_its_command() -> None:
-    (found,) = FencedAddress().judge(plan("fence: m1"), RunInputs(), {"m1": (Result(0, "10.0.1.99/32 eth0\n"),)})
+    planned = plan("fence: m1")
+    answers = surveyed(planned, {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))}, API_URLS, HELD_ADDRESSES)
+    (found,) = FencedAddress().judge(planned, RunInputs(), answers)
     assert found.severity == "warns"
     assert "ip address del 10.0.1.99/32 dev eth0" in found.do
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -14,12 +13,14 @@ from runbook.checks.facts.cluster import CLUSTER_VIEW
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair import quorum
 from runbook.checks.repair.newer_data import Comparison, JoiningData, NewerData
+from runbook.checks.repair.quorum import CLUSTER_SIGNS, STAYING_HASHES
 from runbook.checks.surveyed import Seen
-from runbook.cluster.host_config import ApiServerConfig, Setting
 from runbook.model.finding import Severity
 from runbook.model.repairs import Add, Replace
 from runbook.model.step import Result, RunInputs, Target
+from runbook.survey.collecting import Job, Visit
 from tests.support.check_facts import OWN, surveyed
+from tests.support.healthy_cluster import NODES, framed, manifest
 from tests.support.repair_plans import plan
 
 
@@ -29,8 +30,10 @@ def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...]
 
 
 def quorum_findings(made, answers):
-    seen = surveyed(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW)
+    seen = surveyed(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW, *[CLUSTER_SIGNS] * 3)
     seen.update({host: (Result(1),) for host in answers if host not in seen})
+    for node in CLUSTER_VIEW.of(seen):
+        seen.found[CLUSTER_SIGNS.field].setdefault(node, quorum.ClusterSigns())
     return quorum.Quorum().judge(made, RunInputs(run="r"), seen)
 
 
@@ -80,12 +83,15 @@ def test_a_historys_plan_says_if_the_hosts_are_one_cluster_again(leader: int, wa
 
 
 def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix() -> None:
-    api = ApiServerConfig(origin="kube-apiserver.yaml", settings={"etcd-prefix": Setting("/own", "--etcd-prefix")})
+    api = manifest(NODES[0], "kube-apiserver").replace(
+        "- --etcd-servers=", "- --etcd-prefix=/own\n    - --etcd-servers="
+    )
     replacing = plan("replace: m2")
-    seen = surveyed(replacing, {"m1": (status(1),)}, CLUSTER_VIEW)
-    seen.found[CONFIG.field] = {replacing.nodes[0]: SimpleNamespace(api=api)}
-    asked = quorum.Quorum().follow_up_commands(Target(replacing, RunInputs(run="r"), replacing.nodes[0]), seen)
-    assert any("/own/configmaps/kube-system/kubeadm-config" in command.argv for command in asked)
+    job = Job(CLUSTER_SIGNS, Visit(Target(replacing, RunInputs(run="r"), replacing.nodes[0])))
+    job.go_on({"status": status(1)})
+    job.go_on({"listing": Result(1), "everyone": Result(1)})
+    job.go_on({"config": Result(0, framed({"kube-apiserver.yaml": api}))})
+    assert "/own/configmaps/kube-system/kubeadm-config" in job.questions["config"].argv
 
 
 @pytest.mark.parametrize(
@@ -117,7 +123,9 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
         return (Result(0, json.dumps([said])),)
 
     for revision, found in ((50, []), (40, [Severity.BLOCKS])):
-        seen = surveyed(made := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW)
+        seen = surveyed(
+            made := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW, STAYING_HASHES
+        )
         judged = quorum.SameData().judge(made, RunInputs(), seen)
         assert [one.severity for one in judged] == found
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.runner import inspect, run_here
-from runbook.checks.surveyed import looked
+from runbook.checks.surveyed import LookingCheck
 from runbook.model.check import Answers, Check, CheckList, hosts_that_answered
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -45,7 +45,7 @@ class Broken(Quiet, id="Broken"):
         raise KeyError("x")
 
 
-class Blind(Quiet, id="Blind"):
+class Blind(Quiet, LookingCheck[str], id="Blind"):
     """Cannot look at its own machine."""
 
     def look(self, plan: Plan, inputs: RunInputs) -> str:
@@ -181,7 +181,7 @@ def test_commands_of_this_machine() -> None:
     assert run_here(Command(("/etc/passwd",), 1)).code == 126
 
 
-class Slow(Quiet, id="Slow"):
+class Slow(Quiet, LookingCheck[str], id="Slow"):
     """Looks for as long as the hosts take."""
 
     slow = True
@@ -194,7 +194,7 @@ class Slow(Quiet, id="Slow"):
         return str(self.asked.wait(20))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        yield self.ok("", looked(self.look, answers))
+        yield self.ok("", self.look_result(answers))
 
 
 class SlowAndBlind(Blind, id="SlowAndBlind"):

@@ -7,8 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.facts.cluster import CONTROL_PLANES, MEMBER_LIST, STATUS
-from runbook.checks.facts.host import CONFIG
+from runbook.checks.facts.cluster import CONTROL_PLANES
 from runbook.checks.preflight.members import NEVER_START
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
 from runbook.checks.preflight.unlisted_members import KEEP_APART, READ_IT, Peers
@@ -101,8 +100,7 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
     unread = Unread(Obstacle.UNREADABLE, "no room")
     wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
-        (f.severity, f.do)
-        for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, CONFIG, STATUS, MEMBER_LIST, looked=unread))
+        (f.severity, f.do) for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
     ] == [("blocks", READ_IT)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))

@@ -5,10 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.tool_architecture import ToolArchitecture
+from runbook.checks.preflight.tool_architecture import SERVER_HEADER, ToolArchitecture
 from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Result, Target
+from tests.support.check_facts import OWN, surveyed
 from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, says, where
 
 ELF = bytes.fromhex("7f454c46 02010100 00000000 00000000 0200")
@@ -32,8 +33,8 @@ def test_the_server_for_a_rollback_is_read_on_the_host(tmp_path):
     (etcd := tmp_path / "etcd").write_bytes(ARM64 + bytes(99))
     etcd.chmod(0o700)
     plan, check = replace(PLAN, tools=Tools(etcd=str(etcd))), ToolArchitecture()
-    _, question = check.host_commands(Target(plan, BOUND, plan.nodes[0]))
+    question, _ = check.all_host_commands(Target(plan, BOUND, plan.nodes[0]))
     header = Result(0, subprocess.check_output(question.unmasked_argv(), text=True))
     machines = {"m1": Result(0, "x86_64\n"), "m2": Result(0, "aarch64\n"), "m3": Result(1)}
-    answers = {"": (), **{host: (machine, header) for host, machine in machines.items()}}
+    answers = surveyed(plan, {host: (machine, header) for host, machine in machines.items()}, OWN, SERVER_HEADER)
     assert [f.severity for f in check.judge(plan, BOUND, answers)] == [Severity.BLOCKS, Severity.OK, Severity.WARNS]

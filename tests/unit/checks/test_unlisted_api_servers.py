@@ -6,7 +6,7 @@ import pytest
 
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.api_servers import STOP, ApiServersListed
+from runbook.checks.preflight.api_servers import STOP, UNIT_HOST_ADDRESSES, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
 from runbook.etcd_files.format.content import Content
 from runbook.model.generation import OLD_DATA, Generation
@@ -40,7 +40,9 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
     (found,) = ApiServersListed().judge(
         plan(apis=1),
         RunInputs("r"),
-        surveyed(plan(apis=1), answers, STATUS, OWN, CONFIG, looked=Content(9, 0, 1, {}, kept=keys)),
+        surveyed(
+            plan(apis=1), answers, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=Content(9, 0, 1, {}, kept=keys)
+        ),
     )
     assert (found.severity, OTHER in found.saw) == (severity, named)
 
@@ -50,6 +52,8 @@ def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -
     whole, inputs = plan(apis=1), RunInputs("r", generation=Generation(1, OLD_DATA))
     member = (Result(0, status_json(PLAN, ("m1",), 9)), Result(0, f"{PREFIX}{OURS}\n\n{PREFIX}{OTHER}\n"))
     (found,) = check.judge(
-        whole, inputs, surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, looked=check.look(whole, inputs))
+        whole,
+        inputs,
+        surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=check.look(whole, inputs)),
     )
     assert (found.severity, OTHER in found.saw, STOP in found.do) == ("blocks", True, True)

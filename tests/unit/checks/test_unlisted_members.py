@@ -231,7 +231,7 @@ def test_a_check_that_cannot_ask_further_does_not_pass(monkeypatch: pytest.Monke
     def broken(_self: object, target: Target, *_: Sequence[Result]) -> Sequence[Command]:
         raise RuntimeError("odd")
 
-    monkeypatch.setattr(unlisted_members.Peers, "commands_after_look", broken)
+    monkeypatch.setattr(unlisted_members.Peers, "follow_up_commands", broken)
     assert [f.severity for f in told()] == [BLOCKS]
 
 

@@ -22,7 +22,7 @@ from runbook.checks.asking import Survey
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.preflight import running_keys
 from runbook.checks.preflight.disk_space import Sizes
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import LookingCheck, Surveyed, is_slow
 from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.hosts import remote_command
 from runbook.hosts.session import Frame
@@ -257,7 +257,7 @@ def judges_itself(checks, nodes, reply):
 @pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
 def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
-    if check.slow or check.local_commands(plan(3), RunInputs("x")):
+    if is_slow(check) or check.local_commands(plan(3), RunInputs("x")):
         return
     for text in ODD:
         cheaply(lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0)
@@ -306,7 +306,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     alone = (
         c
         for c in all_checks("preflight")
-        if type(c).local_commands is Check.local_commands and type(c).look is Check.look
+        if type(c).local_commands is Check.local_commands and not isinstance(c, LookingCheck)
     )
     concerned = [check for check in alone if isinstance(check, Surveyed)]
     assert len(concerned) > 5

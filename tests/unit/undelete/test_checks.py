@@ -7,7 +7,7 @@ import pytest
 
 from runbook.checks.surveyed import Seen
 from runbook.checks.undelete.afterwards import UndeletedWork
-from runbook.checks.undelete.beforehand import Undeletable
+from runbook.checks.undelete.beforehand import LIVE_OBJECTS, LiveObjects, Undeletable
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import parcel
@@ -21,8 +21,9 @@ def judged(made, *live, plan=PLAN, unserved=""):
     items = [item for item in parcel.items(made) if item.id.kind != unserved]
     lines = [f"served\t{item.id.kind}\tthings\t{item.api_version}\ttrue" for item in items]
     lines += [f"whole\t{json.dumps(one)}" for one in live]
-    results = (Result(0), Result(0, " ".join(item.api_version for item in items)), Result(0, "\n".join(lines)))
-    return list(Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), Seen({"m1": results}, {})))
+    results = (Result(0), Result(0, " ".join(item.api_version for item in items)))
+    facts = {LIVE_OBJECTS.field: {plan.node("m1"): LiveObjects(Result(0, "\n".join(lines)), {})}}
+    return list(Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), Seen({"m1": results}, facts)))
 
 
 def test_the_question():

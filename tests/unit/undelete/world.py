@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 from runbook.base.errors import NotFound
-from runbook.checks.surveyed import Seen
+from runbook.checks.asking import Survey
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.members.recovery.rebuild import opened
@@ -18,6 +18,7 @@ from runbook.model.step import Result, RunInputs
 from runbook.operate.undelete import deleted_copies, deleted_objects
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.runs.run_history import RunHistory
+from runbook.survey.facts import Facts
 from runbook.undelete import parcel, sight, work
 from runbook.undelete.history import History
 from runbook.undelete.item import id_of
@@ -110,8 +111,10 @@ class World:
         yield from (f"whole\t{json.dumps(one)}" for one in self.live.values())
 
     def judged(self, check, plan):
-        answers = {"m1": tuple(map(self.answer, check.host_commands(sight.host_of(plan, RunInputs()))))}
-        answers = Seen(answers, {}, examined=check.examine(plan, RunInputs(), answers, self))
+        survey = Survey(self, [sight.host_of(plan, RunInputs())], Facts(), str)
+        survey.ask([check])
+        answers = survey.answers(check)
+        answers.examined = check.examine(plan, RunInputs(), answers, self)
         return list(check.judge(plan, RunInputs(), answers))
 
     def save(self, *entries, **how):

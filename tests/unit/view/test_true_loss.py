@@ -11,6 +11,7 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.running_keys import KEY_LISTING, KeyListing
 from runbook.checks.preflight.snapshot_content import look
 from runbook.checks.surveyed import Seen
 from runbook.etcd_files.changes import Changes, Stamp, compare
@@ -62,7 +63,10 @@ def serving(rows, revision, uid="ours"):
 
 
 def checked(plan, m1=CLOSED, m2=CLOSED):
-    return list(WhatIsLost().judge(plan, BOUND, Seen({"m1": m1, "m2": m2, "m3": CLOSED}, {}, look(plan, BOUND))))
+    listings = {
+        node: KeyListing(keys, identity) for node, (keys, *identity) in zip(plan.nodes, (m1, m2, CLOSED), strict=True)
+    }
+    return list(WhatIsLost().judge(plan, BOUND, Seen({}, {KEY_LISTING.field: listings}, look(plan, BOUND))))
 
 
 def run(found, final, state="complete"):
