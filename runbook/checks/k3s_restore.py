@@ -16,7 +16,7 @@ from runbook.cluster.k3s_server import NAMES, Server
 from runbook.hosts.commands import ssh_command
 from runbook.model.plan import Node
 
-Host = tuple[Node, Server]
+ServerHost = tuple[Node, Server]
 _STORES = {"sqlite": "SQLite", "external": "an external database"}
 _WITHOUT_RESTORE = (
     "If a quorum serves, you need no restore: delete the lost server's Node, and let it join again without its data.",
@@ -66,20 +66,28 @@ class Order:
         return " ".join(parts)
 
 
-def order(servers: Sequence[Host], silent: Sequence[str] = ()) -> Order:
+def _rank_for_reset(host: ServerHost) -> tuple[bool, bool, bool]:
+    """A reset is refused on a server that joins another, so the one that founded the cluster is the easiest."""
+    _, server = host
+    return server.store != "etcd", server.joins, not server.newest
+
+
+def order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> Order:
     """Return the order for at least one server. ``silent`` names the hosts that did not answer."""
-    # A reset is refused on a server that joins another, so the one that founded the cluster is the easiest.
-    first = min(servers, key=lambda host: (host[1].store != "etcd", host[1].joins, not host[1].newest))
+    first = min(servers, key=_rank_for_reset)
     node, server = first
-    if other := next((_STORES[s.store] for _, s in servers if s.store in _STORES and server.store != "etcd"), ""):
+    other_stores = [_STORES[peer.store] for _, peer in servers if peer.store in _STORES]
+    if other_stores and server.store != "etcd":
         do = f"restore that database from its own backup, with the token in {server.path('token')}"
-        return Order(f"this {NAMES[server.kind]} keeps its data in {other}, so it has no etcd snapshots: {do}")
+        return Order(
+            f"this {NAMES[server.kind]} keeps its data in {other_stores[0]}, so it has no etcd snapshots: {do}"
+        )
     others = [host for host in servers if host is not first]
-    also = f"; {listed(silent)} did not answer" if silent else ""
-    stop = f"Stop every server. One that is missing here needs the same steps as the other servers{also}."
+    unanswered = f"; {listed(silent)} did not answer" if silent else ""
+    stop = f"Stop every server. One that is missing here needs the same steps as the other servers{unanswered}."
     tasks = [
         _choose(first, others),
-        _each(stop, servers, lambda s: ("systemctl", "stop", s.unit)),
+        _each(stop, servers, lambda peer: ("systemctl", "stop", peer.unit)),
         _reset(first),
         _each(f"Start {node.name}, and wait until it is ready.", [first], _start),
     ]
@@ -93,7 +101,7 @@ def order(servers: Sequence[Host], silent: Sequence[str] = ()) -> Order:
     return Order(f"{loses}; {warning}: move it instead", tuple(tasks), _WITHOUT_RESTORE)
 
 
-def _each(note: str, hosts: Sequence[Host], words: Callable[[Server], tuple[str, ...]]) -> Task:
+def _each(note: str, hosts: Sequence[ServerHost], words: Callable[[Server], tuple[str, ...]]) -> Task:
     return Task(note, tuple((node, words(server)) for node, server in hosts))
 
 
@@ -101,9 +109,9 @@ def _start(server: Server) -> tuple[str, ...]:
     return ("systemctl", "start", server.unit)
 
 
-def _choose(first: Host, others: Sequence[Host]) -> Task:
+def _choose(first: ServerHost, others: Sequence[ServerHost]) -> Task:
     node, server = first
-    having = [host for host in (first, *others) if host[1].newest]
+    having = [(peer_node, peer) for peer_node, peer in (first, *others) if peer.newest]
     where = (
         f"The newest on {node.name} is {server.newest}." if server.newest else f"{node.name} has none: copy one there."
     )
@@ -114,7 +122,7 @@ def _choose(first: Host, others: Sequence[Host]) -> Task:
     return _each(note, having, lambda s: ("ls", "-lt", s.snapshots))
 
 
-def _reset(first: Host) -> Task:
+def _reset(first: ServerHost) -> Task:
     node, server = first
     note = f"Restore on {node.name}. If its unit has options, add them."
     if server.joins:
@@ -128,13 +136,13 @@ def _reset(first: Host) -> Task:
     return Task(note, ((node, (*words, *own)),))
 
 
-def _set_aside(others: Sequence[Host], db: str) -> Task:
+def _set_aside(others: Sequence[ServerHost], db: str) -> Task:
     note = f"On the other servers with etcd, move {db} away. Deleting it also deletes the local snapshots in it."
-    members = [host for host in others if host[1].store == "etcd"]
+    members = [(node, server) for node, server in others if server.store == "etcd"]
     return _each(note, members, lambda s: ("mv", "-T", s.path("db"), s.path("db.before-restore")))
 
 
-def _join(others: Sequence[Host], first: str) -> Task:
+def _join(others: Sequence[ServerHost], first: str) -> Task:
     note = f"Start the other servers, one at a time. Their setting `server` must lead to {first}."
     if founders := [node.name for node, server in others if not server.joins]:
         note += f" It was not found on {listed(founders)}: add it first, or a new, empty cluster starts there."

@@ -21,38 +21,43 @@ def differences(
 
     ``members`` are all of the plan's. ``volume_at`` describes the volume of a path that is not on the host.
     """
-
-    def differs(what: str, manifest: object, plan: object) -> str:
-        place = member.config_file or member.file_name
-        return f"{what} is {manifest or 'not set'} in {place}, but {plan or 'not set'} in the plan"
-
     if member.flag("name") != node.name:
-        yield differs("--name", member.flag("name"), node.name)
+        yield _describe_difference(member, "--name", member.flag("name"), node.name)
     if sorted(member.urls("initial-advertise-peer-urls")) != sorted(node.peer_urls):
-        yield differs(
-            "--initial-advertise-peer-urls", member.flag("initial-advertise-peer-urls"), ",".join(node.peer_urls)
-        )
-    alone = len(members) == 1
-    here = [] if alone else [url for url in member.urls("advertise-client-urls") if is_self_url(url)]
-    if share_one_machine([(one.host, one.peer_urls) for one in members]):
-        here = [url for url in here if not url_names_host(url, node.host)]
-    if here:
-        yield f"--advertise-client-urls has {listed(here)}, a loopback address: other hosts cannot reach this member"
+        flag = "initial-advertise-peer-urls"
+        yield _describe_difference(member, f"--{flag}", member.flag(flag), ",".join(node.peer_urls))
+    is_alone = len(members) == 1
+    loopback = [] if is_alone else [url for url in member.urls("advertise-client-urls") if is_self_url(url)]
+    if share_one_machine([(planned.host, planned.peer_urls) for planned in members]):
+        loopback = [url for url in loopback if not url_names_host(url, node.host)]
+    if loopback:
+        yield f"--advertise-client-urls has {listed(loopback)}, a loopback address: other hosts cannot reach this member"
     elif not set(node.client_urls) <= set(member.client_urls) and not member.advertises_nothing:
-        yield differs("--advertise-client-urls", member.flag("advertise-client-urls"), ",".join(node.client_urls))
+        flag = "advertise-client-urls"
+        yield _describe_difference(member, f"--{flag}", member.flag(flag), ",".join(node.client_urls))
     yield from _unheard(member, "listen-client-urls", node.client_urls)
-    yield from _unheard(member, "listen-peer-urls", node.peer_urls, alone=alone)
+    yield from _unheard(member, "listen-peer-urls", node.peer_urls, alone=is_alone)
     yield from _directories(node, member, volume_at)
-    certificates = [("trusted-ca-file", node.paths.etcd_ca)]
+    if node.has_tls:
+        yield from _find_certificate_differences(node, member)
+
+
+def _describe_difference(member: MemberConfig, setting: str, on_host: object, planned: object) -> str:
+    file = member.config_file or member.file_name
+    return f"{setting} is {on_host or 'not set'} in {file}, but {planned or 'not set'} in the plan"
+
+
+def _find_certificate_differences(node: Node, member: MemberConfig) -> Iterator[str]:
+    planned_paths = {"trusted-ca-file": node.paths.etcd_ca}
     if not member.is_client_pair(node.paths):
-        certificates = [("cert-file", node.paths.etcd_cert), ("key-file", node.paths.etcd_key), *certificates]
-    for flag, planned in certificates if node.has_tls else ():
-        inside = member.flag(flag)
-        outside = member.on_host(inside) if inside else None
-        if outside is None and inside:
-            yield f"--{flag} is {inside}, but no host path is mounted there"
-        elif outside != planned:
-            yield differs(f"the host path of --{flag}", outside, planned)
+        planned_paths = {"cert-file": node.paths.etcd_cert, "key-file": node.paths.etcd_key, **planned_paths}
+    for flag, planned_path in planned_paths.items():
+        container_path = member.flag(flag)
+        host_path = member.on_host(container_path) if container_path else None
+        if host_path is None and container_path:
+            yield f"--{flag} is {container_path}, but no host path is mounted there"
+        elif host_path != planned_path:
+            yield _describe_difference(member, f"the host path of --{flag}", host_path, planned_path)
 
 
 def is_planned_member(node: Node, member: MemberConfig) -> bool:
@@ -66,18 +71,19 @@ def is_planned_member(node: Node, member: MemberConfig) -> bool:
 
 def _unheard(member: MemberConfig, flag: str, urls: Sequence[str], *, alone: bool = False) -> Iterator[str]:
     """Yield planned URLs at which etcd does not listen. ``alone``: without peers, only the port must be open."""
-    at = [(url, address) for url in member.urls(flag) if (address := host_and_port(url, 0))]
+    listening = {url: address for url in member.urls(flag) if (address := host_and_port(url, 0))}
     planned = {address: url for url in urls if (address := host_and_port(url, 0))}
-    for (host, port), url in planned.items():
-        listens = [(other, address[0]) for other, address in at if address[1] == port]
-        only_here = all(is_self_url(other) and name not in EVERYWHERE for other, name in listens)
-        if not listens:
-            listens_at = member.flag(flag) or "not set"
-            yield f"--{flag} is {listens_at}, but the plan has port {port}, on which the restore waits for etcd"
-        elif not any(other.partition(":")[0] == url.partition(":")[0] for other, _ in listens) and not alone:
-            yield f"--{flag} is {member.flag(flag)}, but the plan has {url}: only one of them uses TLS"
-        elif only_here and not alone and not is_self_url(url):
-            yield f"--{flag} is {member.flag(flag)}, so etcd does not listen on {host}, the address in the plan"
+    for (planned_host, planned_port), planned_url in planned.items():
+        hosts_by_url = {url: host for url, (host, port) in listening.items() if port == planned_port}
+        has_same_scheme = any(url.partition(":")[0] == planned_url.partition(":")[0] for url in hosts_by_url)
+        is_only_loopback = all(is_self_url(url) and host not in EVERYWHERE for url, host in hosts_by_url.items())
+        if not hosts_by_url:
+            value = member.flag(flag) or "not set"
+            yield f"--{flag} is {value}, but the plan has port {planned_port}, on which the restore waits for etcd"
+        elif not has_same_scheme and not alone:
+            yield f"--{flag} is {member.flag(flag)}, but the plan has {planned_url}: only one of them uses TLS"
+        elif is_only_loopback and not alone and not is_self_url(planned_url):
+            yield f"--{flag} is {member.flag(flag)}, so etcd does not listen on {planned_host}, the address in the plan"
 
 
 def _directories(node: Node, member: MemberConfig, volume_at: Callable[[str], str]) -> Iterator[str]:

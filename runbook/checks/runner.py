@@ -67,32 +67,33 @@ def inspect(
     ``tell`` is called with a progress message before each round. A worker blocks only in the final checks.
     The first pass collects only the facts that are not ``known``.
     """
-    asked = [c for c in checks if c.applies(plan)]
+    applicable = [check for check in checks if check.applies(plan)]
     unasked = workers_beyond_limit(plan)
     targets = [target for target in targets if target.name not in unasked]
     start = clock.monotonic()
     try:
         new_pass = partial(_Pass, hosts, plan, inputs, targets)
-        found = new_pass(tell=tell, known=known).run(asked)
+        findings_by_check = new_pass(tell=tell, known=known).run(applicable)
         elapsed = 0.0
-        while True:
-            again = [c for c in asked if _pending(found[c.id()], elapsed) and elapsed < c.retry_seconds(plan)]
-            if not again:
-                break
-            first = _pending(found[again[0].id()], elapsed)[0]
-            more = f" and {len(again) - 1} more" if again[1:] else ""
-            note_awaited(f"the check {again[0].reference()}{more}: {first.host}{': ' * bool(first.host)}{first.saw}")
-            pauses = [f.retry_pause for c in again for f in _pending(found[c.id()], elapsed)]
+        while pending := _find_pending_checks(applicable, findings_by_check, plan, elapsed):
+            note_awaited(_describe_pending(pending))
+            pauses = [finding.retry_pause for findings in pending.values() for finding in findings]
             clock.sleep(max(POLL, min(LONGEST_POLL, elapsed / 20), *pauses))
-            found |= new_pass(repeats=True).run(again)
+            findings_by_check |= new_pass(repeats=True).run(list(pending))
             elapsed = clock.monotonic() - start
-        passed = not any(_blocked(apply_ignored_checks(own, plan, inputs)) for own in found.values())
-        rest = new_pass().run([part for c in asked if passed and (part := c.final_check())])
+        is_blocked = any(
+            _blocked(apply_ignored_checks(findings, plan, inputs)) for findings in findings_by_check.values()
+        )
+        final_checks = [] if is_blocked else [check.final_check() for check in applicable]
+        final_findings = new_pass().run([check for check in final_checks if check])
     finally:
         note_awaited("")
-    spare = set() if inputs.workers.required else {worker.name for worker in plan.workers}
-    findings = [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
-    return apply_ignored_checks(findings, plan, inputs)
+    optional_hosts = set() if inputs.workers.required else {worker.name for worker in plan.workers}
+    all_findings = []
+    for check in applicable:
+        for finding in (*findings_by_check[check.id()], *final_findings.get(check.id(), ())):
+            all_findings.append(_spared(finding) if finding.host in optional_hosts else finding)
+    return apply_ignored_checks(all_findings, plan, inputs)
 
 
 def _first(hosts: Sequence[str], most: int = 12) -> str:
@@ -100,15 +101,38 @@ def _first(hosts: Sequence[str], most: int = 12) -> str:
     return ", ".join(hosts[:most]) + more
 
 
-def _pending(findings: Sequence[Finding], elapsed: float) -> list[Finding]:
-    """Return the findings for which a check is worth repeating."""
-    return [f for f in findings if _blocked([f]) or elapsed < f.retry_seconds]
+def _find_pending_checks(
+    checks: Sequence[Check], findings_by_check: Mapping[str, Sequence[Finding]], plan: Plan, elapsed: float
+) -> dict[Check, list[Finding]]:
+    """Return the checks that still have time, each with the findings for which it is worth repeating."""
+    pending = {}
+    for check in checks:
+        findings = [
+            finding
+            for finding in findings_by_check[check.id()]
+            if finding.is_blocking or elapsed < finding.retry_seconds
+        ]
+        if findings and elapsed < check.retry_seconds(plan):
+            pending[check] = findings
+    return pending
+
+
+def _describe_pending(pending: Mapping[Check, Sequence[Finding]]) -> str:
+    check, (finding, *_) = next(iter(pending.items()))
+    others = f" and {len(pending) - 1} more" if len(pending) > 1 else ""
+    host = f"{finding.host}: " if finding.host else ""
+    return f"the check {check.reference()}{others}: {host}{finding.saw}"
 
 
 def _unnoticed(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
     """Return those of the late hosts about which a check neither warns nor blocks."""
     told = {f.host for f in findings if f.severity is not Severity.OK}
     return [] if _blocked(findings) else [host for host in late if host not in told]
+
+
+def _is_bare_pass(finding: Finding, hosts: Sequence[str]) -> bool:
+    """Return True if it only says that all is well, on one of these hosts or with the whole plan."""
+    return finding.severity is Severity.OK and not finding.data and finding.host in ("", *hosts)
 
 
 def _spared(found: Finding) -> Finding:
@@ -196,10 +220,10 @@ class _Pass:
                     lost[check] = survey.lost_answers(check)
 
         for check in checks:
-            findings[check.id()] += self._silence(check, lost[check], findings[check.id()])
+            findings[check.id()] += self._report_lost_hosts(check, lost[check], findings[check.id()])
             if check.round == 0:
                 self._leave_out_refused_hosts(findings[check.id()])
-        return findings | self._out_of_time(late, findings)
+        return findings | self._report_timeouts(late, findings)
 
     def _leave_out_refused_hosts(self, findings: Sequence[Finding]) -> None:
         for finding in findings:
@@ -213,22 +237,26 @@ class _Pass:
         answers.looked = local.looked
         return answers
 
-    def _out_of_time(
-        self, late: Mapping[Check, list[str]], found: Mapping[str, list[Finding]]
+    def _report_timeouts(
+        self, late: Mapping[Check, list[str]], findings: Mapping[str, list[Finding]]
     ) -> dict[str, list[Finding]]:
         """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
-        late = {c: hosts for c in late if (hosts := _unnoticed(late[c], found[c.id()]))}
-        changed = {
-            c.id(): [f for f in found[c.id()] if f.severity is not Severity.OK or f.data or f.host not in ("", *hosts)]
-            for c, hosts in late.items()
-        }
-        if late:
-            slow = listed(dict.fromkeys(host for hosts in late.values() for host in hosts))
-            saw = f"these checks ran out of time on {slow}, and have not passed: {listed(c.reference() for c in late)}"
-            first = next(iter(late))
+        unnoticed: dict[Check, list[str]] = {}
+        corrected: dict[str, list[Finding]] = {}
+        for check, late_hosts in late.items():
+            if hosts := _unnoticed(late_hosts, findings[check.id()]):
+                unnoticed[check] = hosts
+                corrected[check.id()] = [
+                    finding for finding in findings[check.id()] if not _is_bare_pass(finding, hosts)
+                ]
+        if unnoticed:
+            slow_hosts = listed(dict.fromkeys(host for hosts in unnoticed.values() for host in hosts))
+            references = listed(check.reference() for check in unnoticed)
+            saw = f"these checks ran out of time on {slow_hosts}, and have not passed: {references}"
+            first = next(iter(unnoticed))
             warning = first.warns("", saw, "find out why the answers are slow, and check again", {"late": True})
-            changed[first.id()].append(warning)
-        return changed
+            corrected[first.id()].append(warning)
+        return corrected
 
     def _ask_this_machine(self, check: Check) -> _Local:
         """Run the check's commands and ``look`` on the responder's machine."""
@@ -272,19 +300,20 @@ class _Pass:
                 findings = [*kept, gap]
         return findings
 
-    def _silence(self, check: Check, unanswered: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
+    def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
         """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
 
         One that can be ignored does not count: the guards have not seen that host either.
         """
-        found, told = [], {f.host for f in known if not f.is_ignorable}
-        for host, lost in unanswered.items():
-            if host not in self.reported and host not in told:
-                saw = f"the host stopped answering: {lost.tail(1) or 'the connection was lost'}"
-                blocks = check.blocks(host, saw, "check the host and the network, then try again")
-                found.append(replace(blocks, silent=True))
+        findings = []
+        hosts_with_finding = {finding.host for finding in known if not finding.is_ignorable}
+        for host, result in lost.items():
+            if host not in self.reported and host not in hosts_with_finding:
+                saw = f"the host stopped answering: {result.tail(1) or 'the connection was lost'}"
+                finding = check.blocks(host, saw, "check the host and the network, then try again")
+                findings.append(replace(finding, silent=True))
             self.reported.add(host)
-        return found
+        return findings
 
 
 @contextlib.contextmanager

@@ -9,7 +9,13 @@ from runbook.base.shell import Script
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Seen, Surveyed, on_api_hosts, on_nodes
+from runbook.checks.surveyed import (
+    Fact,
+    Seen,
+    Surveyed,
+    on_api_hosts,
+    on_nodes,
+)
 from runbook.cluster import repair_files
 from runbook.cluster.certificate_files import READ
 from runbook.cluster.host_config import HostConfig, MemberConfig
@@ -55,24 +61,28 @@ def of_changed_config(check: Check, target: Target, answer: Result) -> Iterator[
     if not (isinstance(check, Surveyed) and check.applies(target.plan) and check.judges_accepted):
         return
     if check.collectors == (CONFIG,) and check.collectors_on(target) and not check.host_commands(target):
-        yield from check.judge(
-            target.plan, target.inputs, Seen({}, {CONFIG.field: {target.node: configuration(target, answer)}})
-        )
+        answers = Seen({}, {CONFIG.field: {target.node: configuration(target, answer)}})
+        yield from check.judge(target.plan, target.inputs, answers)
 
 
-def _config(visit: Visit) -> Collecting[Configuration]:
-    asked = supervisor(visit.target).read_config()
-    return configuration(visit.target, visit.own.setup.answered.get(asked) or (yield {"config": asked})["config"])
+def _collect_config(visit: Visit) -> Collecting[Configuration]:
+    question = supervisor(visit.target).read_config()
+    answer = visit.own.setup.answered.get(question)
+    if answer is None:
+        answer = (yield {"config": question})["config"]
+    return configuration(visit.target, answer)
 
 
 def _certificates(visit: Visit) -> Collecting[Certificates]:
     """Unlike triage, read nobody's own kubeconfig, and try no renewal."""
-    files = credentials.expected(visit.target.plan, visit.target.node, (yield from _config(visit)))
-    return certificates.read(files, (yield {"files": certificates.question(files)})["files"])
+    config = yield from _collect_config(visit)
+    files = credentials.expected(visit.target.plan, visit.target.node, config)
+    answers = yield {"files": certificates.question(files)}
+    return certificates.read(files, answers["files"])
 
 
 def _services(visit: Visit) -> Collecting[object]:
-    config = yield from _config(visit)
+    config = yield from _collect_config(visit)
     return (yield from services.SERVICES.collect(replace(visit, config=config)))
 
 
@@ -91,7 +101,7 @@ def _api_urls(visit: Visit) -> Collecting[list[str]]:
     return list(dict.fromkeys((yield {"urls": asked})["urls"].out.split()))
 
 
-CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _config, on_nodes)
+CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _collect_config, on_nodes)
 CERTIFICATES = Fact(
     "certificates",
     "the certificates",
@@ -111,20 +121,22 @@ SERVICES = Fact("services", "the services", Cost.LOCAL, _services, on_nodes, _of
 
 def written(target: Target) -> disks.Places:
     """Return the directories that the run, or the etcd that it starts, must write to."""
-    plan, node = target.plan, target.node
-    found = [(Use.WORKSPACE, node.paths.workspace)]
+    plan = target.plan
+    node = target.node
+    directories = [(Use.WORKSPACE, node.paths.workspace)]
     if concerns.needs_etcd(plan, node) or concerns.moves_data(plan, node):
-        found += [(Use.DATA, path) for path in (node.paths.data_dir, node.paths.wal_dir) if path]
+        directories += [(Use.DATA, path) for path in (node.paths.data_dir, node.paths.wal_dir) if path]
     if concerns.stopped(plan, node) & {*plan.pod_services(node)}:
-        found.append((Use.CONFIG, node.paths.manifests))
+        directories.append((Use.CONFIG, node.paths.manifests))
     if concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node):
-        found += [(Use.CONFIG, path) for path in repair_files.renewal_places(target) if path]
-    return found
+        directories += [(Use.CONFIG, path) for path in repair_files.renewal_places(target) if path]
+    return directories
 
 
 def _disks(visit: Visit) -> Collecting[dict[str, Disk]]:
     """A disk that the plan leaves alone may hang, so that one is not looked at."""
-    target, uses = visit.target, {path: use for use, path in written(visit.target)}
+    target = visit.target
+    uses = {path: use for use, path in written(target)}
     if is_member(target) and not target.plan.repair:
         uses[data_directories.hidden_dirs_parent(target)] = Use.DATA
     elif is_member(target) and repair_order.witnesses(target.plan):
@@ -141,7 +153,8 @@ DISKS = Fact("directories", "the disks", Cost.LOCAL, _disks, on_nodes)
 
 def plane_of(plan: Plan) -> ControlPlane | None:
     """Return what the bundle says; None if it was not fetched or is unusable, which other findings report."""
+    bundle = plan.restore.snapshot.bundle
     try:
-        return control_plane.of(bundle) if (bundle := plan.restore.snapshot.bundle) else None
+        return control_plane.of(bundle) if bundle else None
     except ParseError:
         return None

@@ -115,7 +115,8 @@ def _differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
     if how.old_endpoint != plane.endpoint:
         yield f"the cluster's endpoint was {plane.endpoint}, not {how.old_endpoint}"
     for node in plan.nodes:
-        own, old = parse_ip_address(address_of(node)), parse_ip_address(plane.address)
+        own = parse_ip_address(address_of(node))
+        old = parse_ip_address(plane.address)
         if not own or not old or own.version != old.version:
             yield f"{node.name} needs an IP address of the same family as {plane.address} in its peerURLs"
         elif (wanted := plane.on(node, address_of(node))) != node:

@@ -44,11 +44,16 @@ class EndpointServed(Check, id="EndpointServed"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""
-        plane, asked = plane_of(plan), [results for _, results in hosts_that_answered(answers, plan.nodes)]
-        if not (plane and asked):
+        endpoint = plan.required_fresh_hosts.endpoint
+        host, port = _endpoint(plan)
+        addresses = {host}
+        attempts = []
+        for _, (resolved, attempt) in hosts_that_answered(answers, plan.nodes):
+            addresses.update(map(normalize_host, resolved.out.split()))
+            attempts.append(attempt.out)
+        plane = plane_of(plan)
+        if not (plane and attempts):
             return
-        endpoint, (host, port) = plan.required_fresh_hosts.endpoint, _endpoint(plan)
-        addresses = {host, *(normalize_host(word) for resolved, _ in asked for word in resolved.out.split())}
         api_port = plane.listens.secure_port
 
         def a_pod_names(*words: str) -> bool:
@@ -57,8 +62,8 @@ class EndpointServed(Check, id="EndpointServed"):
         is_machine = any(map(is_self_address, addresses)) or any(addresses & addresses_of(node) for node in plan.nodes)
         is_ours = is_machine or a_pod_names(*addresses)
         is_served = port == api_port or a_pod_names(str(port))
-        refuses = all("refused" in knock.out for _, knock in asked)
-        if any(knock.out.startswith("0 ") for _, knock in asked):
+        refuses = all("refused" in output for output in attempts)
+        if any(output.startswith("0 ") for output in attempts):
             yield self.ok("", f"something listens at {endpoint} already")
         elif is_ours and is_served:
             yield self.ok("", f"the new machines will serve {endpoint}")

@@ -56,7 +56,8 @@ class NewMachines(Check, id="NewMachines"):
 def _used(target: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
     if names := files.out.splitlines():
         do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
-        yield f"this is not a new machine: it has {printable(listed(names[:3]))}{' and more' * bool(names[3:])}", do
+        more = " and more" if len(names) > 3 else ""
+        yield f"this is not a new machine: it has {printable(listed(names[:3]))}{more}", do
     elif not files.ok:
         yield f"cannot look at the files: {files.tail()}", "check the host"
     elif pods.ok and pods.out.strip():

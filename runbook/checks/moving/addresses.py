@@ -37,7 +37,9 @@ _NOT_ASKED = Result(None)
 
 def _old(plan: Plan, node: Node, config: HostConfig) -> str:
     move = plan.find_move(node.name)
-    return addresses.old_address(move, config.member.peer_urls if config.member else ()) if move else ""
+    if not move:
+        return ""
+    return addresses.old_address(move, config.member.peer_urls if config.member else ())
 
 
 @dataclass(frozen=True)
@@ -175,7 +177,7 @@ def _served_at(plan: Plan, answers: Answers, address: str) -> list[str]:
     return names
 
 
-def _faults(target: Target, config: HostConfig, old: str, has: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _faults(target: Target, config: HostConfig, old: str, host_addresses: Sequence[str]) -> Iterator[tuple[str, str]]:
     new = target.node.address
     if not (config.member and config.api and old):
         saw = "the settings of etcd and the API server cannot be read, or have no IP address in the peer URL"
@@ -183,15 +185,15 @@ def _faults(target: Target, config: HostConfig, old: str, has: Sequence[str]) ->
         return
     if (":" in old) != (":" in new):
         yield f"{old} and {new} are of different IP versions", "choose an address of the version that the Services have"
-    if owner := next(
-        (one for one in target.plan.nodes if one.address == old and not target.plan.find_move(one.name)), None
-    ):
+    staying = (node for node in target.plan.nodes if not target.plan.find_move(node.name))
+    if owner := next((node for node in staying if node.address == old), None):
         yield f"{old} is the address of {owner.name}, which does not move", "correct the host's settings, or the plan"
-    listens = (host_of(url) for side in ("peer", "client") for url in config.member.urls(f"listen-{side}-urls"))
-    if lost := sorted(
-        {one for one in listens if parse_ip_address(one) and not is_self_address(one)} - {old, new, *has}
-    ):
-        yield f"etcd also listens on {listed(lost)}, which the host lacks", "correct that by hand: one address moves"
+    listen_urls = (*config.member.urls("listen-peer-urls"), *config.member.urls("listen-client-urls"))
+    listen_addresses = {
+        host for host in map(host_of, listen_urls) if parse_ip_address(host) and not is_self_address(host)
+    }
+    if lacking := sorted(listen_addresses - {old, new, *host_addresses}):
+        yield f"etcd also listens on {listed(lacking)}, which the host lacks", "correct that by hand: one address moves"
     used = (config.member.file("cert-file"), config.member.file("peer-cert-file"), config.api.file("tls-cert-file"))
     if foreign := [path for path in used if path and path not in addresses.new_names(target)]:
         yield f"runbook signs only kubeadm's certificates, not {listed(foreign)}", "use the cluster's installer"
@@ -211,19 +213,17 @@ class Signing(Surveyed, id="Signing"):
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """The hosts that sign."""
-        return isinstance(place, Node) and bool(
-            concerns.is_reissued(plan, place) or addresses.new_names(Target(plan, RunInputs(), place))
-        )
+        if not isinstance(place, Node):
+            return False
+        return concerns.is_reissued(plan, place) or bool(addresses.new_names(Target(plan, RunInputs(), place)))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """A trial in memory. Certificates that the plan issues anew cannot be tried."""
         if not self.concerns(target.plan, target.host):
             return ()
-        return [
-            read_only_command("openssl", "version")
-            if concerns.is_reissued(target.plan, target.node)
-            else addresses.add_names(target)
-        ]
+        if concerns.is_reissued(target.plan, target.node):
+            return [read_only_command("openssl", "version")]
+        return [addresses.add_names(target)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A certificate that has the names already needs no CA."""

@@ -51,7 +51,9 @@ class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
             yield self.ok("", "no readable webhook in the snapshot lacks a pod")
 
     def _warning(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
-        node, configuration, called = plan.api_hosts[0], hooks[0].configuration, [hook.name for hook in hooks]
+        node = plan.api_hosts[0]
+        configuration = hooks[0].configuration
+        called = [hook.name for hook in hooks]
         resources = some(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
         saw = f"the admission webhook {listed(called)} {why}; until it answers, it refuses changes to {resources}"
         command = admission.suspend_command(node.paths.kubeconfig, configuration, called)

@@ -54,12 +54,15 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
 
         Unless etcd is stacked, also try their ports: such an API server lists all members. Another address may be a
-        load balancer's, so ask which member answers there, and ask each planned member who it is.
+        load balancer's, so ask which member answers there, and ask each planned member who it is. Each line of these
+        answers names its subject, so their order does not matter.
         """
-        plan, node, configs = target.plan, target.node, CONFIG.of(answers)
-        api, unplanned = configs[node].api, _unplanned_urls(plan, node, configs[node])
-        urls = api.urls("etcd-servers") if api and api.readable else ()
-        addresses = [address for url in urls if (address := host_and_port(url, CLIENT_PORT))]
+        plan = target.plan
+        node = target.node
+        configs = CONFIG.of(answers)
+        api = configs[node].api
+        unplanned = _unplanned_urls(plan, node, configs[node])
+        addresses = _parse_addresses(api.urls("etcd-servers") if api and api.readable else ())
         commands = []
         if names := dict.fromkeys(host for host, _ in addresses if host not in LOCAL and not parse_ip_address(host)):
             commands.append(read_only_script(RESOLVE, *names))
@@ -89,32 +92,37 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
         for node, config in CONFIG.of(answers).items():
             if node.is_api_host and config.api and config.api.readable:  # other checks report a service that is missing
-                yield from self._host(plan, node, config.api, answers)
+                yield from self._judge_host(plan, node, config.api, answers)
 
-    def _host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
-        config, more = CONFIG.of(answers)[node], answers.get(node.name, ())
-        stacked, correct = _stacked(plan, node), f"correct this setting in {api.file_name} on the host"
-        bad = [(saw, correct) for saw in api.unclear] or list(_listening(node, api, correct))
-        yield from (self.blocks(node.name, saw, do) for saw, do in bad)
+    def _judge_host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
+        config = CONFIG.of(answers)[node]
+        results = answers.get(node.name, ())
+        is_stacked = _stacked(plan, node)
+        correction = f"correct this setting in {api.file_name} on the host"
+        faults = [(saw, correction) for saw in api.unclear] or list(_listening(node, api, correction))
+        yield from (self.blocks(node.name, saw, do) for saw, do in faults)
         servers = api.urls("etcd-servers")
         if not servers:
             yield self.blocks(node.name, "--etcd-servers is not set", f"set --etcd-servers in {api.file_name}")
             return
         if api.settings["etcd-servers"].filled:
             return  # already reported
-        own, others = _members(plan, node, config.member)
-        at = {url: _addresses(url, more) for url in servers}
-        foreign = _unplanned_urls(plan, node, config, more)
-        shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
-        if foreign:
-            yield self._judge_unplanned(plan, node, api, foreign, answers)
-        elif shared and stacked:
-            saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
+        local = _local_member_addresses(plan, node, config.member)
+        remote = _other_member_addresses(plan, node)
+        addresses_by_url = {url: _addresses(url, results) for url in servers}
+        unplanned = _unplanned_urls(plan, node, config, results)
+        remote_urls = [
+            url for url, addresses in addresses_by_url.items() if addresses & remote and not addresses & local
+        ]
+        if unplanned:
+            yield self._judge_unplanned(plan, node, api, unplanned, answers)
+        elif remote_urls and is_stacked:
+            saw = f"--etcd-servers names etcd members on other hosts: {listed(remote_urls)}"
             do = "no action needed: runbook stops, restores and starts all members together"
             yield self.warns(node.name, saw, do)
         yield from self._elsewhere(node, api)
-        if not (foreign or bad or (shared and stacked)):
-            uses = "the etcd on its host" if stacked else "the members in the plan"
+        if not (unplanned or faults or (remote_urls and is_stacked)):
+            uses = "the etcd on its host" if is_stacked else "the members in the plan"
             yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {uses}")
 
     def _judge_unplanned(
@@ -123,7 +131,8 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         """Judge the URLs that no planned member has: those of a load balancer, a member left out, or another etcd."""
         results = answers.get(node.name, ())
         reached_ids = member_behind.parse_replies(results).member_ids
-        planned_ids, are_all_known = set(), True
+        planned_ids = set()
+        are_all_known = True
         for member in plan.members:
             replies = member_behind.parse_replies(answers.get(member.name, ()))
             if member_id := replies.member_ids.get(member.client_urls[0]):
@@ -191,7 +200,7 @@ def _unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequenc
     """Return the URLs in the host's ``--etcd-servers`` that are no planned member's."""
     if not (node.is_api_host and config.api and config.api.readable):
         return []
-    planned = set().union(*_members(plan, node, config.member))
+    planned = _local_member_addresses(plan, node, config.member) | _other_member_addresses(plan, node)
     return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _addresses(url, results) & planned]
 
 
@@ -203,11 +212,12 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     """
     results = answers.get(node.name, ())
     addresses = _addresses(url, results)
-    hosts, ports = {host for host, _ in addresses}, {port for _, port in addresses}
+    hosts = {host for host, _ in addresses}
+    ports = {port for _, port in addresses}
     members = [config.member for config in CONFIG.of(answers).values() if config.member]
     if hosts & set(LOCAL).union(*map(addresses_of, plan.nodes)):
         other_urls = [url for member in members for flag in NOT_FOR_CLIENTS for url in member.urls(flag)]
-        other_ports = {address[1] for url in other_urls if (address := host_and_port(url, 0))}
+        other_ports = {port for _, port in _parse_addresses(other_urls, default_port=0)}
         return bool(_is_open(url, results)) and not ports & other_ports
     peer_urls = [url for member in members for url in chain(*member.initial_cluster.values())]
     if not addresses or hosts.intersection(map(host_of, peer_urls)):
@@ -215,18 +225,30 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     return bool(_is_open(url, results)) or not _stacked(plan, node)
 
 
-def _addresses(url: str, more: Sequence[Result]) -> set[Address]:
+def _parse_addresses(urls: Iterable[str], default_port: int = CLIENT_PORT) -> list[Address]:
+    addresses = (host_and_port(url, default_port) for url in urls)
+    return [address for address in addresses if address]
+
+
+def _addresses(url: str, results: Sequence[Result]) -> set[Address]:
     """Return the addresses of a URL: as written, and as the host resolves its name."""
-    at = host_and_port(url, CLIENT_PORT)
-    if at is None:
+    written = host_and_port(url, CLIENT_PORT)
+    if written is None:
         return set()
-    rows = [line.split() for result in more for line in result.out.splitlines()]
-    return {at, *((normalize_host(row[1]), at[1]) for row in rows if len(row) == 2 and row[0] == at[0])}
+    host, port = written
+    addresses = {written}
+    for result in results:
+        for line in result.out.splitlines():
+            match line.split():
+                case [name, resolved] if name == host:
+                    addresses.add((normalize_host(resolved), port))
+    return addresses
 
 
 def _listening(node: Node, api: ApiServerConfig, correct: str) -> Iterator[tuple[str, str]]:
     """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
-    at, planned = api.listens, node.api_server
+    at = api.listens
+    planned = node.api_server
     flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
     if at is None:
         yield f"{flags} is no valid address and port", correct
@@ -236,25 +258,23 @@ def _listening(node: Node, api: ApiServerConfig, correct: str) -> Iterator[tuple
         yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
 
 
-def _members(plan: Plan, node: Node, etcd: MemberConfig | None) -> tuple[set[Address], set[Address]]:
-    """Return the client addresses of this host's member, under all its names, and those of the other members."""
-    listens = etcd.urls("listen-client-urls") if etcd else ()
-    planned = {
-        plan_node.name: {a for url in plan_node.client_urls if (a := host_and_port(url, CLIENT_PORT))}
-        for plan_node in plan.members
-    }
-    ports = {plan_node.name: {port for _, port in planned[plan_node.name]} for plan_node in plan.members}
-    mine = {a for url in listens if (a := host_and_port(url, CLIENT_PORT))} | planned.get(node.name, set())
-    hosts = {*LOCAL, normalize_host(node.host), node.name, *(host for host, _ in mine)}
-    own = {(host, port) for host in hosts for port in {port for _, port in mine}}
-    others = {a for plan_node in plan.members if plan_node.name != node.name for a in planned[plan_node.name]}
-    others |= {
-        (normalize_host(plan_node.host), port)
-        for plan_node in plan.members
-        if plan_node.name != node.name
-        for port in ports[plan_node.name]
-    }
-    return own, others
+def _local_member_addresses(plan: Plan, node: Node, etcd: MemberConfig | None) -> set[Address]:
+    """Return the client addresses of this host's member, under all its names."""
+    urls = list(etcd.urls("listen-client-urls") if etcd else ())
+    urls += [url for member in plan.members if member.name == node.name for url in member.client_urls]
+    addresses = _parse_addresses(urls)
+    hosts = {*LOCAL, normalize_host(node.host), node.name, *(host for host, _ in addresses)}
+    return {(host, port) for host in hosts for _, port in addresses}
+
+
+def _other_member_addresses(plan: Plan, node: Node) -> set[Address]:
+    """Return the client addresses of the other members, also under the names of their hosts."""
+    addresses: set[Address] = set()
+    for member in plan.members:
+        if member.name != node.name:
+            for host, port in _parse_addresses(member.client_urls):
+                addresses |= {(host, port), (normalize_host(member.host), port)}
+    return addresses
 
 
 def _list_addresses(visit: Visit) -> Collecting[set[str]]:

@@ -42,12 +42,11 @@ def _for_plan(plan: Plan, node: Node, one: Credential) -> Credential:
 
 def all_read(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
     """Return each host's certificates, with what this plan needs of them."""
-    return {
-        node: replace(
-            found, files=tuple(_for_plan(plan, node, one) for one in found.files if one.role != facts.PERSONAL)
-        )
-        for node, found in CERTIFICATES.of(answers).items()
-    }
+    certificates_by_node = {}
+    for node, certificates in CERTIFICATES.of(answers).items():
+        files = tuple(_for_plan(plan, node, file) for file in certificates.files if file.role != facts.PERSONAL)
+        certificates_by_node[node] = replace(certificates, files=files)
+    return certificates_by_node
 
 
 def once(findings: Iterable[Finding]) -> list[Finding]:
@@ -71,11 +70,11 @@ class OnFiles(Surveyed):
     def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
         """Only one of the checks reports that."""
         node = plan.node(place.name)
-        severity, look = self.if_unread(plan, node), ssh_command(node, "ls", "-laR", pki(node))
+        severity = self.if_unread(plan, node)
         if severity is None:
             return None
         say = self.blocks if severity is Severity.BLOCKS else self.warns
-        return say(node.name, f"cannot read {why}", f"check the files: {look}")
+        return say(node.name, f"cannot read {why}", f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
 
     def finding(self, node: Node, flaw: Flaw, *, blocks: bool) -> Finding:
         """Return a flaw with its remedy. The plan may be what is wrong."""
@@ -152,7 +151,8 @@ class SameCertificates(OnFiles, id="SameCertificates"):
         With different etcd CAs, members cannot connect to each other. With a different CA or service account key on one
         host, the API servers reject each other's certificates and tokens, on every second request.
         """
-        hosts, findings = {node.name: found for node, found in all_read(plan, answers).items()}, []
+        hosts = {node.name: certificates for node, certificates in all_read(plan, answers).items()}
+        findings = []
         for role in SHARED:
             files = shared(hosts, role)
             groups: dict[tuple[str, ...], list[str]] = {}
@@ -163,9 +163,8 @@ class SameCertificates(OnFiles, id="SameCertificates"):
                 what = f"{file.key} or {file.path}" if role == facts.TOKEN_KEY else f"the CA {file.path}"
                 say = self.blocks if strangers(hosts, role) and role != facts.FRONT_PROXY_CA else self.warns
                 do = "copy the right file (the one from the time of the snapshot), with its key, to all hosts"
-                findings.append(
-                    say("", f"{what} differs between the hosts: {' | '.join(map(listed, groups.values()))}", do)
-                )
+                saw = f"{what} differs between the hosts: {' | '.join(map(listed, groups.values()))}"
+                findings.append(say("", saw, do))
         if hosts:
             yield from once(findings) or [self.ok("", "all hosts have the same CAs and service account key")]
 

@@ -63,10 +63,12 @@ class Tried:
 
 def pairs(paths: Paths) -> list[tuple[str, str]]:
     """Return client certificates that etcd may accept, each with its key: first the plan's, then kubeadm's."""
-    etcd = posixpath.dirname(paths.etcd_ca)
-    stems = (f"{etcd}/server", f"{etcd}/healthcheck-client", f"{posixpath.dirname(etcd)}/apiserver-etcd-client")
-    own = (paths.etcd_cert, paths.etcd_key)
-    return [own, *(pair for stem in stems if (pair := (f"{stem}.crt", f"{stem}.key")) != own)]
+    directory = posixpath.dirname(paths.etcd_ca)
+    pki = posixpath.dirname(directory)
+    stems = (f"{directory}/server", f"{directory}/healthcheck-client", f"{pki}/apiserver-etcd-client")
+    planned = (paths.etcd_cert, paths.etcd_key)
+    kubeadm_pairs = [(f"{stem}.crt", f"{stem}.key") for stem in stems]
+    return [planned, *(pair for pair in kubeadm_pairs if pair != planned)]
 
 
 def root_request(target: Target, seconds: float = HANDSHAKE) -> Command:
@@ -79,7 +81,8 @@ def root_request(target: Target, seconds: float = HANDSHAKE) -> Command:
 
 def handshakes(target: Target, tried: Sequence[tuple[str, str]]) -> Command:
     """Return the command that tries these pairs on the host's own member: with a handshake, and then a request."""
-    url, ca = "".join(target.node.client_urls[:1]), target.node.paths.etcd_ca
+    url = "".join(target.node.client_urls[:1])
+    ca = target.node.paths.etcd_ca
     server = url.partition("//")[2].partition("/")[0]
     words = [word for pair in tried for word in pair]
 
@@ -103,7 +106,8 @@ def verdicts(result: Result) -> list[Tried]:
             found.append(Tried(verdict, certificate, NO_ROOT))
         elif verdict in VERDICTS:
             alert = _ALERT.search(why)
-            found.append(Tried(verdict, certificate, next(filter(None, alert.groups()), "") if alert else why[:200]))
+            reason = next(filter(None, alert.groups()), "") if alert else why[:200]
+            found.append(Tried(verdict, certificate, reason))
     return found
 
 
@@ -146,26 +150,31 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
-        read = all_read(plan, answers)
+        certificates = all_read(plan, answers)
         configs = member_configs(answers)
-        for node, own in STATUS.of(answers).items():
-            path, tried = node.paths.etcd_cert, HANDSHAKES.of(answers)[node]
-            files = (one for one in read[node].files if one.path == path and one.not_after) if node in read else ()
-            reason = next((objection(one, configs.get(node)) for one in files), "")
-            refused = next((t.why for t in tried[:1] if t.verdict in ("refused", "unusable")), "")
-            refused = refused or (found[0] if (found := _REFUSED.search(own.answer.err)) else "")
-            unusable = any(t.verdict == "unusable" for t in tried[:1])
-            if is_denied(tried):
-                # Without a better pair, the restore may be the cure: its snapshot need not have authentication.
-                say = self.blocks if tried[-1].verdict == "accepted" else self.warns
-                yield say(node.name, f"etcd refuses {path}: {NO_ROOT}", remedy(node, tried))
-            elif own.status or any(t.verdict == "accepted" for t in tried[:1]):
-                yield self.ok(node.name, f"etcd accepts {path}")
-            elif refused or reason:
-                would = "etcd refuses" if refused and not unusable else "etcd would refuse"
-                yield self.blocks(node.name, f"{would} {path}: {reason or refused}", remedy(node, tried))
-            else:
-                yield self.ok(node.name, f"{path} looks valid; it could not be tried, because etcd does not answer")
+        for node, state in STATUS.of(answers).items():
+            files = certificates[node].files if node in certificates else ()
+            file = next((file for file in files if file.path == node.paths.etcd_cert and file.not_after), None)
+            flaw = objection(file, configs.get(node)) if file else ""
+            yield self._judge_host(node, state, HANDSHAKES.of(answers)[node], flaw)
+
+    def _judge_host(self, node: Node, state: MemberState, attempts: Sequence[Tried], flaw: str) -> Finding:
+        """The first attempt has the plan's pair. ``flaw``: why etcd would refuse it, judged by its content."""
+        path = node.paths.etcd_cert
+        planned = attempts[0] if attempts else Tried("silent", path, "")
+        if is_denied(attempts):
+            # Without a better pair, the restore may be the cure: its snapshot need not have authentication.
+            report = self.blocks if attempts[-1].verdict == "accepted" else self.warns
+            return report(node.name, f"etcd refuses {path}: {NO_ROOT}", remedy(node, attempts))
+        if state.status or planned.verdict == "accepted":
+            return self.ok(node.name, f"etcd accepts {path}")
+        refusal = planned.why if planned.verdict in ("refused", "unusable") else ""
+        if not refusal and (tls_error := _REFUSED.search(state.answer.err)):
+            refusal = tls_error[0]
+        if refusal or flaw:
+            refuses = "etcd refuses" if refusal and planned.verdict != "unusable" else "etcd would refuse"
+            return self.blocks(node.name, f"{refuses} {path}: {flaw or refusal}", remedy(node, attempts))
+        return self.ok(node.name, f"{path} looks valid; it could not be tried, because etcd does not answer")
 
 
 def is_denied(tried: Sequence[Tried]) -> bool:
@@ -222,11 +231,13 @@ class StepCommands(Surveyed, id="StepCommands"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
-        of_etcd, of_api = STATUS.of(answers), CONTROL_PLANE_NODES.of(answers)
+        of_etcd = STATUS.of(answers)
+        of_api = CONTROL_PLANE_NODES.of(answers)
         for node in {**of_etcd, **of_api}:
             bad = []
             if node.is_member:
-                own, members = of_etcd[node], MEMBER_LIST.of(answers)[node].answer
+                own = of_etcd[node]
+                members = MEMBER_LIST.of(answers)[node].answer
                 lives = any(t.verdict == "accepted" for t in HANDSHAKES.of(answers)[node])
                 bad += [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
             if node.is_api_host:

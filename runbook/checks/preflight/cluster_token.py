@@ -34,9 +34,8 @@ class Token(Surveyed, id="Token"):
         configs = member_configs(answers)
         for node, own in STATUS.of(answers).items():
             token = Target(plan, inputs, node).cluster_token
-            id_ = etcd.cluster_id(
-                etcd.member_ids({plan_node.name: plan_node.peer_urls for plan_node in plan.members}, token).values()
-            )
+            member_ids = etcd.member_ids({member.name: member.peer_urls for member in plan.members}, token)
+            id_ = etcd.cluster_id(member_ids.values())
             do = "remove spec.cluster.token from the plan; each run then gets its own token"
             if own.status and own.status.cluster_id == id_:
                 saw = (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
@@ -55,12 +55,9 @@ class DataDirectory(Check, id="DataDirectory"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
-        moves = is_member(target) and concerns.moves_data(target.plan, target.node)
-        return (
-            [read_only_script(LOOK, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir)]
-            if moves
-            else ()
-        )
+        if not (is_member(target) and concerns.moves_data(target.plan, target.node)):
+            return ()
+        return [read_only_script(LOOK, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
@@ -98,28 +95,28 @@ class DataDirectory(Check, id="DataDirectory"):
         if d.path == node.paths.wal_dir and f"{d.path}/".startswith(f"{node.paths.data_dir.rstrip('/')}/member/"):
             yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the run replaces"
 
-    def _usable(self, node: Node, inputs: RunInputs, seen: Sequence[_Directory]) -> Iterator[Finding]:
-        missing = [d.path for d in seen if "directory" not in d.facts]
+    def _usable(self, node: Node, inputs: RunInputs, directories: Sequence[_Directory]) -> Iterator[Finding]:
+        data_directory, *_ = directories
+        has_member = "member" in data_directory.facts
+        missing = [directory.path for directory in directories if "directory" not in directory.facts]
         if missing:
             do = "no action needed if the disk was lost; otherwise correct spec.paths in the plan"
-            mark = SETTLED_BY_RESTORE if "member" in seen[0].facts else NO_OLD_DATA
-            yield self.warns(node.name, f"{listed(missing)} is missing: there is no old data to keep", do, mark)
-        elif "member" not in seen[0].facts:
+            data = SETTLED_BY_RESTORE if has_member else NO_OLD_DATA
+            yield self.warns(node.name, f"{listed(missing)} is missing: there is no old data to keep", do, data)
+        elif not has_member:
             do = "no action needed if the data was lost; otherwise correct spec.paths.dataDir in the plan"
-            saw = f"{seen[0].path} has no directory `member`: there is no old data to keep"
+            saw = f"{data_directory.path} has no directory `member`: there is no old data to keep"
             yield self.warns(node.name, saw, do, NO_OLD_DATA)
-        found = (m["run"] for d in seen for h in d.hidden if (m := _LEFT.fullmatch(h)))
-        left = [run for run in dict.fromkeys(found) if run != inputs.run]
-        if left:
-            do = "; ".join(f"runbook finish {run}" for run in left)
-            saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(left)}"
-            yield self.warns(
-                node.name,
-                saw,
-                f"when you no longer need this data, remove it (after this restore, with --accept): {do}",
-            )
-        if not left and not missing and "member" in seen[0].facts:
-            yield self.ok(node.name, "; ".join(map(_kind, seen)))
+        leftovers = (_LEFT.fullmatch(name) for directory in directories for name in directory.hidden)
+        runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
+        earlier_runs = [run for run in runs if run != inputs.run]
+        if earlier_runs:
+            commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
+            saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
+            do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
+            yield self.warns(node.name, saw, do)
+        elif not missing and has_member:
+            yield self.ok(node.name, "; ".join(map(_kind, directories)))
 
 
 def _kind(d: _Directory) -> str:
@@ -150,27 +147,31 @@ class Ownership(Surveyed, id="Ownership"):
         """``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy."""
         configs = member_configs(answers)
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
-            path, member = node.paths.data_dir, configs.get(node)
+            rows = (line.partition(" ") for line in result.out.splitlines())
+            facts = {keyword: value for keyword, _, value in rows}
+            findings = list(self._find_faults(plan, node, configs.get(node), facts))
+            yield from findings
             owner = (facts.get("member") or facts.get("owner") or "").split()
-            wrong = False
-            if "no-chcon" in facts:
-                wrong = True
-                saw = f"SELinux is enabled ({facts.get('label')}), but the host has no chcon to label the new data"
-                look = ssh_command(node, "ls", "-lZ", path)
-                do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
-                yield self.blocks(node.name, saw, do)
-            if member and _is_another_user(member, facts.get("planned", "")):
-                wrong = True
-                saw = f"{member.file_name} runs etcd as the user {member.account.user}"
-                saw += f", who could not use data that belongs to {plan.restore.owner}"
-                yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
-            mode = facts.get("owner", "").split()[-1:]
-            if mode and mode[0][-2:] != "00":
-                wrong = True
-                saw = f"{path} has mode {mode[0]} instead of 700, so other users can reach the cluster's Secrets"
-                do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
-                yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)
-            if not wrong and owner:
+            if owner and not findings:
                 label = f", label {facts['label']}" if "label" in facts else ""
-                yield self.ok(node.name, f"{path} belongs to {':'.join(owner[:2])}{label}")
+                yield self.ok(node.name, f"{node.paths.data_dir} belongs to {':'.join(owner[:2])}{label}")
+
+    def _find_faults(
+        self, plan: Plan, node: Node, member: MemberConfig | None, facts: Mapping[str, str]
+    ) -> Iterator[Finding]:
+        path = node.paths.data_dir
+        if "no-chcon" in facts:
+            saw = f"SELinux is enabled ({facts.get('label')}), but the host has no chcon to label the new data"
+            command = ssh_command(node, "ls", "-lZ", path)
+            do = f"install coreutils with SELinux support on the host; to see the labels: {command}"
+            yield self.blocks(node.name, saw, do)
+        if member and _is_another_user(member, facts.get("planned", "")):
+            saw = f"{member.file_name} runs etcd as the user {member.account.user}"
+            saw += f", who could not use data that belongs to {plan.restore.owner}"
+            yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
+        owner_and_mode = facts.get("owner", "").split()
+        mode = owner_and_mode[-1] if owner_and_mode else ""
+        if mode and not mode.endswith("00"):
+            saw = f"{path} has mode {mode} instead of 700, so other users can reach the cluster's Secrets"
+            do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
+            yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)

@@ -88,9 +88,11 @@ class DisksWork(Surveyed, id="DisksWork"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The check of the services warns of an I/O error that only etcd's log has."""
         for node, disks in DISKS.of(answers).items():
-            found = [disks[path] for _, path in written(Target(plan, inputs, node))]
-            defects = {disk.defect: [one.directory for one in found if one.defect == disk.defect] for disk in found}
-            saw = "; ".join(f"the disk of {listed(paths)} {defect}" for defect, paths in defects.items() if defect)
+            paths_by_defect: dict[str, list[str]] = {}
+            for _, path in written(Target(plan, inputs, node)):
+                if disks[path].defect:
+                    paths_by_defect.setdefault(disks[path].defect, []).append(disks[path].directory)
+            saw = "; ".join(f"the disk of {listed(paths)} {defect}" for defect, paths in paths_by_defect.items())
             yield self._faulty(plan, node, saw) if saw else self.ok(node.name, "the disks are writable")
 
     def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding:

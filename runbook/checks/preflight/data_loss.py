@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
@@ -34,7 +34,13 @@ from runbook.sources import newer_copies
 from runbook.stores.catalogue import AHEAD
 from runbook.stores.sidecar import is_name
 
-Running = Sequence[tuple[Node, Living]]
+
+class _RunningMember(NamedTuple):
+    node: Node
+    data: Living
+
+
+Running = Sequence[_RunningMember]
 """The members that have listed keys, the highest revision first."""
 SAVE_FIRST = (
     "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); "
@@ -120,18 +126,19 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     def _describe_loss(
         self, plan: Plan, content: Content, seen: Sequence[tuple[Node, Living | None]], now: float
     ) -> Iterator[Finding]:
-        snapshot, copies = plan.restore.snapshot, newer_copies.of_plan(plan.restore)
-        running = [(node, one) for node, one in seen if one and one.revision]
-        running.sort(key=lambda pair: pair[1].revision, reverse=True)
+        snapshot = plan.restore.snapshot
+        copies = newer_copies.of_plan(plan.restore)
+        running = [_RunningMember(node, data) for node, data in seen if data and data.revision]
+        running.sort(key=lambda member: member.data.revision, reverse=True)
         elsewhere = newer_copies.writes_in(copies)
         if snapshot.recovery_report and snapshot.is_salvaged:
             yield from self._salvaged(snapshot.recovery_report.notes, content, next(iter(running), None), now)
-        elif account := snapshot.recovery_report:
-            yield from self._recovered(account, content, running, now, elsewhere)
+        elif report := snapshot.recovery_report:
+            yield from self._recovered(report, content, running, now, elsewhere)
             if running:
-                yield from self._united(plan, account.notes)
+                yield from self._united(plan, report.notes)
         elif seen:
-            silence = next((one.why for _, one in seen if one), "no etcd answers")
+            silence = next((data.why for _, data in seen if data), "no etcd answers")
             yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
@@ -141,10 +148,13 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         self, plan: Plan, content: Content, running: Running, source: _Source, silence: str, elsewhere: str
     ) -> Iterator[Finding]:
         """Count on the newest member of the snapshot's cluster. ``silence`` says why none is ``running``."""
-        foreign = {node.name: why for node, one in running if (why := running_keys.mismatch(one, content))}
+        foreign = {node.name: why for node, data in running if (why := running_keys.mismatch(data, content))}
         source = replace(source, foreign=tuple(foreign))
-        if own := [(node, one) for node, one in running if node.name not in foreign]:
-            yield from self._compared(*own[0], content, source, _unseen(plan, own), elsewhere)
+        if of_same_cluster := [member for member in running if member.node.name not in foreign]:
+            newest = of_same_cluster[0]
+            yield from self._compared(
+                newest.node, newest.data, content, source, _unseen(plan, of_same_cluster), elsewhere
+            )
             return
         source = replace(source, stakes=_uncompared([member for _, member in running]))
         held = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
@@ -152,7 +162,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         yield from self._uncounted(content, source, held or silence, do)
 
     def _salvaged(
-        self, notes: Sequence[Note], content: Content, serving: tuple[Node, Living] | None, now: float
+        self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
     ) -> Iterator[Finding]:
         """There are no counts: a zero would claim more than is known."""
         source = _moment({}, content, now)
@@ -160,47 +170,57 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         yield self.warns("", f"{source.says}; {SALVAGED}", "if you have a backup, compare the two first", data)
         yield from self._unfinished(content)
         if serving:
-            saw = f"etcd on {serving[0].name} answers; what it has beyond the salvaged data is lost"
-            yield self.warns("", saw, SAVE_FIRST, {"beside": serving[0].name})
+            saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
+            yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name})
         for note in notes:
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
     def _recovered(
-        self, account: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
+        self, report: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
-        notes = account.notes
-        by_id = {note["id"]: note["data"] for note in notes}
-        source = _moment(by_id, content, now)
-        apart = {node.name: one for node, one in running if _is_apart(node, one, notes, content)}
-        serving = next(((node, one) for node, one in running if node.name not in apart), None)
-        goes_on = serving and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
+        notes = report.notes
+        data_by_note = {note["id"]: note["data"] for note in notes}
+        source = _moment(data_by_note, content, now)
+        apart = {node.name: data for node, data in running if _is_apart(node, data, notes, content)}
+        serving = next((member for member in running if member.node.name not in apart), None)
+        last_revision = data_by_note.get("window", {}).get("last", content.revision)
+        has_written_since = serving and serving.data.revision > last_revision
         rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
-        if serving and goes_on and serving[1].whole:
-            if "disk" in by_id and "window" not in by_id:
-                source = replace(source, stakes=Stakes(outdated_by=serving[0].name))
-            yield from self._compared(*serving, content, source, diverged, elsewhere)
+        if serving and has_written_since and serving.data.whole:
+            if "disk" in data_by_note and "window" not in data_by_note:
+                source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
+            yield from self._compared(serving.node, serving.data, content, source, diverged, elsewhere)
         else:
-            why = "" if account.complete else "any writes after the end of the replayed log"
-            why = "the writes since the log was read" if goes_on else why
-            summary = by_id.get("changes") or {**Changes().summary(), **account.lost}
-            yield from self._counted(source, summary, why, diverged, elsewhere)
-            if why and not any(summary[verb] for verb in VERBS):
+            uncounted = ""
+            if has_written_since:
+                uncounted = "the writes since the log was read"
+            elif not report.complete:
+                uncounted = "any writes after the end of the replayed log"
+            summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
+            yield from self._counted(source, summary, uncounted, diverged, elsewhere)
+            if uncounted and not any(summary[verb] for verb in VERBS):
                 yield from self._unfinished(content)
-        for name, there in apart.items():
-            objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
-            saw = f"{name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
-            warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
-            yield replace(warning, stakes=_uncompared([there]))
-        for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
-            data = {"note": note["id"], **note["data"]}
-            data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
-            yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
+        yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
+        yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
+
+    def _warn_of_diverged_member(self, name: str, data: Living) -> Finding:
+        objects = f" with {plural(len(data.keys), 'object')}" if data.whole else ""
+        saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
+        warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
+        return replace(warning, stakes=_uncompared([data]))
+
+    def _report_note(self, note: Note) -> Finding:
+        data = {"note": note["id"], **note["data"]}
+        if note["id"] == "disk":
+            data["usable"] = _is_usable(data)
+        return self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
     def _united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
-        how, standings = plan.restore.snapshot.recovery, _standings(notes)
+        how = plan.restore.snapshot.recovery
+        standings = _standings(notes)
         if not (how and how.force) or how.until or how.member_dir or how.member not in standings:
             return
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
@@ -230,19 +250,18 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         if not now.whole:
             yield from self._uncounted(content, source, now.why, SAVE_FIRST)
             return
-        restored, unfinished = _stamps(content), {key.encode() for key in content.unfinished_jobs}
+        restored = _stamps(content)
+        unfinished = {key.encode() for key in content.unfinished_jobs}
         why = ""
-        if not changes.continues(now.keys, restored, content.revision) or (
-            content.members and now.member not in {m.id for m in content.members}
-        ):
+        is_unknown_member = content.members and now.member not in {member.id for member in content.members}
+        if not changes.continues(now.keys, restored, content.revision) or is_unknown_member:
             why = (
                 f"what the snapshot's own cluster wrote later: etcd on {node.name} has another history, because it "
                 "was restored, started empty, or belongs to another cluster"
             )
         source = replace(source, compared_with=node.name)
-        yield from self._counted(
-            source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why, *elsewhere
-        )
+        summary = changes.compare(restored, now.keys, unfinished.__contains__).summary()
+        yield from self._counted(source, summary, why, *elsewhere)
 
     def _counted(self, source: _Source, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
         """``uncounted``: what the counts lack; "" for nothing."""
@@ -254,7 +273,8 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             saw = f"{source.says}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
         else:
-            yield self.ok("", f"{source.says}; {f'not counted: {why}' if why else 'no object has changed since'}", data)
+            outcome = f"not counted: {why}" if why else "no object has changed since"
+            yield self.ok("", f"{source.says}; {outcome}", data)
         for about, found in summary["named"].items():
             saw, do = NAMED[about]
             yield self.warns("", f"{saw}: {changes.some(found)}", do, {"about": about, **found})
@@ -285,16 +305,18 @@ def _stamps(content: Content) -> dict[bytes, Stamp]:
     return {key: Stamp(at) for key, at in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)}
 
 
-def _unseen(plan: Plan, own: Running) -> str:
+def _unseen(plan: Plan, members: Running) -> str:
     """Say what other members of the cluster may have beyond the first one; "" if nothing."""
-    (node, best), *others = own
-    lists = (pair for pair in others if pair[1].whole)
-    if rivals := listed(
-        plan_node.name for plan_node, one in lists if not changes.continues(best.keys, one.keys, one.revision)
-    ):
-        return _DIVERGED.format(rivals)
-    if not best.has_leader and len(own) < len(plan.members):
-        return f"writes that have not reached {node.name}, which has no leader"
+    newest, *others = members
+    rivals = [
+        node.name
+        for node, data in others
+        if data.whole and not changes.continues(newest.data.keys, data.keys, data.revision)
+    ]
+    if rivals:
+        return _DIVERGED.format(listed(rivals))
+    if not newest.data.has_leader and len(members) < len(plan.members):
+        return f"writes that have not reached {newest.node.name}, which has no leader"
     return ""
 
 
@@ -319,9 +341,11 @@ def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float
     """Return the one time of a snapshot that was built: where its followed log ends, or else its Leases."""
     stored = {} if "window" in notes else notes.get("followed") or notes.get("not-followed") or {}
     if stored.get("end"):
-        at, how = datetime.fromisoformat(stored["end"]).timestamp(), "according to the store"
+        at = datetime.fromisoformat(stored["end"]).timestamp()
+        how = "according to the store"
     else:
-        at, how = content.renewed, "according to its Leases"
+        at = content.renewed
+        how = "according to its Leases"
     if not 0 < at < now + 86_400:  # a node's clock may be far off
         return _Source("the restored data has no Lease that shows its time", 0)
     return _Source(f"the restored data is from {_ago(at, now, how)}", at)
@@ -335,7 +359,8 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
 
 def _is_apart(node: Node, now: Living, notes: Sequence[Note], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
-    if any(n["data"].get("name") == node.name and n["data"].get("standing") in ("empty", "other") for n in notes):
+    standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == node.name)
+    if any(standing in ("empty", "other") for standing in standings):
         return True
     if running_keys.mismatch(now, content):
         return True

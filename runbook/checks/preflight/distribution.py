@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from functools import partial
 
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
@@ -83,25 +82,28 @@ class Distribution(Surveyed, id="Distribution"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
-        members = {place for node in plan.nodes for place in places_of(node)}
-        refused = partial(refusal, members=members, unit=bool(plan.runs_as.etcd_unit))
-        results = [
-            (node, result, refused(result.out, CONFIG.of(answers)[node].api) if node.is_member else None)
-            for node, (result,) in hosts_that_answered(answers, plan.nodes)
-        ]
-        servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]
-        silent = [node.name for node in plan.nodes if all(node is not one for one, *_ in results)]
-        for node, result, wrong in results:
-            if wrong and any(node is one for one, _ in servers):
-                yield self.blocks(node.name, wrong[0], k3s_restore.order(servers, silent).line())
-            elif wrong:
-                yield self.blocks(node.name, *wrong)
-            elif not result.ok:
-                yield self.blocks(
-                    node.name,
-                    f"cannot examine the host: {result.tail()}",
-                    f"check that /etc can be read: {ssh_command(node, 'ls', '/etc')}",
-                )
+        addresses = {address for node in plan.nodes for address in places_of(node)}
+        signs_by_node = {node: signs for node, (signs,) in hosts_that_answered(answers, plan.nodes)}
+        refusals = {}
+        k3s_servers = {}
+        for node, signs in signs_by_node.items():
+            if not node.is_member:
+                continue
+            api = CONFIG.of(answers)[node].api
+            if reason := refusal(signs.out, api, addresses, unit=bool(plan.runs_as.etcd_unit)):
+                refusals[node] = reason
+                if server := _k3s_server(signs.out):
+                    k3s_servers[node] = server
+        silent = [node.name for node in plan.nodes if node not in signs_by_node]
+        for node, signs in signs_by_node.items():
+            if node in refusals:
+                saw, do = refusals[node]
+                if node in k3s_servers:
+                    do = k3s_restore.order(list(k3s_servers.items()), silent).line()
+                yield self.blocks(node.name, saw, do)
+            elif not signs.ok:
+                do = f"check that /etc can be read: {ssh_command(node, 'ls', '/etc')}"
+                yield self.blocks(node.name, f"cannot examine the host: {signs.tail()}", do)
             else:
-                other = "that manages etcd itself" if plan.runs_as.etcd_unit else "other than kubeadm"
-                yield self.ok(node.name, f"no sign of a distribution {other}")
+                which = "that manages etcd itself" if plan.runs_as.etcd_unit else "other than kubeadm"
+                yield self.ok(node.name, f"no sign of a distribution {which}")

@@ -352,51 +352,60 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
-        brought = [_tool_version(r.out) for r in answers[""]]
+        upload_versions = [_tool_version(result.out) for result in answers[""]]
+        not_uploaded = tools.of_hosts(plan, inputs)
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
-        for node, reply in STATUS.of(answers).items():
-            programs, server = PROGRAMS.of(answers)[node], _etcd_version(answers, node)
-            asked = reply.status and version_of(reply.status.version)
-            own = (it.version for name, it in programs.of_etcd.items() if name in tools.of_hosts(plan, inputs))
-            used = [v for v in (*brought, *map(version_of, own)) if v]
-            if server is None and plan.runs_as.etcd_unit:
-                continue  # the check of the units reports that etcd's program is not there
+        for node, state in STATUS.of(answers).items():
+            programs = PROGRAMS.of(answers)[node]
+            server = _etcd_version(answers, node)
             if server is None:
-                look = ssh_command(node, plan.tools.etcdutl, "version")
-                look = f"{runtime_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
-                do = f"compare the version in the etcd container's image with that of etcdutl: {look}"
-                saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
-                yield self.warns(node.name, saw, do)
+                if not plan.runs_as.etcd_unit:  # the check of the units reports that etcd's program is not there
+                    yield self._warn_of_unknown_version(plan, node)
                 continue
             if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
-                steps = upgrade(node, member, programs.machine)
+                commands = upgrade(node, member, programs.machine)
                 do = "upgrade etcd, one member at a time"
-                do = TriageAdvice(f"{do}: {' && '.join(steps)}", do, steps)
-                yield self.blocks(node.name, too_old(dots(server)), do)
+                advice = TriageAdvice(f"{do}: {' && '.join(commands)}", do, commands)
+                yield self.blocks(node.name, too_old(dots(server)), advice)
                 continue
-            source = "program" if plan.runs_as.etcd_unit else "image"
-            (reported if asked else guessed)[node.name] = server
-            yield self._one(node, server, used, "" if asked else f" according to its {source}")
+            if state.status and version_of(state.status.version):
+                reported[node.name] = server
+                evidence = ""
+            else:
+                guessed[node.name] = server
+                evidence = f" according to its {'program' if plan.runs_as.etcd_unit else 'image'}"
+            host_versions = [
+                version_of(tool.version) for name, tool in programs.of_etcd.items() if name in not_uploaded
+            ]
+            tool_versions = [version for version in (*upload_versions, *host_versions) if version]
+            yield self._judge_versions(node, server, tool_versions, evidence)
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
-            shown = listed(f"{host} {dots(v)}" for host, v in running.items())
+            versions = listed(f"{host} {dots(version)}" for host, version in running.items())
             do = "after this run, finish the etcd upgrade"
-            yield self.warns("", f"the hosts run different versions of etcd: {shown}", do, ADVICE_FOR_LATER)
+            yield self.warns("", f"the hosts run different versions of etcd: {versions}", do, ADVICE_FOR_LATER)
 
-    def _one(self, node: Node, server: Version, used: Sequence[Version], how: str) -> Finding:
-        other = [t for t in used if t[:2] != server[:2]]
-        if other:
-            saw = f"etcdctl or etcdutl is {listed(sorted(set(map(dots, other))))}, but etcd is {dots(server)}{how}"
-            do = (
-                f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {server[0]}.{server[1]}"
-            )
+    def _warn_of_unknown_version(self, plan: Plan, node: Node) -> Finding:
+        show_container = runtime_command(node, "crictl", "ps", "--name", "etcd")
+        show_tool = ssh_command(node, plan.tools.etcdutl, "version")
+        saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
+        do = (
+            f"compare the version in the etcd container's image with that of etcdutl: {show_container}, and {show_tool}"
+        )
+        return self.warns(node.name, saw, do)
+
+    def _judge_versions(self, node: Node, server: Version, tool_versions: Sequence[Version], evidence: str) -> Finding:
+        series = f"{server[0]}.{server[1]}"
+        if mismatched := {dots(version) for version in tool_versions if version[:2] != server[:2]}:
+            saw = f"etcdctl or etcdutl is {listed(sorted(mismatched))}, but etcd is {dots(server)}{evidence}"
+            do = f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {series}"
             return self.blocks(node.name, saw, do)
-        if bad := faults(server, *used):
-            saw = f"etcd is {dots(server)}{how}; etcd or its tools have known bugs: {'; '.join(bad)}"
+        if bugs := faults(server, *tool_versions):
+            saw = f"etcd is {dots(server)}{evidence}; etcd or its tools have known bugs: {'; '.join(bugs)}"
             do = f"after this run, upgrade etcd and its tools to {dots(better(server))} or later"
             return self.warns(node.name, saw, do, ADVICE_FOR_LATER)
-        return self.ok(node.name, f"etcd and its tools are {server[0]}.{server[1]} (etcd {dots(server)}{how})")
+        return self.ok(node.name, f"etcd and its tools are {series} (etcd {dots(server)}{evidence})")
 
 
 def _tool_version(text: str) -> Version | None:
@@ -413,8 +422,10 @@ def version_of(number: str) -> Version | None:
 
 def _etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
-    sources = (answering(answers).get(node), member_configs(answers).get(node))
-    return next((version for one in sources if one and (version := version_of(one.version))), None)
+    for source in (answering(answers).get(node), member_configs(answers).get(node)):
+        if source and (version := version_of(source.version)):
+            return version
+    return None
 
 
 def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
@@ -441,9 +452,11 @@ class NewerVersions(Surveyed, id="NewerVersions"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One line for the whole cluster."""
-        kubernetes, etcd = [], []
+        kubernetes = []
+        etcd = []
         if plan.fresh_hosts and (plane := plane_of(plan)):
-            kubernetes, etcd = [plane.api.version], [plane.member.version]
+            kubernetes.append(plane.api.version)
+            etcd.append(plane.member.version)
         for config in CONFIG.of(answers).values():
             if config.api:
                 kubernetes.append(config.api.version)

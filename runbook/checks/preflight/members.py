@@ -15,6 +15,7 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATU
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.cluster.etcd import statuses
+from runbook.cluster.kubernetes import KubeNode
 from runbook.cluster.member_questions import all_statuses
 from runbook.hosts.commands import is_member
 from runbook.model import check_ids
@@ -157,6 +158,10 @@ def is_down(said: str) -> bool:
     return any(words.lower() in said.lower() for words in DOWN)
 
 
+def _is_planned_node(plan: Plan, node: KubeNode) -> bool:
+    return any(host.hosts_kubernetes_node(node.name, node.addresses) for host in plan.api_hosts)
+
+
 class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     """Every control-plane node in Kubernetes is in the plan."""
 
@@ -173,17 +178,14 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         odd = {node.name: one.said for node, one in listings.items() if one.said and not is_down(one.said)}
         if not known:
             if odd:
-                saw = f"cannot list the Kubernetes nodes: {'; '.join(f'{host}: {said}' for host, said in odd.items())}"
+                details = "; ".join(f"{host}: {error}" for host, error in odd.items())
+                saw = f"cannot list the Kubernetes nodes: {details}"
                 yield self.warns("", saw, COMPARE_MEMBERS, SETTLED_BY_RESTORE)
             else:
                 yield self.ok("", "no API server lists a control-plane node to compare with the plan")
             return
         control_planes = [n for n in known.values() if n.control_plane]
-        strangers = [
-            n
-            for n in control_planes
-            if not any(one.hosts_kubernetes_node(n.name, n.addresses) for one in plan.api_hosts)
-        ]
+        strangers = [node for node in control_planes if not _is_planned_node(plan, node)]
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"

@@ -76,7 +76,8 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
         ends = [note["data"]["end"] for note in account.notes if note["id"] == "followed"]
         if not ends:
             return
-        end, later = datetime.fromisoformat(ends[0]), {}
+        end = datetime.fromisoformat(ends[0])
+        later = {}
         for node, (written,) in hosts_that_answered(answers, plan.members):
             status = answering(answers).get(node)
             behind = (whole(written.out.strip()) or 0) - end.timestamp()

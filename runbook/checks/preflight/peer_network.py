@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
 from runbook.base.ip_versions import with_port
@@ -58,30 +58,34 @@ class PeerPorts(Surveyed, id="PeerPorts"):
         another one that can connect, a firewall refuses them, and the check blocks. It also blocks if there is no route
         or no permission. A restart only warns, because the member may be needed for a quorum with another host.
         """
-        asked = {node.name: node for node, _ in hosts_that_answered(answers, plan.members)}
+        attempts_by_node = {node: attempts for node, (attempts,) in hosts_that_answered(answers, plan.members)}
         members = {
-            node.name: MemberState(answering(answers).get(node), peers=peers.connections(plan.members, reach))
-            for node, (reach,) in hosts_that_answered(answers, plan.members)
+            node.name: MemberState(answering(answers).get(node), peers=peers.connections(plan.members, attempts))
+            for node, attempts in attempts_by_node.items()
         }
-        for node in asked.values():
-            if not members[node.name].peers:
-                yield self.ok(node.name, "not tested: the host has no bash")
-                continue
-            others = [name for name, other in asked.items() if _must_connect(plan, node, other)]
-            if lost := [one for one in peers.blocked(node.name, members) if one.member in others]:
-                shown = listed(f"{one.member} at {with_port(one.host, one.port)} ({one.error})" for one in lost)
-                do = "open the port in the firewalls between the hosts"
-                do += "; if etcd was only restarting, try again" if any(one.refused for one in lost) else ""
-                do += f"; to test the port: {ssh_command(node, 'nc', '-vz', lost[0].host, lost[0].port)}"
-                operation = "repair" if plan.repair else "restore"
-                saw = f"this host cannot reach {shown}; after a {operation}, "
-                saw += "the etcd members could not connect to each other"
-                joins = {node.name, *(one.member for one in lost)} & {*repair_order.newcomers(plan.repair)}
-                yield (self.blocks if joins or not plan.repair else self.warns)(node.name, saw, do)
+        for node in attempts_by_node:
+            if members[node.name].peers:
+                needed = [other.name for other in attempts_by_node if _must_connect(plan, node, other)]
+                yield self._judge_host(plan, node, members, needed)
             else:
-                refused = [one.member for one in members[node.name].peers if one.refused and one.member in others]
-                but = f" (refused by {listed(refused)}: no listener, or a firewall)" if refused else ""
-                yield self.ok(node.name, f"this host can reach {listed(others) or 'no other host'}{but}")
+                yield self.ok(node.name, "not tested: the host has no bash")
+
+    def _judge_host(self, plan: Plan, node: Node, members: Mapping[str, MemberState], needed: Sequence[str]) -> Finding:
+        blocked = [peer for peer in peers.blocked(node.name, members) if peer.member in needed]
+        if not blocked:
+            refusing = [peer.member for peer in members[node.name].peers if peer.refused and peer.member in needed]
+            refusals = f" (refused by {listed(refusing)}: no listener, or a firewall)" if refusing else ""
+            return self.ok(node.name, f"this host can reach {listed(needed) or 'no other host'}{refusals}")
+        ports = listed(f"{peer.member} at {with_port(peer.host, peer.port)} ({peer.error})" for peer in blocked)
+        operation = "repair" if plan.repair else "restore"
+        saw = f"this host cannot reach {ports}; after a {operation}, the etcd members could not connect to each other"
+        do = "open the port in the firewalls between the hosts"
+        if any(peer.refused for peer in blocked):
+            do += "; if etcd was only restarting, try again"
+        do += f"; to test the port: {ssh_command(node, 'nc', '-vz', blocked[0].host, blocked[0].port)}"
+        cut_off_newcomers = {node.name, *(peer.member for peer in blocked)} & {*repair_order.newcomers(plan.repair)}
+        report = self.blocks if cut_off_newcomers or not plan.repair else self.warns
+        return report(node.name, saw, do)
 
 
 HOLDERS = {
@@ -101,27 +105,32 @@ class ApiAddress(Surveyed, id="ApiAddress"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
-        own = {"localhost", "127.0.0.1", "::1", *(one.old_address for one in plan.readdress)}
-        for place in plan_hosts(plan):
-            own |= {place.name, place.host}
-        for node in plan.nodes:
-            own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
+        host_addresses = _list_host_addresses(plan)
         for config in CONFIG.of(answers).values():
-            own -= {*config.virtual_ips}
-        fronts: dict[str, list[str]] = {}
-        read, holders = False, set[str]()
+            host_addresses -= {*config.virtual_ips}
+        clients_by_endpoint: dict[str, list[str]] = {}
+        holders: set[str] = set()
         for node, servers in API_URLS.of(answers).items():
             services = CONFIG.of(answers)[node].services
             holders |= {tool for tool in HOLDERS for name in services if tool in name}
-            read = read or bool(servers)
             for server in servers:
-                address = host_and_port(server, 0)
-                if ((address and address[0]) or server) not in own:
-                    fronts.setdefault(server, []).append(node.name)
-        for server, hosts in fronts.items():
-            saw = f"clients on {listed(hosts)} reach the API through {server}, a virtual IP or load balancer"
-            held = "".join(f"; {text}" for tool, text in HOLDERS.items() if tool in holders)
-            do = f"no action needed: after the restore, runbook checks that {server} answers again{held}"
+                host, _ = host_and_port(server, 0) or ("", 0)
+                if (host or server) not in host_addresses:
+                    clients_by_endpoint.setdefault(server, []).append(node.name)
+        for server, clients in clients_by_endpoint.items():
+            saw = f"clients on {listed(clients)} reach the API through {server}, a virtual IP or load balancer"
+            held_by = "".join(f"; {text}" for tool, text in HOLDERS.items() if tool in holders)
+            do = f"no action needed: after the restore, runbook checks that {server} answers again{held_by}"
             yield self.warns("", saw, do, NO_ACTION)
-        if read and not fronts:
+        if any(API_URLS.of(answers).values()) and not clients_by_endpoint:
             yield self.ok("", "clients connect to each API server directly, not through a load balancer")
+
+
+def _list_host_addresses(plan: Plan) -> set[str]:
+    """Return every name and address that leads to one host of the plan."""
+    addresses = {"localhost", "127.0.0.1", "::1", *(move.old_address for move in plan.readdress)}
+    for host in plan_hosts(plan):
+        addresses |= {host.name, host.host}
+    for node in plan.nodes:
+        addresses |= {urlsplit(url).hostname or "" for url in (*node.peer_urls, *node.client_urls)}
+    return addresses

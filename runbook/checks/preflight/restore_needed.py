@@ -76,28 +76,30 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
             yield replace(finding, stakes=stakes)
 
     def _state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
-        held = {
+        identities = {
             node.name: identity_keys.answered(results)
             for node, results in RUNNING_CLUSTER.of(answers).items()
             if results
         }
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
-            held = {name: own if own and own.kube_system else None for name, own in held.items()}
-        if foreign := list(self._foreign(plan, held, snapshot_content.content_in(answers))):
+            identities = {name: held if held and held.kube_system else None for name, held in identities.items()}
+        if foreign := list(self._foreign(plan, identities, snapshot_content.content_in(answers))):
             yield from foreign
             return
-        said, lists = answering(answers), MEMBER_LIST.of(answers)
-        down = {*plan.members} - {node for node, status in said.items() if status.leader and lists[node].answer.ok}
-        down |= {*plan.api_hosts} - {node for node, one in CONTROL_PLANE_NODES.of(answers).items() if one.answer.ok}
+        statuses = answering(answers)
+        rosters = MEMBER_LIST.of(answers)
+        serving_members = {node for node, status in statuses.items() if status.leader and rosters[node].answer.ok}
+        serving_apis = {node for node, listing in CONTROL_PLANE_NODES.of(answers).items() if listing.answer.ok}
+        down = ({*plan.members} - serving_members) | ({*plan.api_hosts} - serving_apis)
         failing = [node.name for node in plan.nodes if node in down]
-        errors = (error for status in said.values() for error in status.errors)
+        errors = dict.fromkeys(error for status in statuses.values() for error in status.errors)
         if failing:
             yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
-        elif reported := list(dict.fromkeys(errors)):
-            yield self.ok("", f"etcd reports: {'; '.join(reported)}", {"state": "failing"})
+        elif errors:
+            yield self.ok("", f"etcd reports: {'; '.join(errors)}", {"state": "failing"})
         else:
-            yield self._serving(plan, known=any(held.values()))
+            yield self._serving(plan, known=any(identities.values()))
 
     def _foreign(self, plan: Plan, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
@@ -120,8 +122,9 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
             yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
 
     def _serving(self, plan: Plan, *, known: bool) -> Finding:
-        saw = "etcd and the API server answer on every host"
-        saw = saw if plan.is_stacked else "all members and all API servers answer"
+        saw = "all members and all API servers answer"
+        if plan.is_stacked:
+            saw = "etcd and the API server answer on every host"
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})

@@ -162,30 +162,33 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             yield self.warns("", saw, "no action needed: the plan names no bump", {**NO_ACTION, GROWN: bump})
             return
         restored = snapshot + bump
+        on_disks = _on_disks(plan)
+        current = max(revisions.values(), default=None)
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
             saw = "the plan has no revision bump: existing watches and informers will not notice the restore"
             yield self.warns("", saw, do)
         elif only_a_journal_knows and highest < restored <= reached.revision + HEADROOM:
             yield self._overtaken(snapshot, restored, reached, is_total_loss=highest < snapshot)
-        elif (on_disk := _on_disks(plan)) and restored >= max(snapshot, on_disk, *revisions.values()) + MARGIN // 2:
+        elif on_disks and restored >= max(snapshot, on_disks, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
-        elif not revisions or max(revisions.values()) < snapshot:
+        elif current is None or current < snapshot:
             if restored >= beyond(time.time()) - FRESH:
                 yield self._from_the_clock(plan, snapshot)
             else:
-                yield self._unknown(snapshot, restored, max(revisions.values(), default=None), beyond(time.time()))
-        elif restored > max(revisions.values()):
-            current = f"above the current revision {max(revisions.values())}"
-            yield self.ok("", f"the restored revision will be {snapshot} + {bump} = {restored}, {current}")
+                yield self._unknown(snapshot, restored, current, beyond(time.time()))
+        elif restored > current:
+            saw = (
+                f"the restored revision will be {snapshot} + {bump} = {restored}, above the current revision {current}"
+            )
+            yield self.ok("", saw)
         else:
-            living = max(revisions.values())
             where = listed(f"{host} {revision}" for host, revision in revisions.items())
             saw = (
                 f"the restored revision would be {snapshot} + {bump} = {restored}, which is not above the current "
-                f"revision {living} ({where})"
+                f"revision {current} ({where})"
             )
-            yield self.blocks("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(living, snapshot)}")
+            yield self.blocks("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(current, snapshot)}")
 
     def _overtaken(self, snapshot: int, restored: int, reached: Reached, *, is_total_loss: bool) -> Finding:
         """Judge a number in the plan that does not clear an earlier run's revisions.
@@ -258,7 +261,8 @@ def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Re
     if not restores:
         return Reached()
     content = snapshot_content.look(plan, inputs)
-    uid, taken = ("", 0.0) if isinstance(content, Unread) else (content.identity.uid, content.renewed)
+    uid = "" if isinstance(content, Unread) else content.identity.uid
+    taken = 0.0 if isinstance(content, Unread) else content.renewed
     highest = Reached()
     for restore in restores:
         if uid and restore.cluster_uid and uid != restore.cluster_uid:

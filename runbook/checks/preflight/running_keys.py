@@ -47,20 +47,25 @@ def living(result: Result, identifying: Sequence[Result] = ()) -> Living | None:
     rows, why = key_listing.lines(result)
     if why:
         return Living(why=why)
-    found = Living(keys={key: Stamp(mod, create) for key, create, mod in key_listing.keys(rows)})
-    found.prefix = key_listing.prefix(rows)
-    found.has_leader, found.identity = "leaderless" not in rows[:2], identity_keys.answered(identifying)
-    for line in (line for line in rows if line.startswith(("page ", "late", "failed"))):
+    member_keys = Living(
+        keys={key: Stamp(changed, created) for key, created, changed in key_listing.keys(rows)},
+        prefix=key_listing.prefix(rows),
+        has_leader="leaderless" not in rows[:2],
+        identity=identity_keys.answered(identifying),
+    )
+    for line in (row for row in rows if row.startswith(("page ", "late", "failed"))):
         match line.split():
             case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
-                found.revision = found.revision or int(revision)
-                found.member = f"{int(member):x}"
-                found.whole = more == "end"
+                member_keys.revision = member_keys.revision or int(revision)
+                member_keys.member = f"{int(member):x}"
+                member_keys.whole = more == "end"
             case ["late"]:
-                found.whole, found.why = False, f"too many objects to list within {duration(SECONDS)}"
-            case ["failed", *said]:
-                found.whole, found.why = False, " ".join(said)[:200] or "etcd does not answer"
-    return found if found.revision or found.why else None
+                member_keys.whole = False
+                member_keys.why = f"too many objects to list within {duration(SECONDS)}"
+            case ["failed", *words]:
+                member_keys.whole = False
+                member_keys.why = " ".join(words)[:200] or "etcd does not answer"
+    return member_keys if member_keys.revision or member_keys.why else None
 
 
 def listing(target: Target) -> Command:

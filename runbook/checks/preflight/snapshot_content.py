@@ -123,9 +123,11 @@ def content_in(answers: Answers) -> Content | None:
 
 def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     """List kinds with their counts, the most frequent first."""
-    ordered = sorted(kinds.items(), key=lambda kind: (-kind[1], kind[0]))
-    counts = [f"{name} {count}" for name, count in ordered[:most]]
-    return listed([*counts, *([f"and {plural(len(ordered) - most, 'more kind')}"] if len(ordered) > most else [])])
+    ordered = sorted(kinds, key=lambda kind: (-kinds[kind], kind))
+    counts = [f"{kind} {kinds[kind]}" for kind in ordered[:most]]
+    if len(ordered) > most:
+        counts.append(f"and {plural(len(ordered) - most, 'more kind')}")
+    return listed(counts)
 
 
 def names(them: Sequence[str], most: int = 20) -> str:
@@ -215,7 +217,8 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
             member = plane.member if plane else CONFIG.of(answers)[node].member
             running = series(reply.status.version) if reply.status else None
             configured = series(member.version if member else "")
-            for own in dict.fromkeys(filter(None, (configured, running))):  # they differ during an upgrade
+            host_series = dict.fromkeys(filter(None, (configured, running)))  # they differ during an upgrade
+            for own in host_series:
                 if not theirs or own == theirs:
                     continue
                 saw = f"the snapshot is from etcd {theirs[0]}.{theirs[1]}, but this host runs {own[0]}.{own[1]}"

@@ -118,9 +118,8 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         copy = self.look_result(answers)
         if plan.restore.snapshot.node is None and copy:
             yield from self._looked(plan, inputs, "", copy)
-        for node, (read, status) in hosts_that_answered(
-            answers, [plan_node for plan_node in plan.members if plan_node.name == plan.restore.snapshot.node]
-        ):
+        holders = [node for node in plan.members if node.name == plan.restore.snapshot.node]
+        for node, (read, status) in hosts_that_answered(answers, holders):
             yield from self._there(plan, inputs, node, read, status, copy)
 
     def _looked(
@@ -175,6 +174,12 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
             yield self.blocks(node.name, f"{path}: {odd.found}. {odd.do}", do)
             return
+        yield from self._judge_checksums(plan, inputs, node, facts, status, copy)
+
+    def _judge_checksums(
+        self, plan: Plan, inputs: RunInputs, node: Node, facts: Mapping[str, str], status: Result, copy: FileFacts
+    ) -> Iterator[Finding]:
+        path = str(plan.restore.snapshot.path)
         bad = _damage(plan, facts) or _no_keys(status)
         changed = self.changed(inputs, node.name, path, facts.get("whole", ""))
         if bad and isinstance(copy, SourceProblem):
@@ -219,11 +224,14 @@ def _copy(plan: Plan) -> FileFacts:
 def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     """Describe the damage to the file; "" if it is intact."""
     octets = whole(facts.get("size", "")) or 0
-    sha256, body = facts.get("whole", ""), facts.get("body", "")
+    sha256 = facts.get("whole", "")
+    body = facts.get("body", "")
     if octets == 0:
         return "the file is empty"
-    if odd := file_kind.parse(facts) or (file_kind.NOT_BOLT if not facts.get("magic") else None):
-        return odd.found
+    if other_kind := file_kind.parse(facts):
+        return other_kind.found
+    if not facts.get("magic"):
+        return file_kind.NOT_BOLT.found
     if octets % 512 not in (0, TRAILER):
         size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
         return f"the file is truncated, or something was added: {size_is}"

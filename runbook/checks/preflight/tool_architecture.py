@@ -23,7 +23,8 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 HEADER = shell("program_header", "tools.HEADER")
-_ELF, _MACH_O = "7f454c46", ("cffaedfe", "cafebabe")
+_ELF = "7f454c46"
+_MACH_O = ("cffaedfe", "cafebabe")
 _ELF_MACHINES = {"3e00": "amd64", "b700": "arm64", "1500": "ppc64le", "0016": "s390x"}
 """The last two of a header's first 20 bytes."""
 

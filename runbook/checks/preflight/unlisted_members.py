@@ -57,9 +57,9 @@ LOGIN_CHECKS = (
 
 def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
     """Return True if a check of the login is ignored, and no etcd has listed its members."""
-    return ignores_any(plan, inputs, *LOGIN_CHECKS) and not any(
-        listing.members for listing in MEMBER_LIST.of(answers).values()
-    )
+    if not ignores_any(plan, inputs, *LOGIN_CHECKS):
+        return False
+    return not any(listing.members for listing in MEMBER_LIST.of(answers).values())
 
 
 def _read_member_names(visit: Visit) -> Collecting[Result]:
@@ -115,14 +115,18 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
-        searches, own_ids = [], {one.member_id for one in answering(answers).values()}
+        searches = []
+        own_ids = {status.member_id for status in answering(answers).values()}
         for node, data in MEMBERS_IN_DATA.of(answers).items():
             replies = answers.get(node.name, ())
             search = _search(Target(plan, inputs, node), answers)
             searches.append((search, replies))
             yield from self._unfinished(search, data, replies)
         found = outsiders(plan, searches, own_ids)
-        said = [f for one in found if one.shares_cluster for f in self._of_this_cluster(plan, inputs, answers, one)]
+        said: list[Finding] = []
+        for one in found:
+            if one.shares_cluster:
+                said += self._of_this_cluster(plan, inputs, answers, one)
         originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
@@ -136,12 +140,14 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""
-        host, by_hand = search.target.name, COMPARE_MEMBERS
+        host = search.target.name
         if "late" in data.out.splitlines() or not data.ok:
             saw = f"could not search all of etcd's data within {READING} s, so runbook may have missed some members"
-            yield self.warns(host, saw, by_hand)
+            yield self.warns(host, saw, COMPARE_MEMBERS)
         if failed := next((reply for reply in replies if not reply.ok), None):
-            yield self.warns(host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", by_hand)
+            yield self.warns(
+                host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", COMPARE_MEMBERS
+            )
         if rest := search.unplanned[LIMIT:]:
             saw = f"this host's files name more than {LIMIT} etcd members outside the plan; not all were checked"
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)

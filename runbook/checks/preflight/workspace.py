@@ -13,7 +13,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
 LOOK = shell("owners_of_parents", "workspace.LOOK")
-EVERYBODY, GROUP, STICKY = 0o002, 0o020, 0o1000
+EVERYBODY = 0o002
+GROUP = 0o020
+STICKY = 0o1000
 MAKE_PRIVATE = (
     "set spec.paths.workspace to another directory, below directories that only root can change; or, if only runbook "
     "uses the listed ones, check their content, then apply `chown root:` and `chmod go-w` to them"

@@ -49,7 +49,9 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> list[Finding]:
         """Apply the rules, each of which asks the host what it needs."""
-        configs, views, targets = CONFIG.of(answers), CLUSTER_VIEW.of(answers), repair_order.required_nodes(plan.repair)
+        configs = CONFIG.of(answers)
+        views = CLUSTER_VIEW.of(answers)
+        targets = repair_order.required_nodes(plan.repair)
         others = {node.name: config.api for node, config in configs.items() if config.api and node.name not in targets}
         said = [one for view in views.values() for one in (view.own, *view.everyone) if one]
         found: list[Finding] = []
@@ -85,15 +87,19 @@ def _is_guard(objection: Objection) -> bool:
 
 
 def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:
-    target, changes, found = host.target, [], []
+    target = host.target
+    changes = []
+    found = []
     if not (host.says("crictl") or "crictl" in tools.uploaded(target.plan, target.inputs)):
         found.append(Objection("", "the host has no crictl", "install it, or bring it with spec.tools.upload"))
     for entry in (one for one in target.plan.repair if isinstance(one, RevertManifests) and one.target == target.name):
         for name, file in _files(host, entry).items():
             if file.text == host.present[name].text and file.text:
                 continue
-            changes.append(change := Change(name, entry.source, host.present[name], host.manifest(name, file.text)))
-            found += (own := [*rules.of_one(host, change), *_beside(change, others)])
+            change = Change(name, entry.source, host.present[name], host.manifest(name, file.text))
+            changes.append(change)
+            own = [*rules.of_one(host, change), *_beside(change, others)]
+            found += own
             if not any(map(_is_guard, own)):
                 found += _as_planned(host, entry, change)
             if file.is_shared:
@@ -102,7 +108,9 @@ def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change
     if not changes:
         saw = "the former manifests are the same as the present ones, so nothing changes"
         found.append(Objection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False))
-    return changes, found if any(map(_is_guard, found)) else [*found, *rules.of_all(host, changes)]
+    if not any(map(_is_guard, found)):
+        found += rules.of_all(host, changes)
+    return changes, found
 
 
 def _files(host: Host, entry: RevertManifests) -> dict[str, Read]:
@@ -117,9 +125,8 @@ def _files(host: Host, entry: RevertManifests) -> dict[str, Read]:
         )
     files = [_local(entry)] if entry.local_file else host.read([(entry.source, name) for name in names])
     found = {name: file for name, file in zip(names, files, strict=False) if file}
-    if lacking := [
-        name for name in entry.revertible_components if name not in found and (entry.components or not found)
-    ]:
+    lacking = [name for name in entry.revertible_components if name not in found]
+    if lacking and (entry.components or not found):
         wanted = listed(f"{name}.yaml" for name in lacking)
         raise ParseError(f"{entry.source} lacks {wanted}; for a copy with another name, give `from` that file")
     return found
@@ -143,17 +150,21 @@ def _beside(change: Change, others: dict[str, ApiServerConfig]) -> Iterator[Obje
     if encrypting and not (change.former.flag(rules.KEYS) or change.present.flag(rules.KEYS)):
         yield rules.drops_encryption(change, f"the API server on {encrypting[0]} has")
     for name, api in others.items():
-        if (own := change.former.series) and (theirs := series(api.version)) and abs(own[1] - theirs[1]) > 1:
+        former_series = change.former.series
+        other_series = series(api.version)
+        if former_series and other_series and abs(former_series[1] - other_series[1]) > 1:
             saw = f"{change} has {change.former.version}, more than one minor version from {api.version} on {name}"
             yield Objection(rules.SKEW, saw, "name a copy of the cluster's version")
 
 
 def _as_planned(host: Host, entry: RevertManifests, change: Change) -> Iterator[Objection]:
     """The plan must describe the former etcd, because the run waits for that one, and must name a changed directory."""
-    pod, node = change.former.pod, host.target.node
+    pod = change.former.pod
+    node = host.target.node
     if change.name != ETCD or not (pod and pod.data_dir):
         return
-    if (saw := rules.other_data(host, change)) and entry.data_dir != pod.data_dir:
+    saw = rules.other_data(host, change)
+    if saw and entry.data_dir != pod.data_dir:
         do = f"to serve that data, add `dataDir: {pod.data_dir}` to the entry; otherwise correct the copy"
         yield Objection(rules.OTHER_DATA, saw, do)
     elif saw:

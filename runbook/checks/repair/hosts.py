@@ -49,30 +49,23 @@ class RepairFiles(Check, id="RepairFiles"):
     guards = "etcd could start an empty cluster, or delete data that an earlier run has kept"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """What the host lacks."""
-        if not concerns.repairs_on(target.plan, target.name):
+        """What the host lacks, and whether it has none of kubeadm's files."""
+        plan = target.plan
+        if not concerns.repairs_on(plan, target.name):
             return ()
-        paths, (of_etcd, pki, _) = target.node.paths, repair_files.certificate_places(target.node)
-        words = (
-            paths.manifests,
-            repair_files.moved_manifest(target.plan, target.name),
-            repair_files.wal(target.node),
-            paths.wal_dir,
-        )
-        pods = " ".join(
-            f"{name}.yaml"
-            for name in target.plan.pod_services(target.node)
-            if target.plan.is_stacked or _starts(target, name)
-        )
-        needed = [paths.etcd_ca, paths.etcd_cert] * target.node.has_tls
-        needed += [f"{of_etcd}/peer.crt"] * (not target.plan.runs_as.etcd_unit)
-        needed += [f"{pki}/apiserver-etcd-client.crt"] * target.plan.is_stacked
-        blank = (
-            read_only_script(blank_host.IS_BLANK, *blank_host.places(target.node))
-            if target.plan.is_stacked
-            else read_only_command("false")
-        )
-        return [read_only_script(LACKS, *words, pods, *needed), blank]
+        node = target.node
+        paths = node.paths
+        places = (paths.manifests, repair_files.moved_manifest(plan, node.name), repair_files.wal(node), paths.wal_dir)
+        pods = " ".join(f"{name}.yaml" for name in plan.pod_services(node) if plan.is_stacked or _starts(target, name))
+        etcd_pki, pki, _ = repair_files.certificate_places(node)
+        certificates = [paths.etcd_ca, paths.etcd_cert] if node.has_tls else []
+        if not plan.runs_as.etcd_unit:
+            certificates.append(f"{etcd_pki}/peer.crt")
+        blank = read_only_command("false")
+        if plan.is_stacked:
+            certificates.append(f"{pki}/apiserver-etcd-client.crt")
+            blank = read_only_script(blank_host.IS_BLANK, *blank_host.places(node))
+        return [read_only_script(LACKS, *places, pods, *certificates), blank]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
@@ -80,9 +73,8 @@ class RepairFiles(Check, id="RepairFiles"):
             lacks: dict[str, list[str]] = {}
             issued = ("manifest", "certificate") if blank.ok and repair_files.joins(plan, node.name) else ()
             for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
-                if kind in issued:
-                    continue
-                if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, inputs):
+                is_uploaded = (kind, what) == ("program", "crictl") and "crictl" in tools.uploaded(plan, inputs)
+                if kind not in issued and not is_uploaded:
                     lacks.setdefault(kind, []).append(what)
             found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
             found += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
@@ -102,7 +94,8 @@ def _starts(target: Target, service: str) -> bool:
 
 def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     joins = node.name in repair_order.newcomers(plan.repair)
-    if files := lacks.get("manifest", []) + ([] if joins else lacks.get("retired", [])):
+    retired = [] if joins else lacks.get("retired", [])
+    if files := lacks.get("manifest", []) + retired:
         do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
         if concerns.only_leaves(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
@@ -123,7 +116,8 @@ def _predict_failures(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> It
     gets_files = concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node)
     if joins and not gets_files and (files := lacks.get("certificate", [])):
         do = f"if they have expired, put `renewCertificates: {node.name}` first"
-        do += "" if plan.is_stacked else "; or issue them again, with the cluster's installer"
+        if not plan.is_stacked:
+            do += "; or issue them again, with the cluster's installer"
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
@@ -183,23 +177,27 @@ def _both(plan: Plan, node: Node, result: Result, in_place: StaticPod | None) ->
         raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
     manifest, config, _ = parts
     config_file = repair_files.config_file(plan, node.name)
-    edited = mended(
-        config if config_file else manifest, repair_files.joins(plan, node.name), is_config=bool(config_file)
-    )
+    members = repair_files.joins(plan, node.name)
+    edited = mended(config if config_file else manifest, members, is_config=bool(config_file))
     known = in_place.main.elsewhere if in_place else pod_manifest.NOT_READ
-    if not config_file:
-        before, after = (
-            addresses.etcd_afterwards(plan, node, text, pod_manifest.manifest(text, known))
-            for text in (manifest, edited)
-        )
-        return before, after
-    before, after = (pod_manifest.manifest(manifest, replace(known, config=text)) for text in (config, edited))
+    if config_file:
+        before = pod_manifest.manifest(manifest, replace(known, config=config))
+        after = pod_manifest.manifest(manifest, replace(known, config=edited))
+    else:
+        before = addresses.etcd_afterwards(plan, node, manifest, pod_manifest.manifest(manifest, known))
+        after = addresses.etcd_afterwards(plan, node, edited, pod_manifest.manifest(edited, known))
     return before, after
 
 
+def _unedited_settings(pod: StaticPod) -> dict[str, str]:
+    return {flag: setting.value for flag, setting in pod.settings.items() if flag not in EDITED_FLAGS}
+
+
 def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
-    named, members = repair_files.config_file(plan, node.name), repair_files.joins(plan, node.name)
-    place, edits = before.config_file or "etcd's manifest", bool(members or etcd_pod.forces_new_cluster(before))
+    named = repair_files.config_file(plan, node.name)
+    members = repair_files.joins(plan, node.name)
+    place = before.config_file or "etcd's manifest"
+    edits = bool(members or etcd_pod.forces_new_cluster(before))
     if (before.config_file or "") != named and (named or edits):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
         yield f"etcd reads its settings from {place}, but the repair would edit {named or 'the manifest'}", do
@@ -210,9 +208,9 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
     if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if edited else before))):
         yield "; ".join(dangers), f"correct {place} on the host"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
-    kept = [{k: it.value for k, it in pod.settings.items() if k not in EDITED_FLAGS} for pod in (before, after)]
+    changes_others = _unedited_settings(before) != _unedited_settings(after)
     unknown = [why for why in etcd_pod.unknown(after) if members and why not in after.main.settings.refusals]
-    if kept[0] != kept[1] or unknown or any(after.flag(name) != value for name, value in wanted.items()):
+    if changes_others or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
         saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
         yield saw, "start etcd directly and with plain values, as kubeadm does"

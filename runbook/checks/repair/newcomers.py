@@ -74,7 +74,8 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
         usual = {configs[name].quota for name in staying if name in configs}
         for name in (name for name in repair_order.newcomers(plan.repair) if name in configs):
             member = configs[name]
-            version, quota = said[name].version if name in said else member.version, member.quota
+            version = said[name].version if name in said else member.version
+            quota = member.quota
             if (series(version) or oldest) < oldest:
                 saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
                 yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
@@ -188,12 +189,14 @@ def _parse_outlines(plan: Plan, files_by_host: Mapping[str, Result]) -> dict[str
 def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
     """Yield the static pods and the kubelet's settings that another host has, and that the newcomer will lack."""
     own = hosts.get(new.node.name, replace(new.bundle, files=(), kubelet_flags=()))
-    withheld, flags = donation.withheld(donor, hosts[donor.name]), {*kubelet.added_flags(own)}
+    withheld = donation.withheld(donor, hosts[donor.name])
+    flags = {*kubelet.added_flags(own)}
     for name, why in withheld.items():
         if name not in own.pods:
             yield f"{hosts[donor.name].pods[name].path} of {donor.name}, because {why}"
     yield from (f"{what} of {donor.name}" for what in kubelet.not_passed_on(new.bundle, new.old_address, flags))
-    pods, flags = {*withheld, *own.pods}, flags | kubelet.added_flags(new.bundle).keys()
+    pods = {*withheld, *own.pods}
+    flags = flags | kubelet.added_flags(new.bundle).keys()
     for other in hosts.values():
         lacking = [other.pods[name].path for name in comparison.only_there(other, new.bundle) if name not in pods]
         lacking += [f"the kubelet's --{name}" for name in kubelet.added_flags(other) if name not in flags]
@@ -237,7 +240,9 @@ def _find_version_faults(version: str, skew: Mapping[str, range], answers: Kubea
 
 
 def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:
-    bundle, donor, node = new.bundle, new.bundle.host, new.node
+    bundle = new.bundle
+    donor = bundle.host
+    node = new.node
     lacks = needs.lacks(bundle)
     if any(repair.target == donor and repair.concerns_whole_host for repair in plan.repair):
         lacks = needs.lacks_on_disk(bundle)  # its API server may answer only after that repair
@@ -252,15 +257,14 @@ def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tupl
     except ParseError as error:
         yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
         return
-    etcd, api = pods[ETCD], pods[API_SERVER]
-    wrong = (
-        ["its etcd has a configuration file"]
-        if etcd.config_file
-        else [*manifests.differences(node, etcd, plan.members)]
-    )
-    if etcd.flag("initial-cluster-state") != "existing" and not etcd.config_file:
-        wrong.append("its etcd.yaml cannot be edited")
-    if api.flag("advertise-address") not in ("", node.address):
+    etcd = pods[ETCD]
+    if etcd.config_file:
+        wrong = ["its etcd has a configuration file"]
+    else:
+        wrong = list(manifests.differences(node, etcd, plan.members))
+        if etcd.flag("initial-cluster-state") != "existing":
+            wrong.append("its etcd.yaml cannot be edited")
+    if pods[API_SERVER].flag("advertise-address") not in ("", node.address):
         wrong.append("its API server has another address than its etcd")
     if wrong:
         yield f"those of {donor} do not fit: {'; '.join(wrong)}", f"correct the plan, or {BY_HAND}"

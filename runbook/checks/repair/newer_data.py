@@ -134,11 +134,9 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Whether each host that joins has a database."""
-        return (
-            [read_only_command("test", "-s", f"{target.node.paths.data_dir}/member/snap/db")]
-            if target.host in _joining(target.plan)
-            else ()
-        )
+        if target.host not in _joining(target.plan):
+            return ()
+        return [read_only_command("test", "-s", f"{target.node.paths.data_dir}/member/snap/db")]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[JoiningData]:
         """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
@@ -164,9 +162,8 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
             found = joining.comparison
             node = plan.node(joining.host)
             newer = _at_stake(found)
-            if node.name in repair_order.nodes_discarding_writes(
-                plan.repair
-            ):  # a fork keeps the IDs, and is then not compared
+            if node.name in repair_order.nodes_discarding_writes(plan.repair):
+                # A fork keeps the IDs, and is then not compared.
                 yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", KEPT)
             elif newer and joining.is_member and not found.better:
                 yield self.warns(node.name, f"the data here {newer}", KEPT)
@@ -215,16 +212,16 @@ def _compared(disk: Disk, serving: _Serving) -> Comparison:
         with scratch.room(0) as copy, readable():
             disk.has_quorum()  # without one, the file is copied, because etcd would never send a snapshot
             disk.copy_database(copy)
-            content, database = read_open(copy.fileno()), opened(copy)
+            content = read_open(copy.fileno())
+            database = opened(copy)
             is_in_use = not content.objects or set(content.namespaces) - SYSTEM_NAMESPACES
             can_tell = disk.setup == BY_KUBEADM or not is_in_use
             if can_tell and Profile(content.identity, content.kinds).stage is not Stage.SET_UP:
                 return Comparison()  # it has started empty
             disk.read_log(database.applied())
             writes = missing_writes.writes_of(database, disk.candidate())
-            found = missing_writes.compare(
-                writes, serving.revision_of, (content.prefix if content.objects else serving.prefix).encode()
-            )
+            prefix = content.prefix if content.objects else serving.prefix
+            found = missing_writes.compare(writes, serving.revision_of, prefix.encode())
     except Refused as error:
         return Comparison(damage=error.message)
     except (Unreadable, SourceError, OSError) as error:

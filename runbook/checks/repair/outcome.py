@@ -183,11 +183,9 @@ class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """A few pages of the database."""
-        return (
-            [remote_database.piece_command(_database(target.node), 0, remote_database.LENGTH)]
-            if is_member(target)
-            else ()
-        )
+        if not is_member(target):
+            return ()
+        return [remote_database.piece_command(_database(target.node), 0, remote_database.LENGTH)]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""

@@ -179,9 +179,12 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     def _changes(self, plan: Plan, views: dict[str, _View], witness: str) -> Iterator[Finding]:
         ours = views[witness]
         cluster = ours.own.cluster_id if ours.own else 0
-        seen = (s for view in views.values() for s in (*view.everyone, *([view.own] if view.own else [])))
+        seen = (status for view in views.values() for status in (*view.everyone, view.own) if status)
         walk = Walk(plan, list(ours.members), membership.serving_with(ours.own, seen))
-        found = [(self.blocks if one.blocks else self.warns)("", one.saw, one.do) for one in walk.through()]
+        found = []
+        for objection in walk.through():
+            report = self.blocks if objection.blocks else self.warns
+            found.append(report("", objection.saw, objection.do))
         found += [*self._other_data(plan, views, witness, cluster), *self._blamed(plan, ours)]
         found += self._united(plan, views, witness)
         yield from found or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]
@@ -231,11 +234,8 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
             view = views.get(name)
             if view and view.own and view.own.cluster_id != cluster:
                 saw = f"etcd here is of another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
-                if (
-                    len(view.members) > 1
-                    and not view.unconfigured
-                    and name not in repair_order.nodes_discarding_writes(plan.repair)
-                ):
+                is_real_cluster = len(view.members) > 1 and not view.unconfigured
+                if is_real_cluster and name not in repair_order.nodes_discarding_writes(plan.repair):
                     yield self.blocks(name, f"{saw}, with {len(view.members)} members", TRIAGE)
                 else:
                     yield self.warns(

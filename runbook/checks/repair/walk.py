@@ -31,7 +31,9 @@ def last_api_server(ready: Sequence[str], stopped: Collection[str]) -> str:
 def removes_force(written: str, serves: bool) -> str:
     """Announce that the repair removes force-new-cluster, which is ``written`` so, from a member that may serve."""
     saw = f"{written} is set, which drops all other members at each start of etcd; the repair removes it"
-    return saw + f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile" * serves
+    if serves:
+        saw += f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile"
+    return saw
 
 
 @dataclass(frozen=True)
@@ -60,10 +62,10 @@ class Walk:
                     return
         if not any(repair.changes_members for repair in self.plan.repair):
             return
-        first, last = (repair_order.members_before(self.plan, at) for at in (0, len(self.plan.repair)))
-        if not self.plan.is_stacked and (
-            first != last or any(r.removes_member and not r.adds_member for r in self.plan.repair)
-        ):
+        members_before = repair_order.members_before(self.plan, 0)
+        members_after = repair_order.members_before(self.plan, len(self.plan.repair))
+        only_removes_one = any(repair.removes_member and not repair.adds_member for repair in self.plan.repair)
+        if not self.plan.is_stacked and (members_before != members_after or only_removes_one):
             do = "afterwards, make --etcd-servers of each API server list the members, also in the installer's settings"
             yield Objection("the repair changes the member list, but no API server's list of them", do, blocks=False)
         if len(self.voters) == 1:
@@ -100,7 +102,8 @@ class Walk:
             self.serving |= {member.id for member in self._found(repair.target)}
 
     def _move(self, repair: Repair) -> Iterator[Objection]:
-        node, found = self.plan.node(repair.target), self._found(repair.target)
+        node = self.plan.node(repair.target)
+        found = self._found(repair.target)
         if others := listed(called(member) for member in found if member.name != node.name):
             yield Objection(f"etcd lists {others} at the new address of {node.name}", "move or remove that one first")
         if not found:
@@ -121,16 +124,15 @@ class Walk:
             self.members[self.members.index(member)] = replace(member, peer_urls=node.peer_urls)
 
     def _remove(self, repair: Repair) -> Iterator[Objection]:
-        found, everyone = self._found(repair.target), listed(f"{m.name} ({m.id:x})".strip() for m in self.members)
-        if found[1:]:
+        found = self._found(repair.target)
+        everyone = listed(f"{member.name} ({member.id:x})".strip() for member in self.members)
+        if len(found) > 1:
             do = "type `runbook triage`, because one of them may be needed; remove any other by its ID"
             yield Objection(f"{repair.target} fits several members, of {everyone}", TriageAdvice(do))
         if not found and not membership.peer_urls(self.plan, repair.target):
             yield Objection(f"etcd has no member {repair.target}, only {everyone}", "correct spec.repair")
         for member in found:
-            node = next(
-                (plan_node for plan_node in self.plan.nodes if set(plan_node.peer_urls) & set(member.peer_urls)), None
-            )
+            node = next((node for node in self.plan.nodes if set(node.peer_urls) & set(member.peer_urls)), None)
             if node and node.name != repair.target:
                 saw = f"{repair.target} is the member at the address of the node {node.name}"
                 yield Objection(saw, f"write `{repair.verb}: {node.name}`, so that its control plane is stopped too")
@@ -155,9 +157,9 @@ class Walk:
             )
         if learners := listed(called(member) for member in self.members if member.is_learner):
             yield Objection(f"etcd takes one learner at a time, and has {learners}", "remove or replace it first")
-        # The ID only has to be unlike the real ones, which are unsigned.
-        self.members.append(Member(-1 - at, node.name, node.peer_urls, node.client_urls, is_learner=False))
-        self.serving.add(-1 - at)
+        new_id = -1 - at  # it only has to be unlike the real ones, which are unsigned
+        self.members.append(Member(new_id, node.name, node.peer_urls, node.client_urls, is_learner=False))
+        self.serving.add(new_id)
         if differs := membership.difference(self.members, repair_order.members_before(self.plan, at + 1)):
             do = "spec.nodes must have every member, and no other node but those to add"
             yield Objection(f"{node.name} must know exactly the members, but {differs}", do)

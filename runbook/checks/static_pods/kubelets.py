@@ -60,12 +60,8 @@ class KubeletActive(Surveyed, id="KubeletActive"):
                 yield self.ok(place.name, "stopped; the run starts it once the restored data is in place")
             else:
                 do = f"start the kubelet: {ssh_command(place, 'systemctl', 'start', 'kubelet')}"
-                if (
-                    state == "inactive"
-                    and place in plan.members
-                    and plan.is_stacked
-                    and not inputs.generation.is_rollback
-                ):
+                has_stacked_member = place in plan.members and plan.is_stacked
+                if state == "inactive" and has_stacked_member and not inputs.generation.is_rollback:
                     why = "an etcd that has lost its data would start as an empty cluster"
                     do = f"if the cluster is down, set spec.restore.startKubelet: true, because {why}. Otherwise {do}"
                 yield self.blocks(place.name, f"the kubelet is {state or 'not active'}", do)

@@ -17,6 +17,7 @@ from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.static_pods.kubelets import Runtime
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
+from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import has_pods, read_only_script, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
@@ -24,7 +25,8 @@ from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 
-ETCD, API = "etcd", "kube-apiserver"
+ETCD = "etcd"
+API = "kube-apiserver"
 METRICS_PORT = 2381
 """kubeadm's port for etcd's metrics. The steps do not wait for it, but etcd cannot start if another process uses it."""
 SETTLING = 15.0
@@ -91,27 +93,31 @@ class ListeningSockets:
         return units[-1] if own else ""
 
 
+def _is_pid(word: str) -> bool:
+    return word.isdecimal() and len(word) < 10
+
+
 def seen(text: str) -> ListeningSockets:
     """Parse the output of :data:`LOOK`; unknown lines are skipped."""
-    found = ListeningSockets()
+    listening = ListeningSockets()
     for line in text.splitlines():
         kind, _, rest = line.partition(" ")
-        words = rest.split()
-        if kind == "listen" and len(words) > 3:
-            address, _, port = words[3].rpartition(":")
-            pairs = tuple((name, int(pid)) for name, pid in _PROCESS.findall(rest) if len(pid) < 10)
-            if port.isdecimal() and len(port) < 6:
-                found.sockets.append(Socket(address, int(port), pairs))
-        elif kind == "runtime":
-            found.runtime = False
-        elif kind == "container" and len(words) > 1:
-            pid = words[2] if len(words) == 3 else ""  # some runtimes return "<no value>"
-            entry = (words[1], int(pid) if pid.isdecimal() and len(pid) < 10 else -1)
-            found.containers.setdefault(words[0], []).append(entry)
-        elif kind == "process" and len(words) > 1 and words[0].isdecimal() and len(words[0]) < 10:
-            chain = {int(p) for p in words[1].split(",") if p.isdecimal() and len(p) < 10}
-            found.parents[int(words[0])], found.groups[int(words[0])] = chain, " ".join(words[2:])
-    return found
+        match kind, rest.split():
+            case "listen", [_, _, _, local_address, *_]:
+                address, _, port = local_address.rpartition(":")
+                processes = tuple((name, int(pid)) for name, pid in _PROCESS.findall(rest) if len(pid) < 10)
+                if port.isdecimal() and len(port) < 6:
+                    listening.sockets.append(Socket(address, int(port), processes))
+            case "runtime", _:
+                listening.runtime = False
+            case "container", [name, container_id, pid] if _is_pid(pid):
+                listening.containers.setdefault(name, []).append((container_id, int(pid)))
+            case "container", [name, container_id, *_]:  # some runtimes return "<no value>"
+                listening.containers.setdefault(name, []).append((container_id, -1))
+            case "process", [pid, ancestors, *groups] if _is_pid(pid):
+                listening.parents[int(pid)] = {int(parent) for parent in ancestors.split(",") if _is_pid(parent)}
+                listening.groups[int(pid)] = " ".join(groups)
+    return listening
 
 
 def ports(node: Node) -> Mapping[int, str]:
@@ -155,39 +161,50 @@ class Listeners(Surveyed, id="Listeners"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
-        pods = member_configs(answers)
+        configs = member_configs(answers)
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             if not result.ok:
                 do = f"correct the error, so that this command works: {ssh_command(node, 'ss', '-ltnp')}"
                 saw = f"cannot list the processes that use the ports of etcd and the API server: {result.tail()}"
                 yield self.blocks(node.name, saw, do)
                 continue
-            found = seen(result.out)
-            if not (found.runtime or plan.repair):
-                continue  # reported by the check of the runtime
-            mine, api = ports(node), node.api_server
-            found.sockets = [s for s in found.sockets if s.port != api.secure_port or api.collides_with(s.address)]
-            metrics = pods[node].urls("listen-metrics-urls") if node in pods else ()
-            if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
-                mine = {METRICS_PORT: ETCD, **mine}
-            used = ((s, name) for s in found.sockets if (name := mine.get(s.port, "")) in _concerned(plan, node))
-            odd = [(s, name) for s, name in used if _strange(found, s, name, plan.runs_as.unit_of(name))]
-            if odd:
-                yield from self._odd(plan, node, found, odd)
-            else:
-                there = listed(sorted({s.port for s in found.sockets}))
-                owners = "the planned services" if plan.unit_services(node) else "kubeadm's containers"
-                saw = (
-                    f"only {owners} use the ports {there}"
-                    if there
-                    else "nothing listens on the ports of etcd and the API server"
-                )
-                yield self.ok(node.name, saw)
+            listening = seen(result.out)
+            if listening.runtime or plan.repair:  # otherwise, the check of the runtime reports that
+                yield from self._judge_sockets(plan, node, listening, configs.get(node))
+
+    def _judge_sockets(
+        self, plan: Plan, node: Node, listening: ListeningSockets, member: MemberConfig | None
+    ) -> Iterator[Finding]:
+        api = node.api_server
+        sockets = [
+            socket
+            for socket in listening.sockets
+            if socket.port != api.secure_port or api.collides_with(socket.address)
+        ]
+        service_by_port = ports(node)
+        if member and _serves_metrics_on_usual_port(member):
+            service_by_port = {METRICS_PORT: ETCD, **service_by_port}
+        foreign = []
+        for socket in sockets:
+            service = service_by_port.get(socket.port, "")
+            if service in _concerned(plan, node) and _strange(
+                listening, socket, service, plan.runs_as.unit_of(service)
+            ):
+                foreign.append((socket, service))
+        if foreign:
+            yield from self._odd(plan, node, listening, foreign)
+        elif sockets:
+            owners = "the planned services" if plan.unit_services(node) else "kubeadm's containers"
+            used_ports = listed(sorted({socket.port for socket in sockets}))
+            yield self.ok(node.name, f"only {owners} use the ports {used_ports}")
+        else:
+            yield self.ok(node.name, "nothing listens on the ports of etcd and the API server")
 
     def _odd(
         self, plan: Plan, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]
     ) -> Iterator[Finding]:
-        used, operation = [], "repair" if plan.repair else "restore"
+        used = []
+        operation = "repair" if plan.repair else "restore"
         for socket, name in odd:
             who = (
                 listed(found.shown(*process) for process in socket.processes) or "an unknown process (not shown by ss)"
@@ -196,7 +213,7 @@ class Listeners(Surveyed, id="Listeners"):
             owner = plan.runs_as.unit_of(name) or f"kubeadm's container {name}, which {runs} according to crictl"
             used.append(f"{socket.address}:{socket.port} is used by {who}, not by {owner}")
         processes = [process for socket, _ in odd for process in socket.processes]
-        units = list(dict.fromkeys(u for _, pid in processes if (u := found.unit(pid))))
+        units = [found.unit(pid) for _, pid in processes if found.unit(pid)]
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
         look = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
         do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {look}"
@@ -208,6 +225,11 @@ class Listeners(Surveyed, id="Listeners"):
         yield self.blocks(
             node.name, "; ".join(used), f"a {operation} does not free the port; {do}{concerns.or_leave_out(plan, node)}"
         )
+
+
+def _serves_metrics_on_usual_port(member: MemberConfig) -> bool:
+    addresses = filter(None, (host_and_port(url, 0) for url in member.urls("listen-metrics-urls")))
+    return any(port == METRICS_PORT for _, port in addresses)
 
 
 def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
@@ -248,8 +270,6 @@ class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
 
 
 def _again(check: Check, target: Target) -> Sequence[Command]:
-    return (
-        [tools.with_crictl(target, c) for c in check.host_commands(target)]
-        if "crictl" in tools.uploaded(target.plan, target.inputs)
-        else ()
-    )
+    if "crictl" not in tools.uploaded(target.plan, target.inputs):
+        return ()
+    return [tools.with_crictl(target, command) for command in check.host_commands(target)]

@@ -126,36 +126,46 @@ class OtherManifests(OnManifests, id="OtherManifests"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        own = programs_by_name(found, plan.pod_services(node))
-        second = copies(found, own, or_similar=not plan.repair)
-        known, absent = {*own, *second}, own.keys() - found.keys()
-        others = (file for file in found.values() if file.name not in known and file.kind != "directory")
-        extra = {file.name: f"{file.name} ({f'pod {file.pod.name}' if file.pod else file.why})" for file in others}
-        if plan.repair:
-            extra = {}
-        if second:
-            files = listed(f"{name} ({found[name].why or component})" for name, component in second.items())
+        programs = programs_by_name(found, plan.pod_services(node))
+        duplicates = copies(found, programs, or_similar=not plan.repair)
+        unrelated: list[str] = []
+        if not plan.repair:
+            known = {*programs, *duplicates}
+            others = (file for file in found.values() if file.name not in known and file.kind != "directory")
+            unrelated = list(map(_describe_file, others))
+        if duplicates:
+            files = listed(f"{name} ({found[name].why or component})" for name, component in duplicates.items())
             saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {files}"
-            name = next(iter(second))
-            move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{one}" for one in second), "/root/")
-            do = f"move each such file to another directory: {move}"
-            if kept := [file for file, program in own.items() if file not in FOUR and program in second.values()]:
-                do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
-            if lost := [f"{one}.yaml" for one in second.values() if f"{one}.yaml" in absent]:
-                do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
-            if name in programs_by_name(found) and plan.unit_services(node):
-                do = f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
-            elif name in programs_by_name(found):
-                do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
             handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
-            say = self.blocks if not plan.repair or handled & {*second.values()} else self.warns
-            yield say(node.name, saw, do)
-        if extra:
-            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
+            report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
+            yield report(node.name, saw, _advise_on_duplicates(plan, node, found, duplicates))
+        if unrelated:
+            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
             do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
             yield self.warns(node.name, saw, do)
-        if not second and not extra:
+        if not duplicates and not unrelated:
             yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
+
+
+def _describe_file(file: File) -> str:
+    return f"{file.name} (pod {file.pod.name})" if file.pod else f"{file.name} ({file.why})"
+
+
+def _advise_on_duplicates(plan: Plan, node: Node, files: Mapping[str, File], duplicates: Mapping[str, str]) -> str:
+    """``duplicates`` has the component that each further manifest runs, by the file's name."""
+    programs = programs_by_name(files, plan.pod_services(node))
+    move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
+    do = f"move each such file to another directory: {move}"
+    if kept := [name for name, program in programs.items() if name not in FOUR and program in duplicates.values()]:
+        do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
+    absent = programs.keys() - files.keys()
+    if lost := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
+        do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
+    if next(iter(duplicates)) not in programs_by_name(files):
+        return do
+    if plan.unit_services(node):
+        return f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
+    return f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
 
 
 class EtcdManifest(OnManifests, id="EtcdManifest"):
@@ -206,7 +216,8 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
             return  # reported by the check of the four manifests
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
         place = file.pod.config_file or file.name
-        destroys, unknown = list(etcd_pod.destroys(file.pod)), list(etcd_pod.unknown(file.pod))
+        destroys = list(etcd_pod.destroys(file.pod))
+        unknown = list(etcd_pod.unknown(file.pod))
         weakens = list(etcd_pod.weakens(file.pod))
         if destroys:
             yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
@@ -239,18 +250,21 @@ class PodNames(OnManifests, id="PodNames"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
-        differ = []
-        say = self.predicts
+        differences_by_file: dict[str, str] = {}
+        report = self.predicts
         for name, program in programs_by_name(found).items():
             file = found.get(name) if program in concerns.stopped(plan, node) else None
-            if file is not None and file.pod is not None and file.pod.main.program == program:
-                odd = list(_odd_names(file.pod, program))
-                differ += [f"{name}: {', '.join(odd)}"] if odd else []
-                if odd and program == ETCD:
-                    say = self.blocks
-        if differ:
-            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{differ[0].partition(':')[0]}")
-            yield say(node.name, "; ".join(differ), f"use kubeadm's names in the manifest: {edit}")
+            if file is None or file.pod is None or file.pod.main.program != program:
+                continue
+            if odd_names := list(_odd_names(file.pod, program)):
+                differences_by_file[name] = f"{name}: {', '.join(odd_names)}"
+                if program == ETCD:
+                    report = self.blocks
+        if differences_by_file:
+            first_file = next(iter(differences_by_file)).partition(":")[0]
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{first_file}")
+            saw = "; ".join(differences_by_file.values())
+            yield report(node.name, saw, f"use kubeadm's names in the manifest: {edit}")
         else:
             yield self.ok(node.name, "the static pods have kubeadm's names, namespace and labels")
 
@@ -277,11 +291,9 @@ class ManifestLinks(Check, id="ManifestLinks"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The links that the run has saved and not put back."""
-        return (
-            [read_only_script(REPLACED, target.node.paths.manifests, f"{target.run_dir}/manifests", *FOUR)]
-            if has_pods(target)
-            else ()
-        )
+        if not has_pods(target):
+            return ()
+        return [read_only_script(REPLACED, target.node.paths.manifests, f"{target.run_dir}/manifests", *FOUR)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""

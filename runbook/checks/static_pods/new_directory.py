@@ -34,7 +34,8 @@ class HostPath(OnManifests, id="HostPath"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Make the edit that the swap will make, and parse the result."""
-        file, data = manifest_of(found, ETCD), node.paths.data_dir
+        file = manifest_of(found, ETCD)
+        data = node.paths.data_dir
         if file is None or file.pod is None or file.pod.data_dir != data:
             return  # reported by the checks of the manifests
         if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
@@ -75,7 +76,8 @@ class OldDirectory(Check, id="OldDirectory"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Everything in the directory moves with it, and `finish` removes it."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            data, lines = node.paths.data_dir, [line.partition(" ") for line in result.out.splitlines()]
+            data = node.paths.data_dir
+            lines = [line.partition(" ") for line in result.out.splitlines()]
             needed = [path for path in astuple(node.paths) if path.startswith(f"{data}/")]
             needed += [path for word, _, path in lines if word == "mount"]
             others = [path for word, _, path in lines if word == "entry"]

@@ -15,6 +15,7 @@ from runbook.checks.member_settings import differences, is_planned_member
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
+from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
@@ -53,9 +54,11 @@ class UnitsUsable(OnUnits, id="Units"):
         """The steps know a service only as its unit's process."""
         for node, config in CONFIG.of(answers).items():
             result = config.answer
-            found, findings = units(result.out), list[Finding]()
+            found = units(result.out)
+            findings: list[Finding] = []
             for service in plan.unit_services(node):
-                if unit := found.get(name := plan.runs_as.unit_of(service)):
+                name = plan.runs_as.unit_of(service)
+                if unit := found.get(name):
                     findings += self._one(plan, node, unit, service)
                 else:
                     saw = f"cannot read {name}: {result.tail(1) if result.err else 'the answer is incomplete'}"
@@ -64,7 +67,10 @@ class UnitsUsable(OnUnits, id="Units"):
             yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(found)}")]
 
     def _one(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
-        name, facts, reload = unit.name, unit.facts, ssh_command(node, "systemctl", "daemon-reload")
+        name = unit.name
+        facts = unit.facts
+        reload = ssh_command(node, "systemctl", "daemon-reload")
+        path = next((program for program, version in unit.of_kind("program").items() if not version), "")
         if why := not_running(unit, service):
             key = "spec.etcd.unit" if service == ETCD else "spec.controlPlane.runsAs"
             do = f"correct {key}, or let the unit start {service} directly; to see it: "
@@ -78,7 +84,7 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
-        elif (path := next((one for one, said in unit.of_kind("program").items() if not said), "")).endswith("/etcd"):
+        elif path.endswith("/etcd"):
             do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
             yield self.predicts(node.name, f"{name} starts {path}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
@@ -102,7 +108,10 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps use the plan's values, etcd those of its unit."""
-        for node, member in ((node, one.member) for node, one in CONFIG.of(answers).items() if node.is_member):
+        for node, config in CONFIG.of(answers).items():
+            if not node.is_member:
+                continue
+            member = config.member
             if member is None or not member.readable:
                 saw = f"the settings of etcd in {plan.runs_as.etcd_unit} cannot be read"
                 yield self.blocks(node.name, saw, "let the unit start etcd directly, or correct spec.etcd.unit")
@@ -158,8 +167,10 @@ class RepairUnit(Surveyed, id="RepairUnit"):
         name = plan.runs_as.etcd_unit
         for node, (then,) in hosts_that_answered(answers, plan.members):
             now = CONFIG.of(answers)[node].answer
-            before, after = (unit.units(result.out).get(name) for result in (now, then))
-            after = _with_mended_config(after, repair_files.joins(plan, node.name)) if after else None
+            before = unit.units(now.out).get(name)
+            after = unit.units(then.out).get(name)
+            if after:
+                after = _with_mended_config(after, repair_files.joins(plan, node.name))
             look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
                 yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
@@ -195,26 +206,35 @@ def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterat
         return
     if as_it_is.facts.get("Id") != as_it_is.name:
         yield f"{as_it_is.name} is only an alias of {as_it_is.facts.get('Id')}", "use the unit's own name"
-    repairs, members = concerns.repairs_on(plan, node.name), repair_files.joins(plan, node.name)
+    repairs = concerns.repairs_on(plan, node.name)
+    members = repair_files.joins(plan, node.name)
     if as_it_is.is_held and not (members or concerns.only_leaves(plan, node)):
         yield f"{unit.hold_of(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
     if as_it_is.followers and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
         saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
         yield saw, "change that dependency to Wants=, and reload systemd"
-    before, after = host_config.member(as_it_is), host_config.member(as_repaired)
+    yield from _find_setting_faults(plan, node, host_config.member(as_it_is), host_config.member(as_repaired))
+
+
+def _unedited_settings(member: MemberConfig) -> dict[str, str]:
+    return {flag: setting.value for flag, setting in member.settings.items() if flag not in EDITED_FLAGS}
+
+
+def _find_setting_faults(
+    plan: Plan, node: Node, before: MemberConfig, after: MemberConfig
+) -> Iterator[tuple[str, str]]:
+    members = repair_files.joins(plan, node.name)
     unclear = [fault for fault in before.unclear if fault not in before.refusals]
     if wrong := [*unclear, *differences(node, before, plan.members)]:
         yield "; ".join(wrong), "correct the plan, or the setting"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if not concerns.only_leaves(plan, node) and (dangers := (after if edited else before).dangers):
-        yield "; ".join(dangers), "remove this setting"
+    started = after if edited else before
+    if not concerns.only_leaves(plan, node) and started.dangers:
+        yield "; ".join(started.dangers), "remove this setting"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
-    kept = [{k: it.value for k, it in one.settings.items() if k not in EDITED_FLAGS} for one in (before, after)]
-    garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))
-    if (
-        garbled
-        or kept[0] != kept[1]
-        or any(set(after.flag(key).split(",")) != set(value.split(",")) for key, value in wanted.items())
-    ):
+    is_garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))
+    changes_others = _unedited_settings(before) != _unedited_settings(after)
+    misses_wanted = any(set(after.flag(key).split(",")) != set(value.split(",")) for key, value in wanted.items())
+    if is_garbled or changes_others or misses_wanted:
         settings = listed(f"{key} is {value}" for key, value in wanted.items()) or "force-new-cluster is off"
         yield f"runbook cannot edit the unit's files so that {settings}", "write that into them yourself"

@@ -112,9 +112,9 @@ class UndeletedWork(Check, id="UndeletedWork"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The claims, their volumes, and the workloads."""
-        return (
-            [sight.look(target, Purpose.WORK)] if target.name == sight.host_of(target.plan, target.inputs).name else ()
-        )
+        if target.name != sight.host_of(target.plan, target.inputs).name:
+            return ()
+        return [sight.look(target, Purpose.WORK)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A claim without its volume only warns, as it did before the question."""
@@ -132,12 +132,11 @@ class UndeletedWork(Check, id="UndeletedWork"):
                 names = some(f"pv/{item.volume}" for item in claims)
                 yield _naming(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
         yield from self._of_controllers(plan, seen)
-        wanted_items = (
-            item
-            for item in seen.items
-            if item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
-        )
-        idle = [own for item in wanted_items if (own := seen.own(item)) and not _works(item, own)]
+        idle = []
+        for item in seen.items:
+            must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
+            if must_work and (live := seen.own(item)) and not _works(item, live):
+                idle.append(live)
         if waiting := some(one.id for one in idle if one.get("status") is not None):
             yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
         elif idle:
@@ -157,12 +156,11 @@ class UndeletedWork(Check, id="UndeletedWork"):
         moved = {}
         for item in (item for item in seen.items if item.outdated):
             live = seen.lasting(item.id)
-            if (
-                live
-                and live.get("status.observedGeneration")
-                and (now := outdated(item.id.kind, live.body)) < item.outdated
-            ):
-                moved[item.id] = f"{item.id} ({now} instead of {item.outdated})"
+            if not (live and live.get("status.observedGeneration")):
+                continue
+            outdated_now = outdated(item.id.kind, live.body)
+            if outdated_now < item.outdated:
+                moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
             saw = f"these rollouts have gone on, and fewer pods have a former version: {some(moved.values())}"
             yield _naming(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)

@@ -176,7 +176,9 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
         for note in parcel.notes(plan.deleted_objects):
-            data = {"about": note.id, "names": note.names[:_NAMES], **({"copies": note.copies} if note.copies else {})}
+            data: dict[str, object] = {"about": note.id, "names": note.names[:_NAMES]}
+            if note.copies:
+                data["copies"] = note.copies
             do = note.do
             if note.command:
                 data[TASK] = [f"{note.saw}; {note.do}", note.command]
@@ -204,11 +206,13 @@ Warnings = Iterator[tuple[str, str, str]]
 
 
 def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
-    coming, defined = {item.id for item in new}, {item.defines for item in new}
+    coming = {item.id for item in new}
+    defined = {item.defines for item in new}
     spaces = (Id(NAMESPACE, "", item.id.namespace) for item in new if item.id.namespace)
     if gone := some(one for one in spaces if one not in coming and not seen.lasting(one)):
         yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
-    unknown, retired = [], []
+    unknown = []
+    retired = []
     for item in (item for item in new if item.id.kind not in defined):
         kind = f"{item.id.kind.partition('.')[0]} of {item.api_version}"
         if item.id.kind not in seen.served:
@@ -225,9 +229,19 @@ def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> It
         yield f"the API server no longer serves {some(retired)}, and could not convert the deleted objects", do
 
 
+def _find_orphans(seen: Sight, new: Sequence[Item]) -> Iterator[Id]:
+    """Yield an object for each of its owners that neither exists nor comes back."""
+    coming = {item.id for item in new}
+    for item in new:
+        for owner in item.owners:
+            if not any(owner_id in coming or seen.lasting(owner_id) for owner_id in work.owner_ids(item, owner)):
+                yield item.id
+
+
 def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
     accounts = [f"all ServiceAccounts in {item.id}" for item in new if item.id.kind == NAMESPACE]
-    if accounts := accounts or [str(item.id) for item in new if item.id.kind == ACCOUNT]:
+    accounts = accounts or [str(item.id) for item in new if item.id.kind == ACCOUNT]
+    if accounts:
         yield (
             "tokens",
             f"the old tokens of {some(accounts)} stay invalid",
@@ -239,11 +253,7 @@ def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
         yield "addresses", f"other Services have taken {moved}", "give the new address to clients that do not use DNS"
     if balancers := some(item.id for item in new if item.balanced):
         yield "balancers", f"a load balancer may give {balancers} another address", "check the DNS records afterwards"
-    coming = {item.id for item in new}
-    references = ((item, work.owner_ids(item, owner)) for item in new for owner in item.owners)
-    if orphans := some(
-        item.id for item, ids in references if not any(one in coming or seen.lasting(one) for one in ids)
-    ):
+    if orphans := some(_find_orphans(seen, new)):
         yield (
             "owners",
             f"an owner of these does not come back: {orphans}",

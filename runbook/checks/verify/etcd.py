@@ -90,7 +90,8 @@ class _StillNoAlarm(Check, id="EtcdHealthy"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The list goes through Raft, so one member's answer is enough."""
         asked = [(node, result) for node, (result,) in hosts_that_answered(answers, plan.members)]
-        for node, result in [(node, result) for node, result in asked if result.ok] or asked:
+        succeeded = [(node, result) for node, result in asked if result.ok]
+        for node, result in succeeded or asked:
             if saw := str(total(member_view.alarms, Target(plan, inputs, node))(result)):
                 yield self.blocks(node.name, saw, "type `runbook triage`")
 

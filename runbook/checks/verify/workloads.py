@@ -177,8 +177,11 @@ def _why_not_ready(node: kubernetes.KubeNode, lease_revision: int, restored_revi
 
 def _must_return(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the names of the control planes, and of the workers that worked before the run."""
-    before, workers = inputs.workers, workers_of(plan, nodes)
-    unfit, not_ready, working = set(before.unfit), set(before.not_ready), set(before.working)
+    before = inputs.workers
+    workers = workers_of(plan, nodes)
+    unfit = set(before.unfit)
+    not_ready = set(before.not_ready)
+    working = set(before.working)
 
     def worked(node: kubernetes.KubeNode) -> bool:
         if workers.get(node.name) in unfit or node.name in not_ready:
@@ -294,7 +297,8 @@ PROBES = shell("own_probes", "verify.PROBES")
 def _unprobed(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
     """Return the control-plane pods that are not reported as ready, have never exited, and have probes on this host."""
     try:
-        pods, containers = kubernetes.pods(listing.out), crictl.containers(runtime.out)
+        pods = kubernetes.pods(listing.out)
+        containers = crictl.containers(runtime.out)
     except untrusted.ParseError:
         return []
     own = [c for c in containers if c.namespace == KUBE_SYSTEM and c.name in COMPONENTS]
@@ -321,12 +325,10 @@ class _OtherPods(Check, id="Pods"):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """One host counts them."""
         first = next((node.name for node in target.plan.api_hosts if node.name not in target.inputs.absent), "")
+        if target.name != first:
+            return ()
         all_pages = max(LISTING, target.plan.timeouts.nodes_ready)
-        return (
-            [read_only_script(UNWELL, *kubectl_words(target, LISTING), timeout=all_pages)]
-            if target.name == first
-            else ()
-        )
+        return [read_only_script(UNWELL, *kubectl_words(target, LISTING), timeout=all_pages)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Name the first unhealthy pods."""
@@ -402,8 +404,11 @@ class Secrets(_Objects, id="Secrets"):
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
-        pairs = ((s, s.partition("/")) for s in plan.verify.secrets)
-        return {s: f"/api/v1/namespaces/{namespace}/secrets/{name}" for s, (namespace, _, name) in pairs}
+        paths = {}
+        for secret in plan.verify.secrets:
+            namespace, _, name = secret.partition("/")
+            paths[secret] = f"/api/v1/namespaces/{namespace}/secrets/{name}"
+        return paths
 
 
 _RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -427,8 +432,8 @@ def api_path(text: str) -> str:
     plural = f"{kind.lower()}s"
     if len(rest) == 1:
         return f"{_RBAC}/{plural}/{quote(rest[0], safe=':')}"
-    namespace, name = rest[0], quote(rest[1], safe=":")
-    return f"{_RBAC}/namespaces/{namespace}/{plural}/{name}"
+    namespace, name, *_ = rest
+    return f"{_RBAC}/namespaces/{namespace}/{plural}/{quote(name, safe=':')}"
 
 
 class OwnChecks(OnCluster, id="OwnChecks"):
