@@ -17,14 +17,14 @@ def stopped(plan: Plan, node: Node) -> set[str]:
     """Return the services that the plan stops on this host, and waits for."""
     if not plan.repair:
         return set(node.services)
-    own = (repair for repair in plan.repair if repair.node == node.name)
-    return {service for repair in own for service in repair.stopped_services(plan) if service in node.services}
+    repairs = (repair for repair in plan.repair if repair.node == node.name)
+    return {service for repair in repairs for service in repair.stopped_services(plan) if service in node.services}
 
 
 def repairs_on(plan: Plan, name: str) -> list[Repair]:
     """Return what the plan does to a node, apart from a fence, which takes a host in any state."""
-    own = [repair for repair in plan.repair if repair.node == name and not repair.fences_host]
-    return own + [Restart(name) for repair in plan.repair if name in repair.then_start]
+    repairs = [repair for repair in plan.repair if repair.node == name and not repair.fences_host]
+    return repairs + [Restart(name) for repair in plan.repair if name in repair.then_start]
 
 
 def is_renewed(plan: Plan, node: Node) -> bool:
@@ -44,18 +44,18 @@ def is_tended(plan: Plan, node: Node) -> bool:
 
 def only_leaves(plan: Plan, node: Node) -> bool:
     """Return True if the plan does nothing to this node but remove its member."""
-    own = repairs_on(plan, node.name)
-    return bool(own) and all(repair.removes_member and not repair.adds_member for repair in own)
+    repairs = repairs_on(plan, node.name)
+    return bool(repairs) and all(repair.removes_member and not repair.adds_member for repair in repairs)
 
 
 def may_start_etcd(plan: Plan, node: Node) -> bool:
     """Return True if the plan puts data on this host, or may start its etcd."""
-    return _member_with(plan, node, lambda repair: repair.may_start_etcd)
+    return _is_member_with_repair(plan, node, lambda repair: repair.may_start_etcd)
 
 
 def needs_etcd(plan: Plan, node: Node) -> bool:
     """Return True if the plan starts etcd on this host, and has failed unless it serves."""
-    return _member_with(plan, node, lambda repair: repair.revives_etcd)
+    return _is_member_with_repair(plan, node, lambda repair: repair.revives_etcd)
 
 
 def handles_etcd(plan: Plan, node: Node) -> bool:
@@ -65,7 +65,7 @@ def handles_etcd(plan: Plan, node: Node) -> bool:
 
 def moves_data(plan: Plan, node: Node) -> bool:
     """Return True if the plan sets the member's data aside."""
-    return _member_with(plan, node, lambda repair: repair.changes_members)
+    return _is_member_with_repair(plan, node, lambda repair: repair.changes_members)
 
 
 def is_only_fenced(plan: Plan, node: Node) -> bool:
@@ -78,5 +78,5 @@ def or_leave_out(plan: Plan, node: Node) -> str:
     return "; or, to remove only the member, take the node out of spec.nodes" if only_leaves(plan, node) else ""
 
 
-def _member_with(plan: Plan, node: Node, does: Callable[[Repair], bool]) -> bool:
-    return node.is_member and (not plan.repair or any(map(does, repairs_on(plan, node.name))))
+def _is_member_with_repair(plan: Plan, node: Node, matches: Callable[[Repair], bool]) -> bool:
+    return node.is_member and (not plan.repair or any(map(matches, repairs_on(plan, node.name))))

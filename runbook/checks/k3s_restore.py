@@ -47,8 +47,8 @@ class Order:
         """Return comments, and commands to type on this machine."""
         screen = Screen(76)
         lines: list[str] = []
-        for way in self.first:
-            lines += screen.comment(way)
+        for alternative in self.first:
+            lines += screen.comment(alternative)
         for number, task in enumerate(self.tasks, 1):
             lines += screen.comment(f"{number}. {task.note}")
             lines += [ssh_command(node, *words) for node, words in task.commands]
@@ -61,8 +61,8 @@ class Order:
             hosts: dict[tuple[str, ...], list[str]] = {}
             for node, words in task.commands:
                 hosts.setdefault(words, []).append(node.name)
-            typed = [f"On {listed(names)}: `{' '.join(words)}`" for words, names in hosts.items()]
-            parts.append(" ".join([f"({number}) {task.note}", *typed]))
+            commands = [f"On {listed(names)}: `{' '.join(words)}`" for words, names in hosts.items()]
+            parts.append(" ".join([f"({number}) {task.note}", *commands]))
         return " ".join(parts)
 
 
@@ -86,14 +86,14 @@ def order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> Order:
     unanswered = f"; {listed(silent)} did not answer" if silent else ""
     stop = f"Stop every server. One that is missing here needs the same steps as the other servers{unanswered}."
     tasks = [
-        _choose(first, others),
-        _each(stop, servers, lambda peer: ("systemctl", "stop", peer.unit)),
-        _reset(first),
-        _each(f"Start {node.name}, and wait until it is ready.", [first], _start),
+        _choose_snapshot_task(first, others),
+        _task_on_each(stop, servers, lambda peer: ("systemctl", "stop", peer.unit)),
+        _reset_task(first),
+        _task_on_each(f"Start {node.name}, and wait until it is ready.", [first], _start_words),
     ]
     db = server.path("db")
     if others or silent:
-        tasks += [_set_aside(others, db), _join(others, node.name)]
+        tasks += [_set_aside_task(others, db), _join_task(others, node.name)]
     warning = (
         f"deleting {db}, as the vendor's manual says for the other servers, also deletes the local snapshots in it"
     )
@@ -101,17 +101,17 @@ def order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> Order:
     return Order(f"{loses}; {warning}: move it instead", tuple(tasks), _WITHOUT_RESTORE)
 
 
-def _each(note: str, hosts: Sequence[ServerHost], words: Callable[[Server], tuple[str, ...]]) -> Task:
+def _task_on_each(note: str, hosts: Sequence[ServerHost], words: Callable[[Server], tuple[str, ...]]) -> Task:
     return Task(note, tuple((node, words(server)) for node, server in hosts))
 
 
-def _start(server: Server) -> tuple[str, ...]:
+def _start_words(server: Server) -> tuple[str, ...]:
     return ("systemctl", "start", server.unit)
 
 
-def _choose(first: ServerHost, others: Sequence[ServerHost]) -> Task:
+def _choose_snapshot_task(first: ServerHost, others: Sequence[ServerHost]) -> Task:
     node, server = first
-    having = [(peer_node, peer) for peer_node, peer in (first, *others) if peer.newest]
+    with_snapshots = [(peer_node, peer) for peer_node, peer in (first, *others) if peer.newest]
     where = (
         f"The newest on {node.name} is {server.newest}." if server.newest else f"{node.name} has none: copy one there."
     )
@@ -119,10 +119,10 @@ def _choose(first: ServerHost, others: Sequence[ServerHost]) -> Task:
         f"Choose a SNAPSHOT. {where} Give copies of it and of {server.path('token')} to "
         "`runbook snapshot verify FILE --token-file TOKEN`. The restore checks them only after it has moved the data."
     )
-    return _each(note, having, lambda s: ("ls", "-lt", s.snapshots))
+    return _task_on_each(note, with_snapshots, lambda peer: ("ls", "-lt", peer.snapshots))
 
 
-def _reset(first: ServerHost) -> Task:
+def _reset_task(first: ServerHost) -> Task:
     node, server = first
     note = f"Restore on {node.name}. If its unit has options, add them."
     if server.joins:
@@ -132,18 +132,20 @@ def _reset(first: ServerHost) -> Task:
     note += " Continue only if it says that the membership has been reset."
     path = posixpath.join(server.snapshots, "SNAPSHOT")
     words = (server.program, "server", "--cluster-reset", f"--cluster-reset-restore-path={path}", "--etcd-s3=false")
-    own = () if server.data_dir == f"/var/lib/rancher/{server.kind}" else (f"--data-dir={server.data_dir}",)
-    return Task(note, ((node, (*words, *own)),))
+    data_dir_option = () if server.data_dir == f"/var/lib/rancher/{server.kind}" else (f"--data-dir={server.data_dir}",)
+    return Task(note, ((node, (*words, *data_dir_option)),))
 
 
-def _set_aside(others: Sequence[ServerHost], db: str) -> Task:
+def _set_aside_task(others: Sequence[ServerHost], db: str) -> Task:
     note = f"On the other servers with etcd, move {db} away. Deleting it also deletes the local snapshots in it."
     members = [(node, server) for node, server in others if server.store == "etcd"]
-    return _each(note, members, lambda s: ("mv", "-T", s.path("db"), s.path("db.before-restore")))
+    return _task_on_each(
+        note, members, lambda server: ("mv", "-T", server.path("db"), server.path("db.before-restore"))
+    )
 
 
-def _join(others: Sequence[ServerHost], first: str) -> Task:
+def _join_task(others: Sequence[ServerHost], first: str) -> Task:
     note = f"Start the other servers, one at a time. Their setting `server` must lead to {first}."
     if founders := [node.name for node, server in others if not server.joins]:
         note += f" It was not found on {listed(founders)}: add it first, or a new, empty cluster starts there."
-    return _each(note, others, _start)
+    return _task_on_each(note, others, _start_words)

@@ -28,7 +28,7 @@ def directory_of_check(plan: Plan, text: str) -> Path:
     return Path()
 
 
-def _local_commands(plan: Plan) -> Iterator[tuple[str, str, Path]]:
+def _list_local_commands(plan: Plan) -> Iterator[tuple[str, str, Path]]:
     """Yield each command's key in the plan, its text, and where it starts."""
     for index, check in enumerate(plan.verify.checks):
         if check.on == LOCAL:
@@ -47,12 +47,12 @@ class LocalScripts(LookingCheck[list[str]], id="LocalScripts"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if a local command runs a script."""
-        return any(any(scripts_in(text)) for _, text, _ in _local_commands(plan))
+        return any(any(scripts_in(text)) for _, text, _ in _list_local_commands(plan))
 
     def look(self, plan: Plan, inputs: RunInputs) -> list[str]:
         """The scripts that would not start, each with the reason. None is run."""
         faults = []
-        for key, text, directory in _local_commands(plan):
+        for key, text, directory in _list_local_commands(plan):
             for script in scripts_in(text):
                 file = (directory / os.path.expanduser(script.path)).absolute()
                 if not os.path.exists(file):

@@ -35,9 +35,9 @@ def differences(
     elif not set(node.client_urls) <= set(member.client_urls) and not member.advertises_nothing:
         flag = "advertise-client-urls"
         yield _describe_difference(member, f"--{flag}", member.flag(flag), ",".join(node.client_urls))
-    yield from _unheard(member, "listen-client-urls", node.client_urls)
-    yield from _unheard(member, "listen-peer-urls", node.peer_urls, alone=is_alone)
-    yield from _directories(node, member, volume_at)
+    yield from _find_urls_without_listener(member, "listen-client-urls", node.client_urls)
+    yield from _find_urls_without_listener(member, "listen-peer-urls", node.peer_urls, is_alone=is_alone)
+    yield from _find_directory_differences(node, member, volume_at)
     if node.has_tls:
         yield from _find_certificate_differences(node, member)
 
@@ -65,12 +65,14 @@ def is_planned_member(node: Node, member: MemberConfig) -> bool:
     return (
         member.flag("name") == node.name
         and sorted(member.urls("initial-advertise-peer-urls")) == sorted(node.peer_urls)
-        and not any(_directories(node, member, str))
+        and not any(_find_directory_differences(node, member, str))
     )
 
 
-def _unheard(member: MemberConfig, flag: str, urls: Sequence[str], *, alone: bool = False) -> Iterator[str]:
-    """Yield planned URLs at which etcd does not listen. ``alone``: without peers, only the port must be open."""
+def _find_urls_without_listener(
+    member: MemberConfig, flag: str, urls: Sequence[str], *, is_alone: bool = False
+) -> Iterator[str]:
+    """Yield planned URLs at which etcd does not listen. ``is_alone``: without peers, only the port must be open."""
     listening = {url: address for url in member.urls(flag) if (address := host_and_port(url, 0))}
     planned = {address: url for url in urls if (address := host_and_port(url, 0))}
     for (planned_host, planned_port), planned_url in planned.items():
@@ -80,26 +82,26 @@ def _unheard(member: MemberConfig, flag: str, urls: Sequence[str], *, alone: boo
         if not hosts_by_url:
             value = member.flag(flag) or "not set"
             yield f"--{flag} is {value}, but the plan has port {planned_port}, on which the restore waits for etcd"
-        elif not has_same_scheme and not alone:
+        elif not has_same_scheme and not is_alone:
             yield f"--{flag} is {member.flag(flag)}, but the plan has {planned_url}: only one of them uses TLS"
-        elif is_only_loopback and not alone and not is_self_url(planned_url):
+        elif is_only_loopback and not is_alone and not is_self_url(planned_url):
             yield f"--{flag} is {member.flag(flag)}, so etcd does not listen on {planned_host}, the address in the plan"
 
 
-def _directories(node: Node, member: MemberConfig, volume_at: Callable[[str], str]) -> Iterator[str]:
-    pairs = (
+def _find_directory_differences(node: Node, member: MemberConfig, volume_at: Callable[[str], str]) -> Iterator[str]:
+    directories = (
         ("--data-dir", member.flag("data-dir"), member.data_dir, node.paths.data_dir, "dataDir"),
         ("--wal-dir", member.flag("wal-dir"), member.wal_dir, node.paths.wal_dir, "walDir"),
     )
-    for flag, inside, outside, planned, key in pairs:
-        if outside is None and member.unit:
-            yield f"{flag} is {inside}, a relative path in a working directory that runbook cannot resolve"
-        elif outside is None:
-            place = f", on {volume_at(inside)}" if inside else ""
-            yield f"{flag} is {inside or 'not set'}{place}, so the data is lost when the container ends"
-        elif outside != (posixpath.normpath(planned) if planned else ""):
+    for flag, container_path, host_path, planned, key in directories:
+        if host_path is None and member.unit:
+            yield f"{flag} is {container_path}, a relative path in a working directory that runbook cannot resolve"
+        elif host_path is None:
+            volume = f", on {volume_at(container_path)}" if container_path else ""
+            yield f"{flag} is {container_path or 'not set'}{volume}, so the data is lost when the container ends"
+        elif host_path != (posixpath.normpath(planned) if planned else ""):
             yield (
-                f"the host path of {flag} is {outside or 'not set'} in {member.file_name}, "
+                f"the host path of {flag} is {host_path or 'not set'} in {member.file_name}, "
                 f"but {planned or 'not set'} in the "
                 f"plan (spec.paths.{key})"
             )

@@ -82,7 +82,7 @@ def inspect(
             findings_by_check |= new_pass(repeats=True).run(list(pending))
             elapsed = clock.monotonic() - start
         is_blocked = any(
-            _blocked(apply_ignored_checks(findings, plan, inputs)) for findings in findings_by_check.values()
+            _is_blocked(apply_ignored_checks(findings, plan, inputs)) for findings in findings_by_check.values()
         )
         final_checks = [] if is_blocked else [check.final_check() for check in applicable]
         final_findings = new_pass().run([check for check in final_checks if check])
@@ -92,11 +92,11 @@ def inspect(
     all_findings = []
     for check in applicable:
         for finding in (*findings_by_check[check.id()], *final_findings.get(check.id(), ())):
-            all_findings.append(_spared(finding) if finding.host in optional_hosts else finding)
+            all_findings.append(_downgrade_for_worker(finding) if finding.host in optional_hosts else finding)
     return apply_ignored_checks(all_findings, plan, inputs)
 
 
-def _first(hosts: Sequence[str], most: int = 12) -> str:
+def _list_first_hosts(hosts: Sequence[str], most: int = 12) -> str:
     more = f" and {len(hosts) - most} more" if hosts[most:] else ""
     return ", ".join(hosts[:most]) + more
 
@@ -124,10 +124,10 @@ def _describe_pending(pending: Mapping[Check, Sequence[Finding]]) -> str:
     return f"the check {check.reference()}{others}: {host}{finding.saw}"
 
 
-def _unnoticed(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
+def _find_unnoticed_hosts(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
     """Return those of the late hosts about which a check neither warns nor blocks."""
-    told = {f.host for f in findings if f.severity is not Severity.OK}
-    return [] if _blocked(findings) else [host for host in late if host not in told]
+    noticed = {finding.host for finding in findings if finding.severity is not Severity.OK}
+    return [] if _is_blocked(findings) else [host for host in late if host not in noticed]
 
 
 def _is_bare_pass(finding: Finding, hosts: Sequence[str]) -> bool:
@@ -135,20 +135,20 @@ def _is_bare_pass(finding: Finding, hosts: Sequence[str]) -> bool:
     return finding.severity is Severity.OK and not finding.data and finding.host in ("", *hosts)
 
 
-def _spared(found: Finding) -> Finding:
+def _downgrade_for_worker(finding: Finding) -> Finding:
     """Turn a worker's blocking finding into a warning: the control plane is restored without it."""
-    if found.severity is not Severity.BLOCKS:
-        return found
-    do = f"{found.do}; the run goes on in any case, and says whether you must restart this kubelet by hand"
-    return replace(found, severity=Severity.WARNS, do=do, data=UNFIT)
+    if finding.severity is not Severity.BLOCKS:
+        return finding
+    do = f"{finding.do}; the run goes on in any case, and says whether you must restart this kubelet by hand"
+    return replace(finding, severity=Severity.WARNS, do=do, data=UNFIT)
 
 
-def _blocked(findings: Sequence[Finding]) -> bool:
+def _is_blocked(findings: Sequence[Finding]) -> bool:
     return any(finding.is_blocking for finding in findings)
 
 
 @dataclass(frozen=True)
-class _Local:
+class _LocalAnswers:
     """What a check has found on the responder's machine: the results of its commands, and of its ``look``."""
 
     results: tuple[Result, ...] = ()
@@ -178,29 +178,36 @@ class _Pass:
 
         The other run's outage would explain their findings, and queries to a dead cluster take time.
         """
-        found: dict[str, list[Finding]] = {c.id(): [] for c in checks}
-        for turn in sorted({c.round for c in checks}):
-            mine = [c for c in checks if c.round == turn]
-            self._tell(mine, STAGES.get(turn, ""))
-            found |= self._round(mine)
-            if any(f.severity is Severity.LOCKED_BY_OTHER_RUN for findings in found.values() for f in findings):
+        findings_by_check: dict[str, list[Finding]] = {check.id(): [] for check in checks}
+        for round_number in sorted({check.round for check in checks}):
+            in_round = [check for check in checks if check.round == round_number]
+            self._tell(in_round, STAGES.get(round_number, ""))
+            findings_by_check |= self._run_round(in_round)
+            if any(
+                finding.severity is Severity.LOCKED_BY_OTHER_RUN
+                for findings in findings_by_check.values()
+                for finding in findings
+            ):
                 break
-        return found
+        return findings_by_check
 
     def _tell(self, checks: Sequence[Check], stage: str) -> None:
-        asked = _first([t.name for t in self.targets if t.name not in self.survey.silent]) or "no host"
-        but = f" (not {_first(list(self.survey.silent))}: no answer)" if self.survey.silent else ""
+        asked = (
+            _list_first_hosts([target.name for target in self.targets if target.name not in self.survey.silent])
+            or "no host"
+        )
+        except_silent = f" (not {_list_first_hosts(list(self.survey.silent))}: no answer)" if self.survey.silent else ""
         reading = "; reading the snapshot" if any(map(is_slow, checks)) else ""
         count = plural(len(checks), "check")
         if not self.repeats:
-            note_awaited(f"{asked} to answer {count}: {listed(c.reference() for c in checks)}")
-        self.tell(f"asking {asked}{but}: {stage} ({count}){reading}")
+            note_awaited(f"{asked} to answer {count}: {listed(check.reference() for check in checks)}")
+        self.tell(f"asking {asked}{except_silent}: {stage} ({count}){reading}")
 
-    def _round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
+    def _run_round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         survey = self.survey
         slow_checks = [check for check in checks if is_slow(check)]
         local = {check: self._ask_this_machine(check) for check in checks if not is_slow(check)}
-        with _meanwhile([partial(self._look_slowly, check, local) for check in slow_checks]):
+        with _in_background([partial(self._look_slowly, check, local) for check in slow_checks]):
             survey.ask(checks)
         survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
 
@@ -208,7 +215,9 @@ class _Pass:
         late = {check: survey.late_hosts(check) for check in checks}
         lost = {check: survey.lost_answers(check) for check in checks}
         unsettled = [
-            check for check in checks if _blocked(findings[check.id()]) or _unnoticed(late[check], findings[check.id()])
+            check
+            for check in checks
+            if _is_blocked(findings[check.id()]) or _find_unnoticed_hosts(late[check], findings[check.id()])
         ]
         if survey.repeat_timeouts([check for check in unsettled if not check.retry_seconds(self.plan)]):
             survey.ask(checks)
@@ -231,7 +240,7 @@ class _Pass:
                 self.survey.silent[finding.host] = Result(None, err=finding.saw)
                 self.reported.add(finding.host)
 
-    def _answers(self, check: Check, local: _Local) -> Seen:
+    def _answers(self, check: Check, local: _LocalAnswers) -> Seen:
         answers = self.survey.answers(check)
         answers[LOCAL] = local.results
         answers.looked = local.looked
@@ -244,7 +253,7 @@ class _Pass:
         unnoticed: dict[Check, list[str]] = {}
         corrected: dict[str, list[Finding]] = {}
         for check, late_hosts in late.items():
-            if hosts := _unnoticed(late_hosts, findings[check.id()]):
+            if hosts := _find_unnoticed_hosts(late_hosts, findings[check.id()]):
                 unnoticed[check] = hosts
                 corrected[check.id()] = [
                     finding for finding in findings[check.id()] if not _is_bare_pass(finding, hosts)
@@ -258,29 +267,31 @@ class _Pass:
             corrected[first.id()].append(warning)
         return corrected
 
-    def _ask_this_machine(self, check: Check) -> _Local:
+    def _ask_this_machine(self, check: Check) -> _LocalAnswers:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
             run = run_here if check.retry_seconds(self.plan) else _run_here_patiently
             results = tuple(run(command) for command in check.local_commands(self.plan, self.inputs))
-            return _Local(results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None)
+            return _LocalAnswers(
+                results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None
+            )
         except Exception as error:  # a check that cannot look must not pass
             self.survey.failed[check] = error
-            return _Local()
+            return _LocalAnswers()
 
-    def _look_slowly(self, check: Check, here: dict[Check, _Local]) -> None:
+    def _look_slowly(self, check: Check, local: dict[Check, _LocalAnswers]) -> None:
         is_away = check.fetches_snapshot and self._is_away(self.plan.restore.snapshot.node or "")
-        here[check] = _Local() if is_away else self._ask_this_machine(check)
+        local[check] = _LocalAnswers() if is_away else self._ask_this_machine(check)
 
     def _is_away(self, host: str) -> bool:
         """Return True if this host is not queried. Another attempt would only take the same time again."""
-        if host and host not in {t.name for t in self.targets}:
+        if host and host not in {target.name for target in self.targets}:
             return True
         return host in self.survey.silent
 
-    def _judge(self, check: Check, local: _Local) -> list[Finding]:
+    def _judge(self, check: Check, local: _LocalAnswers) -> list[Finding]:
         if check in self.survey.failed:
-            return [_failed(check, self.survey.failed[check])]
+            return [_report_check_failure(check, self.survey.failed[check])]
         limit = FINDINGS + len(self.plan.workers)
         answers = self._answers(check, local)
         try:
@@ -288,7 +299,7 @@ class _Pass:
                 answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
             findings = list(itertools.islice(check.judge(self.plan, self.inputs, answers), limit + 1))
         except Exception as error:  # a check that cannot judge must not pass
-            return [_failed(check, error)]
+            return [_report_check_failure(check, error)]
         if len(findings) > limit:  # no cluster has so many; the rest is unknown
             saw = f"this check has more than {FINDINGS} findings"
             findings[limit:] = [check.blocks("", saw, "fix the first ones, then try again")]
@@ -317,7 +328,7 @@ class _Pass:
 
 
 @contextlib.contextmanager
-def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
+def _in_background(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
     """Run the jobs in parallel with the block, then wait for them, unless the block was interrupted."""
     threads = [threading.Thread(target=job, daemon=True) for job in jobs]
     for thread in threads:
@@ -327,7 +338,7 @@ def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
         thread.join()
 
 
-def _failed(check: Check, error: Exception) -> Finding:
+def _report_check_failure(check: Check, error: Exception) -> Finding:
     saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
     do = "this is a bug in runbook; fix any other findings and try again"
     if check.guards or not check.if_ignored:

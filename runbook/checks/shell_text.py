@@ -30,7 +30,7 @@ class Script(NamedTuple):
 
 def scripts_in(text: str) -> Iterator[Script]:
     """Yield the scripts that a shell text plainly runs. What only a shell can work out is passed over."""
-    for words in _commands(text):
+    for words in _split_commands(text):
         while words and _BEFORE_A_PROGRAM.fullmatch(words[0]):
             del words[0]
         if not words:
@@ -41,7 +41,7 @@ def scripts_in(text: str) -> Iterator[Script]:
         if "/" in program and _LITERAL.fullmatch(program):
             yield Script(program, is_interpreted=False)
         if _INTERPRETER.fullmatch(program.rpartition("/")[2]):
-            yield from _interpreted(arguments)
+            yield from _find_interpreted_script(arguments)
 
 
 def first_program(text: str) -> str | None:
@@ -49,7 +49,7 @@ def first_program(text: str) -> str | None:
     plain_text = _CHANGES_THE_SEARCH.split(text)[0]
     if plain_text != text:
         plain_text += "$"  # a word that was cut off is no program's name
-    for words in _commands(plain_text):
+    for words in _split_commands(plain_text):
         program = next((word for word in words if not _NO_PROGRAM.fullmatch(word)), None)
         if program is None or program in ("set", "export"):
             continue
@@ -57,7 +57,7 @@ def first_program(text: str) -> str | None:
     return None
 
 
-def _interpreted(arguments: list[str]) -> Iterator[Script]:
+def _find_interpreted_script(arguments: list[str]) -> Iterator[Script]:
     for word in arguments:
         if _INLINE.fullmatch(word) or not _LITERAL.fullmatch(word):
             return
@@ -66,7 +66,7 @@ def _interpreted(arguments: list[str]) -> Iterator[Script]:
             return
 
 
-def _commands(text: str) -> list[list[str]]:
+def _split_commands(text: str) -> list[list[str]]:
     before_documents = text.replace("\\\n", "").partition("<<")[0]
     lexer = shlex.shlex(before_documents.replace("\n", "\n\n"), posix=True, punctuation_chars=_SEPARATORS)
     lexer.whitespace = " \t"  # the line breaks are doubled, because a comment swallows one

@@ -51,7 +51,7 @@ class Fact(Collector, Generic[Found]):
 
     def of(self, answers: Answers) -> dict[Node, Found]:
         """Return the same without the workers."""
-        return {place: found for place, found in self.everywhere(answers).items() if isinstance(place, Node)}
+        return {host: fact for host, fact in self.everywhere(answers).items() if isinstance(host, Node)}
 
 
 def on_nodes(visit: Visit) -> bool:
@@ -76,9 +76,9 @@ class Surveyed(Check):
     judges_accepted: ClassVar[bool] = True
     """If it needs only the configuration, it also judges a changed one before a halted run accepts that."""
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """Return True if the check needs this host's facts."""
-        return isinstance(place, Node)
+        return isinstance(host, Node)
 
     def collectors_on(self, target: Target) -> list[Fact[Any]]:
         """Return those that look at this host."""
@@ -106,10 +106,10 @@ class Surveyed(Check):
         commands += [*self.host_commands(target), *self.possible_follow_ups(target)]
         return tuple(dict.fromkeys(commands))
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Return the finding for a host that answers, but does not show a fact; None if another check blocks then."""
         report = self.warns if self.severity is Severity.WARNS else self.blocks
-        return report(place.name, f"cannot look at {why}", "check the host, then try again")
+        return report(host.name, f"cannot look at {why}", "check the host, then try again")
 
 
 class LookingCheck(Check, Generic[Found]):

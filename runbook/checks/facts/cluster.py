@@ -40,7 +40,7 @@ class ClusterView:
 
 def answering(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
     """Return the status of each member that has given one."""
-    return {node: reply.status for node, reply in STATUS.of(answers).items() if reply.status}
+    return {node: state.status for node, state in STATUS.of(answers).items() if state.status}
 
 
 def view_questions(target: Target) -> list[Command]:
@@ -53,33 +53,33 @@ def control_planes_question(target: Target) -> Command:
     return replace(clients.early_nodes(target, CONTROL_PLANES, LISTING), large_output=True)
 
 
-def view_of(own: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
+def view_of(status: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
     """Parse the member list and all statuses."""
     members = roster_in(listing).members
-    return ClusterView(own, members, statuses(everyone), "" if members else listing.tail(1))
+    return ClusterView(status, members, statuses(everyone), "" if members else listing.tail(1))
 
 
-def _status(visit: Visit) -> Collecting[MemberState]:
+def _collect_status(visit: Visit) -> Collecting[MemberState]:
     if visit.own.member and visit.own.member.status:
         return visit.own.member
     return state_in((yield {"status": own_status(visit.target)})["status"])
 
 
-def _member_list(visit: Visit) -> Collecting[Roster]:
+def _collect_member_list(visit: Visit) -> Collecting[Roster]:
     if visit.own.roster.members:
         return visit.own.roster
     return roster_in((yield {"list": members_listing(visit.target)})["list"])
 
 
-def _view(visit: Visit) -> Collecting[ClusterView]:
-    reply = yield from _status(visit)
-    if not reply.has_leader:
-        return ClusterView(reply.status)
+def _collect_cluster_view(visit: Visit) -> Collecting[ClusterView]:
+    state = yield from _collect_status(visit)
+    if not state.has_leader:
+        return ClusterView(state.status)
     listing, everyone = view_questions(visit.target)
-    return view_of(reply.status, **(yield {"listing": listing, "everyone": everyone}))
+    return view_of(state.status, **(yield {"listing": listing, "everyone": everyone}))
 
 
-def _control_planes(visit: Visit) -> Collecting[Registered]:
+def _collect_control_plane_nodes(visit: Visit) -> Collecting[Registered]:
     answer = (yield {"nodes": control_planes_question(visit.target)})["nodes"]
     if not answer.ok:
         return Registered(answer=answer, said=answer.tail(1))
@@ -89,7 +89,7 @@ def _control_planes(visit: Visit) -> Collecting[Registered]:
         return Registered(answer=answer, said=str(error))
 
 
-STATUS = Fact("status", "etcd's status", Cost.REQUEST, _status, on_members)
-MEMBER_LIST = Fact("member_list", "etcd's member list", Cost.REQUEST, _member_list, on_members)
-CLUSTER_VIEW = Fact("cluster_view", "etcd's members", Cost.REQUEST, _view, on_members, view_questions)
-CONTROL_PLANE_NODES = Fact("control_planes", "the Nodes", Cost.REQUEST, _control_planes, on_api_hosts)
+STATUS = Fact("status", "etcd's status", Cost.REQUEST, _collect_status, on_members)
+MEMBER_LIST = Fact("member_list", "etcd's member list", Cost.REQUEST, _collect_member_list, on_members)
+CLUSTER_VIEW = Fact("cluster_view", "etcd's members", Cost.REQUEST, _collect_cluster_view, on_members, view_questions)
+CONTROL_PLANE_NODES = Fact("control_planes", "the Nodes", Cost.REQUEST, _collect_control_plane_nodes, on_api_hosts)

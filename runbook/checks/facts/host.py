@@ -73,7 +73,7 @@ def _collect_config(visit: Visit) -> Collecting[Configuration]:
     return configuration(visit.target, answer)
 
 
-def _certificates(visit: Visit) -> Collecting[Certificates]:
+def _collect_certificates(visit: Visit) -> Collecting[Certificates]:
     """Unlike triage, read nobody's own kubeconfig, and try no renewal."""
     config = yield from _collect_config(visit)
     files = credentials.expected(visit.target.plan, visit.target.node, config)
@@ -81,24 +81,24 @@ def _certificates(visit: Visit) -> Collecting[Certificates]:
     return certificates.read(files, answers["files"])
 
 
-def _services(visit: Visit) -> Collecting[object]:
+def _collect_services(visit: Visit) -> Collecting[object]:
     config = yield from _collect_config(visit)
     return (yield from services.SERVICES.collect(replace(visit, config=config)))
 
 
-def _of_services(target: Target) -> list[Command]:
+def _service_questions(target: Target) -> list[Command]:
     return [*next(services.SERVICES.collect(Visit(target))).values(), *services.SERVICES.may_ask(target)]
 
 
-def _kubelet_unit(visit: Visit) -> Collecting[str]:
+def _collect_kubelet_state(visit: Visit) -> Collecting[str]:
     if visit.own.kubelet:
         return visit.own.kubelet.daemon.state
     return state.answered(kubelet.UNIT, (yield {"unit": state.question(kubelet.UNIT)})["unit"]).active
 
 
-def _api_urls(visit: Visit) -> Collecting[list[str]]:
-    asked = read_only_script(SERVER, "/etc/kubernetes/kubelet.conf", visit.target.node.paths.kubeconfig)
-    return list(dict.fromkeys((yield {"urls": asked})["urls"].out.split()))
+def _collect_api_urls(visit: Visit) -> Collecting[list[str]]:
+    question = read_only_script(SERVER, "/etc/kubernetes/kubelet.conf", visit.target.node.paths.kubeconfig)
+    return list(dict.fromkeys((yield {"urls": question})["urls"].out.split()))
 
 
 CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _collect_config, on_nodes)
@@ -106,17 +106,17 @@ CERTIFICATES = Fact(
     "certificates",
     "the certificates",
     Cost.LOCAL,
-    _certificates,
+    _collect_certificates,
     on_nodes,
     lambda _: [read_only_script(READ, "$FILES")],
 )
-API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _api_urls, on_api_hosts)
+API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _collect_api_urls, on_api_hosts)
 """Where the kubelet and the administrator call the API, in this order."""
 MACHINE: Fact[Machine] = Fact(**vars(machine.MACHINE))
 KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET) | {"is_needed": kubelet.is_required})
-KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _kubelet_unit, KUBELET.is_needed)
+KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _collect_kubelet_state, KUBELET.is_needed)
 """systemd's word for its state. That is known even if its settings or its log cannot be read."""
-SERVICES = Fact("services", "the services", Cost.LOCAL, _services, on_nodes, _of_services)
+SERVICES = Fact("services", "the services", Cost.LOCAL, _collect_services, on_nodes, _service_questions)
 
 
 def written(target: Target) -> disks.Places:
@@ -133,7 +133,7 @@ def written(target: Target) -> disks.Places:
     return directories
 
 
-def _disks(visit: Visit) -> Collecting[dict[str, Disk]]:
+def _collect_disks(visit: Visit) -> Collecting[dict[str, Disk]]:
     """A disk that the plan leaves alone may hang, so that one is not looked at."""
     target = visit.target
     uses = {path: use for use, path in written(target)}
@@ -141,14 +141,14 @@ def _disks(visit: Visit) -> Collecting[dict[str, Disk]]:
         uses[data_directories.hidden_dirs_parent(target)] = Use.DATA
     elif is_member(target) and repair_order.witnesses(target.plan):
         uses[target.node.paths.data_dir] = Use.DATA
-    found = {disk.directory: disk for disk in visit.own.disks.disks} if visit.own.disks else {}
-    if places := [(use, path) for path, use in uses.items() if path not in found]:
-        answer = (yield {"disks": disks.question(places)})["disks"]
-        found |= {disk.directory: disk for disk in disks.answered(places, answer)}
-    return found
+    disk_by_path = {disk.directory: disk for disk in visit.own.disks.disks} if visit.own.disks else {}
+    if unknown_paths := [(use, path) for path, use in uses.items() if path not in disk_by_path]:
+        answer = (yield {"disks": disks.question(unknown_paths)})["disks"]
+        disk_by_path |= {disk.directory: disk for disk in disks.answered(unknown_paths, answer)}
+    return disk_by_path
 
 
-DISKS = Fact("directories", "the disks", Cost.LOCAL, _disks, on_nodes)
+DISKS = Fact("directories", "the disks", Cost.LOCAL, _collect_disks, on_nodes)
 
 
 def plane_of(plan: Plan) -> ControlPlane | None:

@@ -52,7 +52,7 @@ class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FI
             return content
         if not source.bundle:
             return NO_BUNDLE
-        return BundleComparison(fit.judge(source.bundle, source.path, content), _stored_nodes(plan))
+        return BundleComparison(fit.judge(source.bundle, source.path, content), _read_stored_nodes(plan))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check says why a snapshot could not be fetched."""
@@ -71,14 +71,14 @@ class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FI
         if plane and (doubts := list(flag_table.doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
-        if comparison.nodes and (oddities := list(_odd_removals(plan, comparison.nodes))):
+        if comparison.nodes and (oddities := list(_find_odd_removals(plan, comparison.nodes))):
             do = "correct spec.restore.freshHosts.removeNodes, unless you mean that"
             yield self.warns("", "; ".join(oddities), do)
 
     def _judge_fit(self, plan: Plan, name: str, verdict: fit.Fit, plane: ControlPlane | None) -> Finding:
         if verdict.faults or not plane:
             return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", "use another snapshot")
-        if differences := list(_differences(plan, plane)):
+        if differences := list(_find_differences(plan, plane)):
             return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", AGAIN)
         if verdict.lacks:  # NewMachines blocks unless the machines have the vital ones
             saw = "; ".join([f"{name} lacks {listed(verdict.lacks)}", *verdict.unproven])
@@ -88,7 +88,7 @@ class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FI
         return self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
 
 
-def _stored_nodes(plan: Plan) -> dict[str, bool]:
+def _read_stored_nodes(plan: Plan) -> dict[str, bool]:
     """Return by name whether a Node of the snapshot is a control plane; nothing if the Nodes cannot be read."""
     with contextlib.suppress(Refused), plan.restore.snapshot.path.open("rb") as file:
         if plane := plane_of(plan):
@@ -96,30 +96,30 @@ def _stored_nodes(plan: Plan) -> dict[str, bool]:
     return {}
 
 
-def _odd_removals(plan: Plan, nodes: Mapping[str, bool]) -> Iterator[str]:
+def _find_odd_removals(plan: Plan, nodes: Mapping[str, bool]) -> Iterator[str]:
     removed = plan.required_fresh_hosts.remove_nodes
     if unknown := [name for name in removed if name not in nodes]:
         yield f"the snapshot has no Node {listed(unknown)}"
     if workers := [name for name in removed if name in nodes and not nodes[name]]:
         yield f"these workers are deleted with their pods: {listed(workers)}"
-    if left := [name for name, controls in nodes.items() if controls and name not in removed]:
-        yield f"these Nodes of lost control planes stay: {printable(listed(left))}"
+    if kept := [name for name, is_control_plane in nodes.items() if is_control_plane and name not in removed]:
+        yield f"these Nodes of lost control planes stay: {printable(listed(kept))}"
 
 
-def _differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
-    how = plan.required_fresh_hosts
-    if unlisted := sorted({*plane.files} - {*how.files}):
+def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
+    fresh_hosts = plan.required_fresh_hosts
+    if unlisted := sorted({*plane.files} - {*fresh_hosts.files}):
         yield f"the plan does not list {listed(unlisted)}"
-    if lacking := sorted({*how.files} - {*plane.files}):
+    if lacking := sorted({*fresh_hosts.files} - {*plane.files}):
         yield f"the bundle does not have {listed(lacking)}"
-    if how.old_endpoint != plane.endpoint:
-        yield f"the cluster's endpoint was {plane.endpoint}, not {how.old_endpoint}"
+    if fresh_hosts.old_endpoint != plane.endpoint:
+        yield f"the cluster's endpoint was {plane.endpoint}, not {fresh_hosts.old_endpoint}"
     for node in plan.nodes:
-        own = parse_ip_address(address_of(node))
-        old = parse_ip_address(plane.address)
-        if not own or not old or own.version != old.version:
+        new_address = parse_ip_address(address_of(node))
+        old_address = parse_ip_address(plane.address)
+        if not new_address or not old_address or new_address.version != old_address.version:
             yield f"{node.name} needs an IP address of the same family as {plane.address} in its peerURLs"
-        elif (wanted := plane.on(node, address_of(node))) != node:
+        elif (expected := plane.on(node, address_of(node))) != node:
             keys = {"peer_urls": "peerURLs", "client_urls": "clientURLs", "paths": "paths", "api_server": "apiServer"}
-            wrong = (key for field, key in keys.items() if getattr(wanted, field) != getattr(node, field))
-            yield f"the manifests give {node.name} other {listed(wrong)}"
+            differing_keys = (key for field, key in keys.items() if getattr(expected, field) != getattr(node, field))
+            yield f"the manifests give {node.name} other {listed(differing_keys)}"

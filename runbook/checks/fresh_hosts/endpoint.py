@@ -23,7 +23,7 @@ from runbook.survey.virtual_ips import RESOLVE
 SERVED = shell("served_certificate", "fresh.SERVED")
 
 
-def _endpoint(plan: Plan) -> Address:
+def _endpoint_address(plan: Plan) -> Address:
     return host_and_port(plan.required_fresh_hosts.endpoint, 0) or ("", 0)
 
 
@@ -38,14 +38,14 @@ class EndpointServed(Check, id="EndpointServed"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The endpoint's addresses, and whether it takes a connection."""
-        host, port = _endpoint(target.plan)
-        knock = replace(read_only_script(REACH, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
-        return [read_only_script(RESOLVE, host), knock] if is_node(target) else ()
+        host, port = _endpoint_address(target.plan)
+        connect = replace(read_only_script(REACH, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
+        return [read_only_script(RESOLVE, host), connect] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""
         endpoint = plan.required_fresh_hosts.endpoint
-        host, port = _endpoint(plan)
+        host, port = _endpoint_address(plan)
         addresses = {host}
         attempts = []
         for _, (resolved, attempt) in hosts_that_answered(answers, plan.nodes):
@@ -56,18 +56,18 @@ class EndpointServed(Check, id="EndpointServed"):
             return
         api_port = plane.listens.secure_port
 
-        def a_pod_names(*words: str) -> bool:
+        def is_named_by_a_pod(*words: str) -> bool:
             return bool(new_machine.other_pods(plan) and plane.naming(words))
 
         is_machine = any(map(is_self_address, addresses)) or any(addresses & addresses_of(node) for node in plan.nodes)
-        is_ours = is_machine or a_pod_names(*addresses)
-        is_served = port == api_port or a_pod_names(str(port))
-        refuses = all("refused" in output for output in attempts)
+        leads_to_new_machines = is_machine or is_named_by_a_pod(*addresses)
+        is_served = port == api_port or is_named_by_a_pod(str(port))
+        is_refused = all("refused" in output for output in attempts)
         if any(output.startswith("0 ") for output in attempts):
             yield self.ok("", f"something listens at {endpoint} already")
-        elif is_ours and is_served:
+        elif leads_to_new_machines and is_served:
             yield self.ok("", f"the new machines will serve {endpoint}")
-        elif not is_served and (is_ours or (refuses and plan.required_fresh_hosts.changes_endpoint)):
+        elif not is_served and (leads_to_new_machines or (is_refused and plan.required_fresh_hosts.changes_endpoint)):
             saw = f"nothing will serve port {port} of the endpoint {endpoint}: the API servers listen on {api_port}"
             do = f"write port {api_port} into spec.restore.freshHosts.endpoint, or start a load balancer at {endpoint}"
             yield self.blocks("", saw, do)
@@ -76,7 +76,7 @@ class EndpointServed(Check, id="EndpointServed"):
             yield self.warns("", saw, f"make {endpoint} lead to port {api_port} of the new machines")
 
 
-def _doors(plan: Plan) -> list[str]:
+def _old_api_addresses(plan: Plan) -> list[str]:
     return list(dict.fromkeys([plan.required_fresh_hosts.old_endpoint, *plan.required_fresh_hosts.old_servers]))
 
 
@@ -91,7 +91,9 @@ class OldClusterGone(Check, id="OldClusterGone"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The certificates at the old endpoint, and at each old API server's own address."""
-        return [replace(read_only_script(SERVED, door), parallel=True) for door in _doors(target.plan)]
+        return [
+            replace(read_only_script(SERVED, address), parallel=True) for address in _old_api_addresses(target.plan)
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only a certificate of the cluster's CA counts: another cluster may have got the address since."""
@@ -102,7 +104,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
         alive: list[str] = []
         could_ask = False
         for _, results in hosts_that_answered(answers, plan_hosts(plan)):
-            certificates = dict(zip(_doors(plan), results, strict=True))
+            certificates = dict(zip(_old_api_addresses(plan), results, strict=True))
             alive += [address for address, result in certificates.items() if is_issued(result.out, ca)]
             could_ask |= certificates[plan.required_fresh_hosts.old_endpoint].ok
         if alive:
@@ -112,4 +114,4 @@ class OldClusterGone(Check, id="OldClusterGone"):
             do = "make sure that the old control planes are off for good, or install openssl"
             yield self.warns("", "no host could ask whether the old API servers still answer", do)
         else:
-            yield self.ok("", f"no API server of this cluster answers at {listed(_doors(plan))}")
+            yield self.ok("", f"no API server of this cluster answers at {listed(_old_api_addresses(plan))}")

@@ -44,16 +44,17 @@ class NewMachines(Check, id="NewMachines"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A rollback removes all pods, so the host must have none of its own."""
         for node, (files, pods, sockets, absent) in hosts_that_answered(answers, plan.nodes):
-            found = [
-                self.blocks(node.name, *fault) for fault in _used(Target(plan, inputs, node), files, pods, sockets)
+            findings = [
+                self.blocks(node.name, *fault)
+                for fault in _find_signs_of_use(Target(plan, inputs, node), files, pods, sockets)
             ]
             if paths := absent.out.split():
                 saw = f"the manifests need {printable(listed(paths))}, which neither the host nor the bundle has"
-                found.append(self.predicts(node.name, saw, "create them on the host"))
-            yield from found or [self.ok(node.name, "the host has no file and no pod of a cluster")]
+                findings.append(self.predicts(node.name, saw, "create them on the host"))
+            yield from findings or [self.ok(node.name, "the host has no file and no pod of a cluster")]
 
 
-def _used(target: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
+def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
     if names := files.out.splitlines():
         do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
         more = " and more" if len(names) > 3 else ""
@@ -64,10 +65,10 @@ def _used(target: Target, files: Result, pods: Result, sockets: Result) -> Itera
         yield "the container runtime has pods", "remove them, or use another machine"
     elif not pods.ok and pods.code != 127:  # another check reports a missing crictl
         yield f"the container runtime does not answer: {pods.tail(1)}", "start it, and enable it"
-    wanted = {*map(str, ports.etcd_ports(target)), str(target.node.api_server.secure_port)}
+    needed_ports = {*map(str, ports.etcd_ports(target)), str(target.node.api_server.secure_port)}
     rows = (line.split() for line in sockets.out.splitlines())
-    if taken := sorted(wanted & {row[3].rpartition(":")[2] for row in rows if row[3:]}):
-        yield f"another program listens on port {listed(taken)}", "stop it"
+    if taken_ports := sorted(needed_ports & {row[3].rpartition(":")[2] for row in rows if row[3:]}):
+        yield f"another program listens on port {listed(taken_ports)}", "stop it"
 
 
 @dataclass(frozen=True)
@@ -120,15 +121,15 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
         if answers.kubelet_enabled.out.strip() == "disabled":
             do = "type `systemctl enable kubelet` there"
             yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER)
-        if lacking := _lacking(plane.images, answers.images):
+        if lacking := _find_missing_images(plane.images, answers.images):
             do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
             yield self.warns(node.name, f"the host lacks the images {printable(listed(lacking))}", do)
 
 
-def _lacking(wanted: Sequence[str], images: Result) -> list[str]:
+def _find_missing_images(wanted: Sequence[str], images: Result) -> list[str]:
     """The runtime lists an image with its registry, and by its tag or by its digest."""
     with contextlib.suppress(ParseError):
-        there = Untrusted(from_json(images.out, "images"), "images").children("images")
-        names = [name for image in there for key in ("repoTags", "repoDigests") for name in image.texts(key)]
-        return [one for one in wanted if not any(name.endswith(one.rpartition("@")[2]) for name in names)]
+        entries = Untrusted(from_json(images.out, "images"), "images").children("images")
+        names = [name for image in entries for key in ("repoTags", "repoDigests") for name in image.texts(key)]
+        return [image for image in wanted if not any(name.endswith(image.rpartition("@")[2]) for name in names)]
     return []

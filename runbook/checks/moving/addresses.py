@@ -35,7 +35,7 @@ ELSEWHERE = (
 _NOT_ASKED = Result(None)
 
 
-def _old(plan: Plan, node: Node, config: HostConfig) -> str:
+def _find_old_address(plan: Plan, node: Node, config: HostConfig) -> str:
     move = plan.find_move(node.name)
     if not move:
         return ""
@@ -61,7 +61,7 @@ def _old_address_questions(target: Target, old_address: str) -> dict[str, Comman
 
 def _look_for_old_address(visit: Visit) -> Collecting[OldAddressUse]:
     config = yield from CONFIG.collect(visit)
-    old_address = _old(visit.target.plan, visit.target.node, config)
+    old_address = _find_old_address(visit.target.plan, visit.target.node, config)
     if not old_address:
         return OldAddressUse()
     return OldAddressUse(**(yield _old_address_questions(visit.target, old_address)))
@@ -111,7 +111,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
             if plan.find_move(node.name):
                 yield from self._judge_move(Target(plan, inputs, node), machine.own_addresses, answers)
         configs = CONFIG.of(answers)
-        old_addresses = {_old(plan, node, config) for node, config in configs.items()}
+        old_addresses = {_find_old_address(plan, node, config) for node, config in configs.items()}
         for node, config in configs.items():
             if not (config.api and plan.repair) or plan.find_move(node.name):
                 continue
@@ -123,16 +123,16 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
         plan = target.plan
         node = target.node
         config = CONFIG.of(answers)[node]
-        old_address = _old(plan, node, config)
+        old_address = _find_old_address(plan, node, config)
         if node.address not in host_addresses:
             shown = listed(host_addresses[:5]) or "none that `ip` shows"
             saw = f"the host does not have its new address {node.address}: it has {shown}"
             yield self.predicts(node.name, saw, "give the host that address, or correct its URLs in spec.nodes")
-        if faults := list(_faults(target, config, old_address, host_addresses)):
+        if faults := list(_find_move_faults(target, config, old_address, host_addresses)):
             yield from (self.blocks(node.name, saw, do) for saw, do in faults)
             return
         is_given_up = old_address not in (*host_addresses, *(planned.address for planned in plan.nodes))
-        workers = _served_at(plan, answers, old_address)
+        workers = _find_workers_reaching(plan, answers, old_address)
         if workers and is_given_up:
             saw = f"{workers[0]} still reaches an API server at {old_address}, "
             saw += "so this host may be a copy of one that runs"
@@ -169,7 +169,7 @@ def _leads_to(url: str, hosts: Collection[str]) -> bool:
     return address is not None and address[0] in hosts
 
 
-def _served_at(plan: Plan, answers: Answers, address: str) -> list[str]:
+def _find_workers_reaching(plan: Plan, answers: Answers, address: str) -> list[str]:
     """Return the workers that could connect to the API's port at this address."""
     names = []
     for worker, (attempts,) in hosts_that_answered(answers, plan.workers):
@@ -177,25 +177,37 @@ def _served_at(plan: Plan, answers: Answers, address: str) -> list[str]:
     return names
 
 
-def _faults(target: Target, config: HostConfig, old: str, host_addresses: Sequence[str]) -> Iterator[tuple[str, str]]:
-    new = target.node.address
-    if not (config.member and config.api and old):
+def _find_move_faults(
+    target: Target, config: HostConfig, old_address: str, host_addresses: Sequence[str]
+) -> Iterator[tuple[str, str]]:
+    new_address = target.node.address
+    if not (config.member and config.api and old_address):
         saw = "the settings of etcd and the API server cannot be read, or have no IP address in the peer URL"
         yield saw, "put kubeadm's manifests back; name the address to replace as `oldAddress`"
         return
-    if (":" in old) != (":" in new):
-        yield f"{old} and {new} are of different IP versions", "choose an address of the version that the Services have"
+    if (":" in old_address) != (":" in new_address):
+        yield (
+            f"{old_address} and {new_address} are of different IP versions",
+            "choose an address of the version that the Services have",
+        )
     staying = (node for node in target.plan.nodes if not target.plan.find_move(node.name))
-    if owner := next((node for node in staying if node.address == old), None):
-        yield f"{old} is the address of {owner.name}, which does not move", "correct the host's settings, or the plan"
+    if owner := next((node for node in staying if node.address == old_address), None):
+        yield (
+            f"{old_address} is the address of {owner.name}, which does not move",
+            "correct the host's settings, or the plan",
+        )
     listen_urls = (*config.member.urls("listen-peer-urls"), *config.member.urls("listen-client-urls"))
     listen_addresses = {
         host for host in map(host_of, listen_urls) if parse_ip_address(host) and not is_self_address(host)
     }
-    if lacking := sorted(listen_addresses - {old, new, *host_addresses}):
+    if lacking := sorted(listen_addresses - {old_address, new_address, *host_addresses}):
         yield f"etcd also listens on {listed(lacking)}, which the host lacks", "correct that by hand: one address moves"
-    used = (config.member.file("cert-file"), config.member.file("peer-cert-file"), config.api.file("tls-cert-file"))
-    if foreign := [path for path in used if path and path not in addresses.new_names(target)]:
+    certificates = (
+        config.member.file("cert-file"),
+        config.member.file("peer-cert-file"),
+        config.api.file("tls-cert-file"),
+    )
+    if foreign := [path for path in certificates if path and path not in addresses.new_names(target)]:
         yield f"runbook signs only kubeadm's certificates, not {listed(foreign)}", "use the cluster's installer"
 
 
@@ -211,11 +223,11 @@ class Signing(Surveyed, id="Signing"):
         """Only if the plan changes what certificates say."""
         return bool(plan.readdress) or any(repair.reissues_certificates for repair in plan.repair)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts that sign."""
-        if not isinstance(place, Node):
+        if not isinstance(host, Node):
             return False
-        return concerns.is_reissued(plan, place) or bool(addresses.new_names(Target(plan, RunInputs(), place)))
+        return concerns.is_reissued(plan, host) or bool(addresses.new_names(Target(plan, RunInputs(), host)))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """A trial in memory. Certificates that the plan issues anew cannot be tried."""

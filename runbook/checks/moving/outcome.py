@@ -24,19 +24,19 @@ from runbook.survey.facts.machine import Machine
 
 SERVICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 _VARIABLE = "KUBERNETES_SERVICE_HOST"
-_PINNED = (
+_VARIABLE_BY_WORKLOAD = (
     'jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name}{" "}'
     '{.spec.template.spec..env[?(@.name=="' + _VARIABLE + '")].value}{"\\n"}{end}'
 )
 
 
-def _askers(target: Target) -> list[str]:
+def _hosts_to_ask(target: Target) -> list[str]:
     """Return the hosts that have moved, or else the first one with an API server."""
     present = [node.name for node in target.plan.api_hosts if node.name not in target.inputs.absent]
     return list(filter(target.plan.find_move, present)) or present[:1]
 
 
-def _to_kubelet(target: Target, name: str) -> Command:
+def _kubelet_question(target: Target, name: str) -> Command:
     return clients.kubectl(target, "get", "--raw", f"/api/v1/nodes/{name}/proxy/healthz")
 
 
@@ -59,16 +59,16 @@ def _try_routes(visit: Visit) -> Collecting[Reachability]:
         "service": clients.kubectl(target, "get", "--raw", SERVICE),
     }
     node_name = kube_name(target.node, nodes_of(answers["listing"]))
-    kubelet = (yield {"kubelet": _to_kubelet(target, quote(node_name, ""))})["kubelet"]
+    kubelet = (yield {"kubelet": _kubelet_question(target, quote(node_name, ""))})["kubelet"]
     return Reachability(**answers, kubelet=kubelet)
 
 
-def _is_first_asker(visit: Visit) -> bool:
-    return visit.target.name in _askers(visit.target)[:1]
+def _is_first_to_ask(visit: Visit) -> bool:
+    return visit.target.name in _hosts_to_ask(visit.target)[:1]
 
 
 def _list_pinned_workloads(visit: Visit) -> Collecting[Result]:
-    words = ("get", "daemonsets,deployments,statefulsets", "--all-namespaces", "-o", _PINNED)
+    words = ("get", "daemonsets,deployments,statefulsets", "--all-namespaces", "-o", _VARIABLE_BY_WORKLOAD)
     question = replace(clients.kubectl(visit.target, *words, timeout=LISTING), large_output=True)
     return (yield {"workloads": question})["workloads"]
 
@@ -78,17 +78,17 @@ REACHABILITY = Fact(
     "the routes to the host",
     Cost.REQUEST,
     _try_routes,
-    lambda visit: visit.target.name in _askers(visit.target),
-    lambda target: [_to_kubelet(target, "$NODE")],
+    lambda visit: visit.target.name in _hosts_to_ask(visit.target),
+    lambda target: [_kubelet_question(target, "$NODE")],
     keeps_failures=True,
 )
 PINNED_WORKLOADS = Fact(
-    "pinned_workloads", "the workloads", Cost.CLUSTER, _list_pinned_workloads, _is_first_asker, keeps_failures=True
+    "pinned_workloads", "the workloads", Cost.CLUSTER, _list_pinned_workloads, _is_first_to_ask, keeps_failures=True
 )
 """Each workload with the API server's address, if it has one in its variables."""
 
 
-def _left_behind(plan: Plan, listing: str) -> Iterator[str]:
+def _find_stale_workloads(plan: Plan, listing: str) -> Iterator[str]:
     """Yield the workloads with an old address. If the plan lacks that, any address that it does not have may be one."""
     old_addresses = {normalize_host(move.old_address) for move in plan.readdress}
     lacks_old_address = "" in old_addresses
@@ -117,15 +117,15 @@ class Moved(OnCluster, id="Moved"):
             machine = MACHINE.of(answers).get(node, Machine())
             findings = list(self._judge_host(node, machine.own_addresses, requests))
             if workloads := PINNED_WORKLOADS.of(answers).get(node):
-                findings += self._of_workloads(plan, workloads)
+                findings += self._judge_workloads(plan, workloads)
             yield from findings or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
 
-    def _of_workloads(self, plan: Plan, listing: Result) -> Iterator[Finding]:
+    def _judge_workloads(self, plan: Plan, listing: Result) -> Iterator[Finding]:
         """A network plugin that replaces kube-proxy has the API server's own address."""
         if not listing.ok:
             saw = f"cannot list the workloads: {listing.tail(1)}"
             yield self.warns("", saw, f"look for an old address in each workload's {_VARIABLE}", ADVICE_FOR_LATER)
-        elif stale := list(_left_behind(plan, listing.out)):
+        elif stale := list(_find_stale_workloads(plan, listing.out)):
             saw = f"the {_VARIABLE} of these is no address of the plan's hosts: {some(stale)}"
             yield self.warns(
                 "", saw, f"correct an old address in {some(stale)} with `kubectl set env`", ADVICE_FOR_LATER
@@ -174,7 +174,7 @@ WORKERS_AFTER_MOVE = Fact(
     "the workers",
     Cost.CLUSTER,
     _watch_workers,
-    _is_first_asker,
+    _is_first_to_ask,
     lambda target: list(_lease_questions(target).values()),
     keeps_failures=True,
 )

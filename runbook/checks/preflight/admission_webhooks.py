@@ -33,41 +33,46 @@ class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """The snapshot's endpoints say which Services had a pod. Pods of the lost control planes do not count."""
-        with_pod = set(_served(content, plan.required_fresh_hosts.remove_nodes if plan.fresh_hosts else ()))
+        with_pod = set(
+            _list_services_with_pods(content, plan.required_fresh_hosts.remove_nodes if plan.fresh_hosts else ())
+        )
 
-        def trouble(hook: admission.Webhook) -> str:
+        def describe_trouble(hook: admission.Webhook) -> str:
             if hook.service and hook.service not in with_pod:
                 return f"has no pod behind its Service {hook.service}"
             return "may be out of reach of the new machines" if plan.fresh_hosts and hook.guards_nodes else ""
 
-        troubled = [hook for hook in _webhooks(content) if trouble(hook)]
-        for (_, why), group in groupby(troubled, lambda hook: (hook.configuration, trouble(hook))):
+        troubled = [hook for hook in _list_fail_closed_webhooks(content) if describe_trouble(hook)]
+        for (_, why), group in groupby(troubled, lambda hook: (hook.configuration, describe_trouble(hook))):
             hooks = list(group)
-            yield from (self._warning(plan, hooks[at : at + AT_ONCE], why) for at in range(0, len(hooks), AT_ONCE))
-        if any(one.kind.endswith("webhookconfigurations") for one in content.encrypted) and plan.fresh_hosts:
+            yield from (
+                self._warn_of_webhooks(plan, hooks[start : start + AT_ONCE], why)
+                for start in range(0, len(hooks), AT_ONCE)
+            )
+        if any(group.kind.endswith("webhookconfigurations") for group in content.encrypted) and plan.fresh_hosts:
             saw = "the snapshot's admission webhooks are encrypted; one that does not answer may halt the run"
             yield self.warns("", saw, "if the run halts, suspend the webhook that its message names")
         elif not troubled:
             yield self.ok("", "no readable webhook in the snapshot lacks a pod")
 
-    def _warning(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
+    def _warn_of_webhooks(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
         node = plan.api_hosts[0]
         configuration = hooks[0].configuration
-        called = [hook.name for hook in hooks]
+        names = [hook.name for hook in hooks]
         resources = some(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
-        saw = f"the admission webhook {listed(called)} {why}; until it answers, it refuses changes to {resources}"
-        command = admission.suspend_command(node.paths.kubeconfig, configuration, called)
+        saw = f"the admission webhook {listed(names)} {why}; until it answers, it refuses changes to {resources}"
+        command = admission.suspend_command(node.paths.kubeconfig, configuration, names)
         do = f"once the API servers run, suspend it on {node.name}: {command}; {UNTIL}"
-        return self.warns("", saw, do, {"configuration": configuration, "webhooks": called})
+        return self.warns("", saw, do, {"configuration": configuration, "webhooks": names})
 
 
-def _webhooks(content: Content) -> Iterator[admission.Webhook]:
+def _list_fail_closed_webhooks(content: Content) -> Iterator[admission.Webhook]:
     for configuration in kept_objects(content, *admission.KINDS):
         with contextlib.suppress(ParseError):
             yield from admission.fail_closed(configuration)
 
 
-def _served(content: Content, lost_nodes: Collection[str]) -> Iterator[str]:
+def _list_services_with_pods(content: Content, lost_nodes: Collection[str]) -> Iterator[str]:
     for endpoints in kept_objects(content, "Endpoints", "EndpointSlice"):
         with contextlib.suppress(ParseError):
             yield admission.served(endpoints, lost_nodes)

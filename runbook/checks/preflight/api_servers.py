@@ -61,7 +61,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         node = target.node
         configs = CONFIG.of(answers)
         api = configs[node].api
-        unplanned = _unplanned_urls(plan, node, configs[node])
+        unplanned = _find_unplanned_urls(plan, node, configs[node])
         addresses = _parse_addresses(api.urls("etcd-servers") if api and api.readable else ())
         commands = []
         if names := dict.fromkeys(host for host, _ in addresses if host not in LOCAL and not parse_ip_address(host)):
@@ -69,13 +69,13 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         if api and unplanned:
             tls_files = map(api.file, ("etcd-cafile", "etcd-certfile", "etcd-keyfile"))
             commands.append(member_behind.question(unplanned, *tls_files))
-        if node.is_member and any(_unplanned_urls(plan, other, config) for other, config in configs.items()):
+        if node.is_member and any(_find_unplanned_urls(plan, other, config) for other, config in configs.items()):
             paths = node.paths
             commands.append(
                 member_behind.question(node.client_urls[:1], paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
             )
-        if addresses and (unplanned or not _stacked(plan, node)):
-            commands.append(_knock(*(str(word) for address in addresses for word in address)))
+        if addresses and (unplanned or not _should_use_local_member(plan, node)):
+            commands.append(_connect_question(*(str(word) for address in addresses for word in address)))
         return commands
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
@@ -85,7 +85,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         return [
             read_only_script(RESOLVE, "$NAMES"),
             member_behind.question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
-            _knock("$HOST", "$PORT"),
+            _connect_question("$HOST", "$PORT"),
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -97,9 +97,9 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     def _judge_host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
         config = CONFIG.of(answers)[node]
         results = answers.get(node.name, ())
-        is_stacked = _stacked(plan, node)
+        is_stacked = _should_use_local_member(plan, node)
         correction = f"correct this setting in {api.file_name} on the host"
-        faults = [(saw, correction) for saw in api.unclear] or list(_listening(node, api, correction))
+        faults = [(saw, correction) for saw in api.unclear] or list(_find_listen_differences(node, api, correction))
         yield from (self.blocks(node.name, saw, do) for saw, do in faults)
         servers = api.urls("etcd-servers")
         if not servers:
@@ -109,8 +109,8 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             return  # already reported
         local = _local_member_addresses(plan, node, config.member)
         remote = _other_member_addresses(plan, node)
-        addresses_by_url = {url: _addresses(url, results) for url in servers}
-        unplanned = _unplanned_urls(plan, node, config, results)
+        addresses_by_url = {url: _resolve_url(url, results) for url in servers}
+        unplanned = _find_unplanned_urls(plan, node, config, results)
         remote_urls = [
             url for url, addresses in addresses_by_url.items() if addresses & remote and not addresses & local
         ]
@@ -120,7 +120,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             saw = f"--etcd-servers names etcd members on other hosts: {listed(remote_urls)}"
             do = "no action needed: runbook stops, restores and starts all members together"
             yield self.warns(node.name, saw, do)
-        yield from self._elsewhere(node, api)
+        yield from self._warn_of_other_storage(node, api)
         if not (unplanned or faults or (remote_urls and is_stacked)):
             uses = "the etcd on its host" if is_stacked else "the members in the plan"
             yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {uses}")
@@ -154,32 +154,32 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             saw = f"{listed(unproven)} in --etcd-servers may be a load balancer, but runbook cannot see where it leads"
             return self.warns(node.name, saw, "make sure that it runs, and leads only to the members in the plan")
         are_closed = all(_is_open(url, results) is False for url in unproven)
-        if _stacked(plan, node) or len(unproven) == server_count or not are_closed:
+        if _should_use_local_member(plan, node) or len(unproven) == server_count or not are_closed:
             return self.blocks(node.name, saw, do)
         # As in a restore on the survivors.
         do = "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
         return self.warns(node.name, f"{saw}, and does not answer", do)
 
-    def _elsewhere(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
+    def _warn_of_other_storage(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
-        look = ssh_command(node, "less", api.origin)
+        command = ssh_command(node, "less", api.origin)
         prefix = api.etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, so other clusters may share this etcd"
-            do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {look}"
+            do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {command}"
             yield self.warns(node.name, saw, do)
         if overrides := api.flag("etcd-servers-overrides"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
-            do = f"if you need these objects, restore the other etcd separately; to see the setting: {look}"
+            do = f"if you need these objects, restore the other etcd separately; to see the setting: {command}"
             yield self.warns(node.name, saw, do)
 
 
-def _stacked(plan: Plan, node: Node) -> bool:
+def _should_use_local_member(plan: Plan, node: Node) -> bool:
     """Return True if the host's API server should use only the member beside it."""
     return node.is_member and not plan.runs_as.etcd_unit
 
 
-def _knock(*words: str) -> Command:
+def _connect_question(*words: str) -> Command:
     return read_only_script(REACH, str(CONNECT_TIMEOUT), *words)
 
 
@@ -196,12 +196,12 @@ def _is_open(url: str, results: Sequence[Result]) -> bool | None:
     return exit_code == "0"
 
 
-def _unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
+def _find_unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
     """Return the URLs in the host's ``--etcd-servers`` that are no planned member's."""
     if not (node.is_api_host and config.api and config.api.readable):
         return []
     planned = _local_member_addresses(plan, node, config.member) | _other_member_addresses(plan, node)
-    return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _addresses(url, results) & planned]
+    return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _resolve_url(url, results) & planned]
 
 
 def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool:
@@ -211,7 +211,7 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     port is more likely a wrong one.
     """
     results = answers.get(node.name, ())
-    addresses = _addresses(url, results)
+    addresses = _resolve_url(url, results)
     hosts = {host for host, _ in addresses}
     ports = {port for _, port in addresses}
     members = [config.member for config in CONFIG.of(answers).values() if config.member]
@@ -222,7 +222,7 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     peer_urls = [url for member in members for url in chain(*member.initial_cluster.values())]
     if not addresses or hosts.intersection(map(host_of, peer_urls)):
         return False
-    return bool(_is_open(url, results)) or not _stacked(plan, node)
+    return bool(_is_open(url, results)) or not _should_use_local_member(plan, node)
 
 
 def _parse_addresses(urls: Iterable[str], default_port: int = CLIENT_PORT) -> list[Address]:
@@ -230,7 +230,7 @@ def _parse_addresses(urls: Iterable[str], default_port: int = CLIENT_PORT) -> li
     return [address for address in addresses if address]
 
 
-def _addresses(url: str, results: Sequence[Result]) -> set[Address]:
+def _resolve_url(url: str, results: Sequence[Result]) -> set[Address]:
     """Return the addresses of a URL: as written, and as the host resolves its name."""
     written = host_and_port(url, CLIENT_PORT)
     if written is None:
@@ -245,16 +245,16 @@ def _addresses(url: str, results: Sequence[Result]) -> set[Address]:
     return addresses
 
 
-def _listening(node: Node, api: ApiServerConfig, correct: str) -> Iterator[tuple[str, str]]:
+def _find_listen_differences(node: Node, api: ApiServerConfig, correction: str) -> Iterator[tuple[str, str]]:
     """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
-    at = api.listens
+    actual = api.listens
     planned = node.api_server
     flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
-    if at is None:
-        yield f"{flags} is no valid address and port", correct
-    elif at != planned and (planned.bind_address or at != ApiServer("127.0.0.1", planned.secure_port)):
+    if actual is None:
+        yield f"{flags} is no valid address and port", correction
+    elif actual != planned and (planned.bind_address or actual != ApiServer("127.0.0.1", planned.secure_port)):
         saw = f"{api.file_name} has {flags or 'no address and no port'}, but the plan has {planned.socket}"
-        keys = f'apiServer: {{bindAddress: "{at.bind_address}", securePort: {at.secure_port}}}'
+        keys = f'apiServer: {{bindAddress: "{actual.bind_address}", securePort: {actual.secure_port}}}'
         yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
 
 

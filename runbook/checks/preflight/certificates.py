@@ -23,7 +23,7 @@ from runbook.survey.facts import certificates as facts
 from runbook.survey.facts.certificates import Credential, Kind
 from runbook.survey.facts.kubelet import KUBELET
 
-_MINOR = (facts.API_KUBELET_CLIENT, facts.FRONT_PROXY_CLIENT)
+_MINOR_ROLES = (facts.API_KUBELET_CLIENT, facts.FRONT_PROXY_CLIENT)
 """The API serves even if these have expired."""
 
 
@@ -32,30 +32,30 @@ def is_in_plan(node: Node, path: str) -> bool:
     return node.is_member and node.has_tls and path in (node.paths.etcd_ca, node.paths.etcd_cert)
 
 
-def _for_plan(plan: Plan, node: Node, one: Credential) -> Credential:
+def _adjust_to_plan(plan: Plan, node: Node, file: Credential) -> Credential:
     """A run needs the files of the services and the kubelet, and the plan's, but no other kubeconfig."""
     if plan.find_move(node.name):  # the run adds the address
-        one = replace(one, hosts=tuple(host for host in one.hosts if host != node.address))
-    of_service = one.needed and (one.kind is not Kind.KUBECONFIG or one.service == KUBELET)
-    return replace(one, needed=of_service or one.role == facts.ADMIN or is_in_plan(node, one.path))
+        file = replace(file, hosts=tuple(host for host in file.hosts if host != node.address))
+    is_for_service = file.needed and (file.kind is not Kind.KUBECONFIG or file.service == KUBELET)
+    return replace(file, needed=is_for_service or file.role == facts.ADMIN or is_in_plan(node, file.path))
 
 
 def all_read(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
     """Return each host's certificates, with what this plan needs of them."""
     certificates_by_node = {}
     for node, certificates in CERTIFICATES.of(answers).items():
-        files = tuple(_for_plan(plan, node, file) for file in certificates.files if file.role != facts.PERSONAL)
+        files = tuple(_adjust_to_plan(plan, node, file) for file in certificates.files if file.role != facts.PERSONAL)
         certificates_by_node[node] = replace(certificates, files=files)
     return certificates_by_node
 
 
 def once(findings: Iterable[Finding]) -> list[Finding]:
     """Return each finding once, with its worst severity: a file may have several roles."""
-    kept: dict[str, Finding] = {}
-    for one in findings:
-        if one.saw not in kept or one.severity is Severity.BLOCKS:
-            kept[one.saw] = one
-    return list(kept.values())
+    by_text: dict[str, Finding] = {}
+    for finding in findings:
+        if finding.saw not in by_text or finding.severity is Severity.BLOCKS:
+            by_text[finding.saw] = finding
+    return list(by_text.values())
 
 
 class OnFiles(Surveyed):
@@ -67,14 +67,14 @@ class OnFiles(Surveyed):
         """Return what it means if the host's files cannot be read; None if another check says so."""
         return Severity.BLOCKS if isinstance(self, Certificates) else None
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Only one of the checks reports that."""
-        node = plan.node(place.name)
+        node = plan.node(host.name)
         severity = self.if_unread(plan, node)
         if severity is None:
             return None
-        say = self.blocks if severity is Severity.BLOCKS else self.warns
-        return say(node.name, f"cannot read {why}", f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
+        report = self.blocks if severity is Severity.BLOCKS else self.warns
+        return report(node.name, f"cannot read {why}", f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
 
     def finding(self, node: Node, flaw: Flaw, *, blocks: bool) -> Finding:
         """Return a flaw with its remedy. The plan may be what is wrong."""
@@ -106,19 +106,21 @@ class Certificates(OnFiles, id="Certificates"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too. Another check judges the issuers."""
-        for node, found in all_read(plan, answers).items():
-            own = (flaw for flaw in flaws(found) if flaw.cause is not causes.WRONG_ISSUER)
-            findings = once(self.finding(node, flaw, blocks=_blocks(plan, inputs, node, flaw)) for flaw in own)
-            well = "the certificates are valid for at least 30 days, and for the host's addresses"
-            yield from findings or [self.ok(node.name, well)]
+        for node, certificates in all_read(plan, answers).items():
+            other_flaws = (flaw for flaw in flaws(certificates) if flaw.cause is not causes.WRONG_ISSUER)
+            findings = once(
+                self.finding(node, flaw, blocks=_is_blocking(plan, inputs, node, flaw)) for flaw in other_flaws
+            )
+            summary = "the certificates are valid for at least 30 days, and for the host's addresses"
+            yield from findings or [self.ok(node.name, summary)]
 
 
-def _blocks(plan: Plan, inputs: RunInputs, node: Node, flaw: Flaw) -> bool:
+def _is_blocking(plan: Plan, inputs: RunInputs, node: Node, flaw: Flaw) -> bool:
     file = flaw.file
     if file.service == KUBELET:  # a rollback is the last way out
         return stops_kubelet(flaw) and not inputs.generation.is_rollback
     if flaw.cause in (causes.EXPIRED, causes.PREMATURE):
-        of_service = file.service in (ETCD, API_SERVER) and file.role not in _MINOR
+        of_service = file.service in (ETCD, API_SERVER) and file.role not in _MINOR_ROLES
         return of_service or file.role == facts.ADMIN or is_in_plan(node, file.path)
     if flaw.cause is causes.UNREADABLE and file.role in SHARED:
         return True
@@ -160,11 +162,11 @@ class SameCertificates(OnFiles, id="SameCertificates"):
                 groups.setdefault((*sorted(file.public_keys), file.key_sum), []).append(name)
             if len(groups) > 1:
                 file = next(iter(files.values()))
-                what = f"{file.key} or {file.path}" if role == facts.TOKEN_KEY else f"the CA {file.path}"
-                say = self.blocks if strangers(hosts, role) and role != facts.FRONT_PROXY_CA else self.warns
+                subject = f"{file.key} or {file.path}" if role == facts.TOKEN_KEY else f"the CA {file.path}"
+                report = self.blocks if strangers(hosts, role) and role != facts.FRONT_PROXY_CA else self.warns
                 do = "copy the right file (the one from the time of the snapshot), with its key, to all hosts"
-                saw = f"{what} differs between the hosts: {' | '.join(map(listed, groups.values()))}"
-                findings.append(say("", saw, do))
+                saw = f"{subject} differs between the hosts: {' | '.join(map(listed, groups.values()))}"
+                findings.append(report("", saw, do))
         if hosts:
             yield from once(findings) or [self.ok("", "all hosts have the same CAs and service account key")]
 
@@ -185,25 +187,25 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
 
         Differences are only a warning: a drill restores into another cluster, and a CA may have been replaced since.
         """
-        other: dict[str, list[str]] = {}
-        same = 0
-        for node, found in all_read(plan, answers).items():
+        differing_hosts: dict[str, list[str]] = {}
+        match_count = 0
+        for node, certificates in all_read(plan, answers).items():
             for name, fingerprint in plan.restore.snapshot.fingerprints:
                 path = f"{pki(node)}/{name}"
-                here = next((file.fingerprint for file in found.files if file.path == path), "")
-                if here and here != fingerprint:
-                    other.setdefault(path, []).append(node.name)
-                same += here == fingerprint
-        if other:
-            paths = listed(f"{path} ({listed(names)})" for path, names in other.items())
-            shown = plan.restore.snapshot.display_name
-            saw = f"{shown} is from a cluster with other CA certificates; these files differ: {paths}"
+                on_host = next((file.fingerprint for file in certificates.files if file.path == path), "")
+                if on_host and on_host != fingerprint:
+                    differing_hosts.setdefault(path, []).append(node.name)
+                match_count += on_host == fingerprint
+        if differing_hosts:
+            paths = listed(f"{path} ({listed(names)})" for path, names in differing_hosts.items())
+            snapshot_name = plan.restore.snapshot.display_name
+            saw = f"{snapshot_name} is from a cluster with other CA certificates; these files differ: {paths}"
             do = (
                 "check that the snapshot is from this cluster; if the CA was replaced after the snapshot, tokens and "
                 "kubelet certificates from that time are invalid"
             )
             yield self.warns("", saw, do)
-        elif same:
+        elif match_count:
             yield self.ok("", "the CA fingerprints in the snapshot's metadata file match the hosts' CAs")
 
 
@@ -215,8 +217,8 @@ class Chain(OnFiles, id="Chain"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Find a renewed CA with old certificates, or files of another cluster. Other checks report missing files."""
-        for node, found in all_read(plan, answers).items():
-            wrong = [flaw for flaw in flaws(found) if flaw.cause is WRONG_ISSUER]
-            yield from once(self.finding(node, flaw, blocks=is_in_plan(node, flaw.path)) for flaw in wrong)
-            if not wrong and (signed := {file.path for file in found.files if file.signed}):
+        for node, certificates in all_read(plan, answers).items():
+            issuer_flaws = [flaw for flaw in flaws(certificates) if flaw.cause is WRONG_ISSUER]
+            yield from once(self.finding(node, flaw, blocks=is_in_plan(node, flaw.path)) for flaw in issuer_flaws)
+            if not issuer_flaws and (signed := {file.path for file in certificates.files if file.signed}):
                 yield self.ok(node.name, f"this cluster's CAs signed {plural(len(signed), 'certificate')}")

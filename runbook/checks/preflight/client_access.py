@@ -36,15 +36,15 @@ TRY = shell("try_certificates", "clients.TRY")
 VERDICTS = ("accepted", "refused", "denied", "unusable", "silent")
 NO_ROOT = "authentication is enabled, and its common name is no user with the role root"
 SERVER_ONLY = "the certificate is only for servers: its extended key usage lacks clientAuth"
-_ALERT = re.compile(r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:nable to|ould not) [a-z ]+)")
+_TLS_ALERT = re.compile(r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:nable to|ould not) [a-z ]+)")
 _REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}")
-_SERVER = re.compile(
+_SERVER_ERROR = re.compile(
     r"etcdserver:|x509:|tls:|transport:|deadline ?exceeded|timed out|timeout|refused|reset|EOF|unavailable|no route"
     r"|unreachable|context canceled",
     re.IGNORECASE,
 )
 """etcdctl errors caused by a server, or by its absence. All other errors are etcdctl's own."""
-_BROKEN = re.compile(
+_CLIENT_ERROR = re.compile(
     r"unknown (?:shorthand )?(?:flag|command)|conflicting environment|invalid (?:configuration|argument)"
     r"|error loading config|no such file|unable to read|(?<!etcdserver: )permission denied"
     r"|exec format|panic:|error: [a-z-]*yaml|illegal base64|GLIBC",
@@ -79,43 +79,47 @@ def root_request(target: Target, seconds: float = HANDSHAKE) -> Command:
     return clients.etcdctl(target, "endpoint", "hashkv", f"--rev={2**63 - 1}", timeout=seconds, early=True)
 
 
-def handshakes(target: Target, tried: Sequence[tuple[str, str]]) -> Command:
+def handshakes(target: Target, key_pairs: Sequence[tuple[str, str]]) -> Command:
     """Return the command that tries these pairs on the host's own member: with a handshake, and then a request."""
     url = "".join(target.node.client_urls[:1])
     ca = target.node.paths.etcd_ca
     server = url.partition("//")[2].partition("/")[0]
-    words = [word for pair in tried for word in pair]
+    words = [word for pair in key_pairs for word in pair]
 
-    def within(seconds: float) -> Command:
+    def build_question(seconds: float) -> Command:
         request = root_request(target, seconds).unmasked_argv()
-        timeout = (2 * seconds + 1) * len(tried)
+        timeout = (2 * seconds + 1) * len(key_pairs)
         return replace(
             read_only_script(TRY, server, ca, f"{seconds:g}", *words, "--", *request, timeout=timeout), parallel=True
         )
 
-    return replace(within(HANDSHAKE), always_retry_timeout=True, retry_variant=within(HANDSHAKE * RETRY_TIMEOUT_FACTOR))
+    return replace(
+        build_question(HANDSHAKE),
+        always_retry_timeout=True,
+        retry_variant=build_question(HANDSHAKE * RETRY_TIMEOUT_FACTOR),
+    )
 
 
 def verdicts(result: Result) -> list[Tried]:
     """Parse the output of :data:`TRY`."""
-    found = []
+    attempts = []
     for line in result.out.splitlines():
         verdict, _, rest = line.partition(" ")
         certificate, _, why = rest.partition(" ")
         if verdict == "denied":
-            found.append(Tried(verdict, certificate, NO_ROOT))
+            attempts.append(Tried(verdict, certificate, NO_ROOT))
         elif verdict in VERDICTS:
-            alert = _ALERT.search(why)
+            alert = _TLS_ALERT.search(why)
             reason = next(filter(None, alert.groups()), "") if alert else why[:200]
-            found.append(Tried(verdict, certificate, reason))
-    return found
+            attempts.append(Tried(verdict, certificate, reason))
+    return attempts
 
 
-def _tried(visit: Visit) -> Collecting[list[Tried]]:
+def _try_certificates(visit: Visit) -> Collecting[list[Tried]]:
     return verdicts((yield {"tls": handshakes(visit.target, pairs(visit.target.node.paths))})["tls"])
 
 
-HANDSHAKES = Fact("handshakes", "etcd's TLS", Cost.REQUEST, _tried, on_members)
+HANDSHAKES = Fact("handshakes", "etcd's TLS", Cost.REQUEST, _try_certificates, on_members)
 
 
 def objection(certificate: Credential, member: MemberConfig | None) -> str:
@@ -144,9 +148,9 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
     )
     collectors = (CERTIFICATES, CONFIG, STATUS, HANDSHAKES)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members with TLS."""
-        return isinstance(place, Node) and place.is_member and place.has_tls
+        return isinstance(host, Node) and host.is_member and host.has_tls
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
@@ -177,23 +181,23 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
         return self.ok(node.name, f"{path} looks valid; it could not be tried, because etcd does not answer")
 
 
-def is_denied(tried: Sequence[Tried]) -> bool:
+def is_denied(attempts: Sequence[Tried]) -> bool:
     """Return True if etcd's authentication has refused the first pair, which is the plan's."""
-    return bool(tried) and tried[0].verdict == "denied"
+    return bool(attempts) and attempts[0].verdict == "denied"
 
 
-def remedy(node: Node, tried: Sequence[Tried]) -> str:
+def remedy(node: Node, attempts: Sequence[Tried]) -> str:
     """Return the advice for a certificate that etcd refuses."""
     keys = dict(pairs(node.paths))
-    good = next((t.certificate for t in tried if t.verdict == "accepted"), "")
-    if good:
-        return f"set spec.paths.etcdCert: {good} and etcdKey: {keys[good]}; etcd accepts these two"
-    if is_denied(tried):
+    accepted = next((attempt.certificate for attempt in attempts if attempt.verdict == "accepted"), "")
+    if accepted:
+        return f"set spec.paths.etcdCert: {accepted} and etcdKey: {keys[accepted]}; etcd accepts these two"
+    if is_denied(attempts):
         return root_pair_advice(node)
-    look = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
-    hint = "" if tried and tried[-1].verdict == "refused" else f", for example {pairs(node.paths)[1][0]}"
+    command = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
+    hint = "" if attempts and attempts[-1].verdict == "refused" else f", for example {pairs(node.paths)[1][0]}"
     do = f"set spec.paths.etcdCert and etcdKey to a certificate and key that etcd accepts{hint}"
-    return f"{do}; to see the current certificate: {look}"
+    return f"{do}; to see the current certificate: {command}"
 
 
 def root_pair(node: Node) -> tuple[str, str]:
@@ -231,42 +235,45 @@ class StepCommands(Surveyed, id="StepCommands"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
-        of_etcd = STATUS.of(answers)
-        of_api = CONTROL_PLANE_NODES.of(answers)
-        for node in {**of_etcd, **of_api}:
-            bad = []
+        states = STATUS.of(answers)
+        listings = CONTROL_PLANE_NODES.of(answers)
+        for node in {**states, **listings}:
+            errors = []
             if node.is_member:
-                own = of_etcd[node]
+                state = states[node]
                 members = MEMBER_LIST.of(answers)[node].answer
-                lives = any(t.verdict == "accepted" for t in HANDSHAKES.of(answers)[node])
-                bad += [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
+                is_alive = any(attempt.verdict == "accepted" for attempt in HANDSHAKES.of(answers)[node])
+                errors += [
+                    f"`etcdctl {words}`: {why}"
+                    for words, why in _find_etcdctl_errors(state, members, is_alive=is_alive)
+                ]
             if node.is_api_host:
-                bad += [f"`kubectl get nodes`: {why}" for why in _kubectl(of_api[node].answer)]
-            if bad:
-                saw = f"a command that runbook needs fails on this host: {'; '.join(bad)}"
+                errors += [f"`kubectl get nodes`: {why}" for why in _kubectl(listings[node].answer)]
+            if errors:
+                saw = f"a command that runbook needs fails on this host: {'; '.join(errors)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")
             else:
-                works = "etcdctl works" if node.is_member else "kubectl works"
-                yield self.ok(node.name, works if node.services != COMPONENTS else "etcdctl and kubectl work")
+                summary = "etcdctl works" if node.is_member else "kubectl works"
+                yield self.ok(node.name, summary if node.services != COMPONENTS else "etcdctl and kubectl work")
 
 
-def _etcdctl(own: MemberState, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:
-    if own.answer.ok and not own.status:
-        yield "endpoint status", f"the output is not JSON: {own.answer.tail(1)[:200]}"
-    for words, result in (("endpoint status", own.answer), ("member list", members)):
+def _find_etcdctl_errors(state: MemberState, members: Result, *, is_alive: bool) -> Iterator[tuple[str, str]]:
+    if state.answer.ok and not state.status:
+        yield "endpoint status", f"the output is not JSON: {state.answer.tail(1)[:200]}"
+    for words, result in (("endpoint status", state.answer), ("member list", members)):
         if result.ok or result.code in NOT_INSTALLED or has_timed_out(result) or etcd.DENIED.search(result.err):
             continue  # other checks report a missing tool, and a certificate without the role
-        broken = _BROKEN.search(result.err) or not _SERVER.search(result.err)
-        if broken or (lives and words == "endpoint status" and not _REFUSED.search(result.err)):
-            yield words, _error(result)
+        is_broken = _CLIENT_ERROR.search(result.err) or not _SERVER_ERROR.search(result.err)
+        if is_broken or (is_alive and words == "endpoint status" and not _REFUSED.search(result.err)):
+            yield words, _error_line(result)
 
 
 def _kubectl(listing: Result) -> Iterator[str]:
-    if not listing.ok and listing.code not in NOT_INSTALLED and _BROKEN.search(listing.err):
-        yield _error(listing)
+    if not listing.ok and listing.code not in NOT_INSTALLED and _CLIENT_ERROR.search(listing.err):
+        yield _error_line(listing)
 
 
-def _error(result: Result) -> str:
+def _error_line(result: Result) -> str:
     """Return the line with the error; usage text may follow it."""
     lines = [line for line in result.err.splitlines() if line.strip()] or [f"exit code {result.code}"]
-    return next((line for line in lines if _BROKEN.search(line)), lines[-1])[:300]
+    return next((line for line in lines if _CLIENT_ERROR.search(line)), lines[-1])[:300]

@@ -33,22 +33,27 @@ class ClusterApi(Surveyed, id="ClusterApi"):
     def applies(self, plan: Plan) -> bool:
         """Of the repairs, those that stop a service or change the members."""
         return not plan.repair or any(
-            one.fences_host or (one.may_interrupt_api and one.names_node) for one in plan.repair
+            repair.fences_host or (repair.may_interrupt_api and repair.names_node) for repair in plan.repair
         )
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """New machines have no API server yet."""
-        return isinstance(place, Node) and not plan.fresh_hosts
+        return isinstance(host, Node) and not plan.fresh_hosts
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only the management cluster knows whether the Cluster is paused already."""
-        live = _clusters(node for listing in CONTROL_PLANE_NODES.of(answers).values() for node in listing.nodes)
-        clusters = live or _clusters(_stored(snapshot_content.content_in(answers)))
-        nodes = "the Nodes" if live else "the snapshot's Nodes"
-        for one in clusters:
-            saw = f"{nodes} belong to the Cluster {one.namespace}/{one.name}: unless it is paused, {DANGER}"
+        live_clusters = _list_clusters(
+            node for listing in CONTROL_PLANE_NODES.of(answers).values() for node in listing.nodes
+        )
+        clusters = live_clusters or _list_clusters(_read_stored_nodes(snapshot_content.content_in(answers)))
+        source = "the Nodes" if live_clusters else "the snapshot's Nodes"
+        for cluster in clusters:
+            saw = f"{source} belong to the Cluster {cluster.namespace}/{cluster.name}: unless it is paused, {DANGER}"
             yield self.warns(
-                "", saw, pausing(one, restores=not plan.repair), {**SETTLED_BY_RESTORE, "cluster_api": one._asdict()}
+                "",
+                saw,
+                pausing(cluster, restores=not plan.repair),
+                {**SETTLED_BY_RESTORE, "cluster_api": cluster._asdict()},
             )
         if not clusters:
             yield self.ok("", "no readable Node names a Cluster")
@@ -72,11 +77,11 @@ def pausing(cluster: Cluster, *, restores: bool) -> str:
     return f"first pause the Cluster on {WHERE}{again}, {undo}: {cluster.command(paused=True)}"
 
 
-def _clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[Cluster]:
+def _list_clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[Cluster]:
     return sorted({node.cluster_api for node in nodes if node.cluster_api})
 
 
-def _stored(content: Content | None) -> Iterator[kubernetes.KubeNode]:
+def _read_stored_nodes(content: Content | None) -> Iterator[kubernetes.KubeNode]:
     if content:
         for item in kept_objects(content, "Node"):
             with contextlib.suppress(ParseError):

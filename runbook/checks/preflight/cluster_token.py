@@ -32,12 +32,12 @@ class Token(Surveyed, id="Token"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""
         configs = member_configs(answers)
-        for node, own in STATUS.of(answers).items():
+        for node, state in STATUS.of(answers).items():
             token = Target(plan, inputs, node).cluster_token
             member_ids = etcd.member_ids({member.name: member.peer_urls for member in plan.members}, token)
-            id_ = etcd.cluster_id(member_ids.values())
+            cluster_id = etcd.cluster_id(member_ids.values())
             do = "remove spec.cluster.token from the plan; each run then gets its own token"
-            if own.status and own.status.cluster_id == id_:
+            if state.status and state.status.cluster_id == cluster_id:
                 saw = (
                     f"the running cluster already has the cluster token {token}, so the restored cluster would get "
                     "the same ID"
@@ -49,7 +49,7 @@ class Token(Surveyed, id="Token"):
                     "default, so the old members may have it too"
                 )
                 yield self.blocks(node.name, saw, do)
-            elif not own.status:
+            elif not state.status:
                 saw = f"cannot check that the cluster token {token} is new: etcd does not answer"
                 yield self.warns(node.name, saw, do)
             elif node in configs:

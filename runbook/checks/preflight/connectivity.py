@@ -25,15 +25,15 @@ from runbook.model.trouble import Cause, HostFailure, sudo_remedy
 from runbook.survey.facts.machine import CLOCKS_AGREE
 
 
-def _advice(place: Node | Worker, trouble: HostFailure) -> str:
+def _advise_on_failure(host: Node | Worker, trouble: HostFailure) -> str:
     """Return the advice for a failed connection: a plan key, and a command."""
-    known, attempt = place.ssh.known_hosts_file, ssh_command(place, "true")
+    known_hosts, test_login = host.ssh.known_hosts_file, ssh_command(host, "true")
     match trouble.cause:
         case Cause.SUDO_REFUSED if not trouble.check:
-            allow = sudo_remedy(effective_login(place).user, trouble.text)
-            return f"on {place.host}, {allow}, or log in as root: spec.ssh.user: root"
+            remedy = sudo_remedy(effective_login(host).user, trouble.text)
+            return f"on {host.host}, {remedy}, or log in as root: spec.ssh.user: root"
         case Cause.KEY_CERTIFIED:
-            return f"add the host's own key to {known}: {trouble.fix}"
+            return f"add the host's own key to {known_hosts}: {trouble.fix}"
         case Cause.KEY_UNKNOWN:
             return (
                 "check that spec.ssh.knownHostsFile is the right file; compare the key that the host's console shows "
@@ -47,8 +47,8 @@ def _advice(place: Node | Worker, trouble: HostFailure) -> str:
         case Cause.KEY_REVOKED:
             return "do not connect to this host; find out why its key was revoked"
         case Cause.LOGIN_REFUSED | Cause.SETTINGS:
-            return f"check spec.ssh.user and spec.ssh.identityFile in the plan; to test the login: {attempt}"
-    test = f"to test the login: {attempt}"
+            return f"check spec.ssh.user and spec.ssh.identityFile in the plan; to test the login: {test_login}"
+    test = f"to test the login: {test_login}"
     return f"check {trouble.check}; {test}" if trouble.check else test
 
 
@@ -68,17 +68,19 @@ def _find_silent_members(plan: Plan, answers: Answers) -> list[str]:
     return names
 
 
-def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequence[str], most: int) -> Finding:
+def _report_lost_quorum(
+    check: Check, plan: Plan, silent: Sequence[str], absent: Sequence[str], tolerated: int
+) -> Finding:
     """Return the finding about a silent majority, with both ways out. ``absent``: nodes that the run leaves out."""
     missing = [*silent, *absent]
-    how = "do not answer, or are left out" if absent else "do not answer"
-    saw = f"{listed(missing)} {how}: {len(missing)} of {plural(len(plan.members), 'node')}. The others have no quorum"
-    do = f"boot at least {len(missing) - most} of them, then type the same command again"
-    left = [node for node in plan.members if node.name not in missing]
-    if left:
-        names = listed(node.name for node in left)
-        gone = f"if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
-        do = TriageAdvice(f"{do}; {gone}", do)
+    verb = "do not answer, or are left out" if absent else "do not answer"
+    saw = f"{listed(missing)} {verb}: {len(missing)} of {plural(len(plan.members), 'node')}. The others have no quorum"
+    do = f"boot at least {len(missing) - tolerated} of them, then type the same command again"
+    remaining = [node for node in plan.members if node.name not in missing]
+    if remaining:
+        names = listed(node.name for node in remaining)
+        if_gone = f"if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
+        do = TriageAdvice(f"{do}; {if_gone}", do)
     return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
 
 
@@ -89,7 +91,7 @@ def _judge_logins(check: Check, plan: Plan, answers: Answers, absent: Sequence[s
     tolerated = (len(plan.members) - 1) // 2
     dispensable = silent if len(silent) + len(absent) <= tolerated else []
     if silent and tolerated and not dispensable:
-        yield _quorum_lost(check, plan, silent, absent, tolerated)
+        yield _report_lost_quorum(check, plan, silent, absent, tolerated)
     for host in plan_hosts(plan):
         is_optional = isinstance(host, Worker) and not is_verification
         way_out = ""
@@ -110,10 +112,12 @@ def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: st
         trouble = user_id.trouble or HostFailure(user_id.tail() or "no answer")
         saw = f"{with_port(host.host, host.ssh.port)}: {trouble.text}"
         data = DEAD_WORKER if is_optional and trouble.cause in SILENT else {}
-        return replace(report(host.name, saw, _advice(host, trouble) + way_out), code=trouble.cause, data=data)
+        return replace(
+            report(host.name, saw, _advise_on_failure(host, trouble) + way_out), code=trouble.cause, data=data
+        )
     if not user_id.ok:
         saw = f"cannot run commands as root on this host: {user_id.tail() or f'exit code {user_id.code}'}"
-        do = _advice(host, replace(SUDO, text=user_id.err))
+        do = _advise_on_failure(host, replace(SUDO, text=user_id.err))
         return replace(report(host.name, saw, do + way_out), code=SUDO.cause)
     if user_id.out.strip() != "0":
         saw = f"commands on this host run with the user ID {brief(user_id.out)}, not as root (0)"
@@ -159,21 +163,19 @@ class Clocks(Surveyed, id="Clocks"):
     round = 1
     collectors = (MACHINE,)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """Workers too."""
         return True
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second."""
-        for place, machine in MACHINE.everywhere(answers).items():
+        for host, machine in MACHINE.everywhere(answers).items():
             if machine.clock_differs:
-                host = ssh_command(place, "timedatectl")
-                do = (
-                    f"correct the wrong clock; to compare, type `timedatectl` on this machine, and for the host: {host}"
-                )
-                yield self.warns(place.name, f"the host's clock is {machine.clock_differs}", do)
+                command = ssh_command(host, "timedatectl")
+                do = f"correct the wrong clock; to compare, type `timedatectl` on this machine, and for the host: {command}"
+                yield self.warns(host.name, f"the host's clock is {machine.clock_differs}", do)
             else:
-                yield self.ok(place.name, f"the clock is within {CLOCKS_AGREE} s of this machine's clock")
+                yield self.ok(host.name, f"the clock is within {CLOCKS_AGREE} s of this machine's clock")
 
 
 RESOLVE = shell("unknown_names", "reach.RESOLVE")
@@ -187,11 +189,11 @@ class PeerNames(Check, id="PeerNames"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if peer URLs contain names, and a member is started."""
-        return bool(_names(plan)) and any(concerns.needs_etcd(plan, node) for node in plan.members)
+        return bool(_list_peer_names(plan)) and any(concerns.needs_etcd(plan, node) for node in plan.members)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The names that the host cannot resolve."""
-        return [read_only_script(RESOLVE, *_names(target.plan))] if is_member(target) else ()
+        return [read_only_script(RESOLVE, *_list_peer_names(target.plan))] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that cannot resolve its peers would wait indefinitely."""
@@ -204,10 +206,10 @@ class PeerNames(Check, id="PeerNames"):
                 do = f"add the names to DNS, or to /etc/hosts on this host: {unknown}"
                 yield self.blocks(node.name, f"the host cannot resolve {unknown}", do)
             else:
-                yield self.ok(node.name, f"the host resolves {listed(_names(plan))}")
+                yield self.ok(node.name, f"the host resolves {listed(_list_peer_names(plan))}")
 
 
-def _names(plan: Plan) -> list[str]:
-    last = repair_order.members_before(plan, len(plan.repair))
-    hosts = dict.fromkeys(urlsplit(url).hostname or "" for node in last for url in node.peer_urls)
-    return [h for h in hosts if not parse_ip_address(h)]
+def _list_peer_names(plan: Plan) -> list[str]:
+    final_members = repair_order.members_before(plan, len(plan.repair))
+    hosts = dict.fromkeys(urlsplit(url).hostname or "" for node in final_members for url in node.peer_urls)
+    return [host for host in hosts if not parse_ip_address(host)]

@@ -21,7 +21,7 @@ from runbook.model.step import Command, RunInputs, Target
 
 LOOK = shell("data_directories", "mounts.LOOK")
 
-_LEFT = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
+_LEFTOVER = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
 OWNER = shell("data_owner", "ownership.LOOK")
 
 
@@ -35,16 +35,16 @@ class _Directory:
 
 
 def _directories(text: str) -> list[_Directory]:
-    found: list[_Directory] = []
+    directories: list[_Directory] = []
     for line in text.splitlines():
         word, _, rest = line.partition(" ")
         if word == "path":
-            found.append(_Directory(rest))
-        elif found and word == "hidden":
-            found[-1].hidden.append(rest)
-        elif found:
-            found[-1].facts[word] = rest
-    return found
+            directories.append(_Directory(rest))
+        elif directories and word == "hidden":
+            directories[-1].hidden.append(rest)
+        elif directories:
+            directories[-1].facts[word] = rest
+    return directories
 
 
 class DataDirectory(Check, id="DataDirectory"):
@@ -62,40 +62,42 @@ class DataDirectory(Check, id="DataDirectory"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            seen = _directories(result.out)
-            if not result.ok or len(seen) != (2 if node.paths.wal_dir else 1):
+            directories = _directories(result.out)
+            if not result.ok or len(directories) != (2 if node.paths.wal_dir else 1):
                 saw = f"cannot examine {node.paths.data_dir}: {result.tail()}"
                 yield self.blocks(
                     node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
                 continue
-            bad = [text for d in seen for text in self._bad(node, d)]
-            if bad:
+            obstacles = [text for directory in directories for text in self._find_obstacles(node, directory)]
+            if obstacles:
                 do = (
                     "make `member` a real directory, not a link or mount point, on the same file system; to check: "
                     f"{ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
-                yield self.blocks(node.name, "; ".join(bad), do + concerns.or_leave_out(plan, node))
+                yield self.blocks(node.name, "; ".join(obstacles), do + concerns.or_leave_out(plan, node))
             elif plan.repair or inputs.generation.is_rollback:
                 yield self.ok(node.name, "the data can be set aside")
             else:
-                yield from self._usable(node, inputs, seen)
+                yield from self._judge_content(node, inputs, directories)
 
-    def _bad(self, node: Node, d: _Directory) -> Iterator[str]:
-        if "other" in d.facts:
-            yield f"{d.path} is not a directory, or is a broken link"
-        if "member-link" in d.facts:
-            yield f"{d.path}/member is a symbolic link: a rename would move the link, not the data"
-        if "member-mounted" in d.facts:
-            yield f"{d.path}/member is a mount point: it cannot be renamed"
-        elif "member" in d.facts and d.facts["member"] != d.facts.get("directory"):
-            yield f"{d.path}/member is not on the same file system as {d.path}"
-        if "inside" in d.facts:
-            yield f"{d.facts['inside']} is a mount point inside etcd's data: a reboot would undo a rename of the data"
-        if d.path == node.paths.wal_dir and f"{d.path}/".startswith(f"{node.paths.data_dir.rstrip('/')}/member/"):
-            yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the run replaces"
+    def _find_obstacles(self, node: Node, directory: _Directory) -> Iterator[str]:
+        if "other" in directory.facts:
+            yield f"{directory.path} is not a directory, or is a broken link"
+        if "member-link" in directory.facts:
+            yield f"{directory.path}/member is a symbolic link: a rename would move the link, not the data"
+        if "member-mounted" in directory.facts:
+            yield f"{directory.path}/member is a mount point: it cannot be renamed"
+        elif "member" in directory.facts and directory.facts["member"] != directory.facts.get("directory"):
+            yield f"{directory.path}/member is not on the same file system as {directory.path}"
+        if "inside" in directory.facts:
+            yield f"{directory.facts['inside']} is a mount point inside etcd's data: a reboot would undo a rename of the data"
+        if directory.path == node.paths.wal_dir and f"{directory.path}/".startswith(
+            f"{node.paths.data_dir.rstrip('/')}/member/"
+        ):
+            yield f"the WAL directory {directory.path} is inside {node.paths.data_dir}/member, which the run replaces"
 
-    def _usable(self, node: Node, inputs: RunInputs, directories: Sequence[_Directory]) -> Iterator[Finding]:
+    def _judge_content(self, node: Node, inputs: RunInputs, directories: Sequence[_Directory]) -> Iterator[Finding]:
         data_directory, *_ = directories
         has_member = "member" in data_directory.facts
         missing = [directory.path for directory in directories if "directory" not in directory.facts]
@@ -107,7 +109,7 @@ class DataDirectory(Check, id="DataDirectory"):
             do = "no action needed if the data was lost; otherwise correct spec.paths.dataDir in the plan"
             saw = f"{data_directory.path} has no directory `member`: there is no old data to keep"
             yield self.warns(node.name, saw, do, NO_OLD_DATA)
-        leftovers = (_LEFT.fullmatch(name) for directory in directories for name in directory.hidden)
+        leftovers = (_LEFTOVER.fullmatch(name) for directory in directories for name in directory.hidden)
         runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
         earlier_runs = [run for run in runs if run != inputs.run]
         if earlier_runs:
@@ -116,13 +118,13 @@ class DataDirectory(Check, id="DataDirectory"):
             do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
             yield self.warns(node.name, saw, do)
         elif not missing and has_member:
-            yield self.ok(node.name, "; ".join(map(_kind, directories)))
+            yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
 
 
-def _kind(d: _Directory) -> str:
-    link = f", a link to {d.facts['link']}" if "link" in d.facts else ""
-    kind = "mount point" if "mounted" in d.facts else "directory"
-    return f"{d.path} is a {kind}{link}; the restore replaces only its content"
+def _describe_directory(directory: _Directory) -> str:
+    link = f", a link to {directory.facts['link']}" if "link" in directory.facts else ""
+    kind = "mount point" if "mounted" in directory.facts else "directory"
+    return f"{directory.path} is a {kind}{link}; the restore replaces only its content"
 
 
 def _is_another_user(member: MemberConfig, uid: str) -> bool:

@@ -34,14 +34,16 @@ class DataDisk(Check, id="DataDisk"):
         unexamined = {node.name for node, location in locations.items() if location.unknown}
         can_leave_out = _can_do_without(plan, {*unexamined, *inputs.absent})
         for node, location in locations.items():
-            found = list(self._faults(node, location, concerns.may_start_etcd(plan, node), can_leave_out))
-            yield from found or [self.ok(node.name, f"no disk for {node.paths.data_dir} is left unmounted")]
+            findings = list(self._judge_location(node, location, concerns.may_start_etcd(plan, node), can_leave_out))
+            yield from findings or [self.ok(node.name, f"no disk for {node.paths.data_dir} is left unmounted")]
 
-    def _faults(self, node: Node, location: Location, concerned: bool, can_leave_out: bool) -> Iterator[Finding]:
-        stops = self.blocks if concerned else self.warns
+    def _judge_location(
+        self, node: Node, location: Location, is_needed: bool, can_leave_out: bool
+    ) -> Iterator[Finding]:
+        report = self.blocks if is_needed else self.warns
         if location.unknown:
             do = _advise_on_unexamined_disk(node, can_leave_out)
-            yield stops(node.name, f"cannot examine the disk of {node.paths.data_dir}: {location.unknown}", do)
+            yield report(node.name, f"cannot examine the disk of {node.paths.data_dir}: {location.unknown}", do)
         for mount in location.unmounted:
             saw = f"{mount}: that disk may have etcd's data, and its next mount hides whatever is written there now"
             do = (
@@ -49,8 +51,8 @@ class DataDisk(Check, id="DataDisk"):
                 f"it, and ask `runbook triage`: {ssh_command(node, *mount.words)}"
             )
             is_spare = location.has_database and not mount.at_boot
-            yield (self.warns if is_spare else stops)(node.name, saw, do)
-        if location.running_on and concerned:
+            yield (self.warns if is_spare else report)(node.name, saw, do)
+        if location.running_on and is_needed:
             do = (
                 "unless that file is in another directory of the host, it is lost when etcd stops; "
                 "if you need it, `runbook triage` prints how to save it"
@@ -67,15 +69,15 @@ def _can_do_without(plan: Plan, names: set[str]) -> bool:
 
 
 def _advise_on_unexamined_disk(node: Node, can_leave_out: bool) -> str:
-    ways = [
+    remedies = [
         "fix that error, or reattach the disk, and try again",
         "if the disk is gone for good, stop etcd there, detach the disk with `umount -l`, "
         "and remove its line from /etc/fstab, or its mount unit",
     ]
     if can_leave_out:
-        ways.append(f"or turn the host off, and add --without {node.name}")
-    ways.append(f"the kernel names a failing disk: {ssh_command(node, 'dmesg')}")
-    return "; ".join(ways)
+        remedies.append(f"or turn the host off, and add --without {node.name}")
+    remedies.append(f"the kernel names a failing disk: {ssh_command(node, 'dmesg')}")
+    return "; ".join(remedies)
 
 
 class DisksWork(Surveyed, id="DisksWork"):
@@ -93,12 +95,12 @@ class DisksWork(Surveyed, id="DisksWork"):
                 if disks[path].defect:
                     paths_by_defect.setdefault(disks[path].defect, []).append(disks[path].directory)
             saw = "; ".join(f"the disk of {listed(paths)} {defect}" for defect, paths in paths_by_defect.items())
-            yield self._faulty(plan, node, saw) if saw else self.ok(node.name, "the disks are writable")
+            yield self._report_faulty_disk(plan, node, saw) if saw else self.ok(node.name, "the disks are writable")
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
         """A disk that does not answer is failing."""
-        return self._faulty(plan, plan.node(place.name), f"cannot look at {why}")
+        return self._report_faulty_disk(plan, plan.node(host.name), f"cannot look at {why}")
 
-    def _faulty(self, plan: Plan, node: Node, saw: str) -> Finding:
+    def _report_faulty_disk(self, plan: Plan, node: Node, saw: str) -> Finding:
         do = f"repair the disk, and mount it read-write; the kernel has the cause: {ssh_command(node, 'dmesg')}"
         return self.blocks(node.name, saw, do + concerns.or_leave_out(plan, node))

@@ -79,7 +79,7 @@ NAMED = {
 
 
 @dataclass(frozen=True)
-class _Source:
+class _RestoredData:
     """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date.
 
     ``compared_with`` is the node whose running etcd gave the changes since. ``foreign`` are those that
@@ -113,10 +113,10 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
         """
-        seen = [(node, living(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()]
-        running = {node.name: member for node, member in seen if member and member.revision}
+        listings = [(node, living(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()]
+        running = {node.name: member for node, member in listings if member and member.revision}
         revisions = running_keys.revisions_at_stake(list(running.values()))
-        findings = list(self._describe_loss(plan, content, seen, now))
+        findings = list(self._describe_loss(plan, content, listings, now))
         if findings and (compared_with := findings[0].data.get("compared_with")):
             # Another member's revision may be higher, but of another history.
             revisions = replace(revisions, revision=running[compared_with].revision)
@@ -124,74 +124,78 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             yield replace(finding, stakes=revisions.merged_with(finding.stakes or Stakes()))
 
     def _describe_loss(
-        self, plan: Plan, content: Content, seen: Sequence[tuple[Node, Living | None]], now: float
+        self, plan: Plan, content: Content, listings: Sequence[tuple[Node, Living | None]], now: float
     ) -> Iterator[Finding]:
         snapshot = plan.restore.snapshot
         copies = newer_copies.of_plan(plan.restore)
-        running = [_RunningMember(node, data) for node, data in seen if data and data.revision]
+        running = [_RunningMember(node, data) for node, data in listings if data and data.revision]
         running.sort(key=lambda member: member.data.revision, reverse=True)
         elsewhere = newer_copies.writes_in(copies)
         if snapshot.recovery_report and snapshot.is_salvaged:
-            yield from self._salvaged(snapshot.recovery_report.notes, content, next(iter(running), None), now)
+            yield from self._judge_salvaged_data(
+                snapshot.recovery_report.notes, content, next(iter(running), None), now
+            )
         elif report := snapshot.recovery_report:
-            yield from self._recovered(report, content, running, now, elsewhere)
+            yield from self._judge_recovered_data(report, content, running, now, elsewhere)
             if running:
-                yield from self._united(plan, report.notes)
-        elif seen:
-            silence = next((data.why for _, data in seen if data), "no etcd answers")
-            yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
+                yield from self._warn_if_histories_are_united(plan, report.notes)
+        elif listings:
+            silence = next((data.why for _, data in listings if data), "no etcd answers")
+            yield from self._judge_snapshot_file(
+                plan, content, running, _date_snapshot_file(plan, content, now), silence, elsewhere
+            )
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
             yield self.warns("", saw, newer_copies.advice(copies), {"newer_copies": copies})
 
-    def _of_file(
-        self, plan: Plan, content: Content, running: Running, source: _Source, silence: str, elsewhere: str
+    def _judge_snapshot_file(
+        self, plan: Plan, content: Content, running: Running, source: _RestoredData, silence: str, elsewhere: str
     ) -> Iterator[Finding]:
         """Count on the newest member of the snapshot's cluster. ``silence`` says why none is ``running``."""
         foreign = {node.name: why for node, data in running if (why := running_keys.mismatch(data, content))}
         source = replace(source, foreign=tuple(foreign))
         if of_same_cluster := [member for member in running if member.node.name not in foreign]:
             newest = of_same_cluster[0]
-            yield from self._compared(
-                newest.node, newest.data, content, source, _unseen(plan, of_same_cluster), elsewhere
+            yield from self._compare_with_member(
+                newest.node, newest.data, content, source, _describe_unseen_writes(plan, of_same_cluster), elsewhere
             )
             return
-        source = replace(source, stakes=_uncompared([member for _, member in running]))
-        held = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
+        source = replace(source, stakes=_uncompared_stakes([member for _, member in running]))
+        mismatches = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
         do = "check whether you have a newer snapshot" if plan.restore.was_compared_with_disks else TRIAGE_FIRST
-        yield from self._uncounted(content, source, held or silence, do)
+        yield from self._uncounted(content, source, mismatches or silence, do)
 
-    def _salvaged(
+    def _judge_salvaged_data(
         self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
     ) -> Iterator[Finding]:
         """There are no counts: a zero would claim more than is known."""
-        source = _moment({}, content, now)
+        source = _date_built_snapshot({}, content, now)
         data = {**source.data(), "why": SALVAGED, "salvaged": True}
         yield self.warns("", f"{source.says}; {SALVAGED}", "if you have a backup, compare the two first", data)
-        yield from self._unfinished(content)
+        yield from self._warn_of_unfinished_jobs(content)
         if serving:
             saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
             yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name})
         for note in notes:
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
-    def _recovered(
+    def _judge_recovered_data(
         self, report: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
         notes = report.notes
         data_by_note = {note["id"]: note["data"] for note in notes}
-        source = _moment(data_by_note, content, now)
-        apart = {node.name: data for node, data in running if _is_apart(node, data, notes, content)}
+        source = _date_built_snapshot(data_by_note, content, now)
+        apart = {node.name: data for node, data in running if _has_other_history(node, data, notes, content)}
         serving = next((member for member in running if member.node.name not in apart), None)
         last_revision = data_by_note.get("window", {}).get("last", content.revision)
         has_written_since = serving and serving.data.revision > last_revision
-        rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
+        rivals = listed(name for name, standing in _disk_standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
         if serving and has_written_since and serving.data.whole:
             if "disk" in data_by_note and "window" not in data_by_note:
                 source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
-            yield from self._compared(serving.node, serving.data, content, source, diverged, elsewhere)
+            yield from self._compare_with_member(serving.node, serving.data, content, source, diverged, elsewhere)
         else:
             uncounted = ""
             if has_written_since:
@@ -199,9 +203,9 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             elif not report.complete:
                 uncounted = "any writes after the end of the replayed log"
             summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
-            yield from self._counted(source, summary, uncounted, diverged, elsewhere)
+            yield from self._report_counts(source, summary, uncounted, diverged, elsewhere)
             if uncounted and not any(summary[verb] for verb in VERBS):
-                yield from self._unfinished(content)
+                yield from self._warn_of_unfinished_jobs(content)
         yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
         yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
 
@@ -209,7 +213,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         objects = f" with {plural(len(data.keys), 'object')}" if data.whole else ""
         saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
         warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
-        return replace(warning, stakes=_uncompared([data]))
+        return replace(warning, stakes=_uncompared_stakes([data]))
 
     def _report_note(self, note: Note) -> Finding:
         data = {"note": note["id"], **note["data"]}
@@ -217,53 +221,58 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             data["usable"] = _is_usable(data)
         return self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
-    def _united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
+    def _warn_if_histories_are_united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
-        how = plan.restore.snapshot.recovery
-        standings = _standings(notes)
-        if not (how and how.force) or how.until or how.member_dir or how.member not in standings:
+        recovery = plan.restore.snapshot.recovery
+        standings = _disk_standings(notes)
+        if (
+            not (recovery and recovery.force)
+            or recovery.until
+            or recovery.member_dir
+            or recovery.member not in standings
+        ):
             return
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
-            saw = f"all members have the history of {how.member}, so this plan brings no diverged data back"
+            saw = f"all members have the history of {recovery.member}, so this plan brings no diverged data back"
             do = (
                 "if the other side's plan has run, do not `finish` that run: "
-                f"the data that it has set aside can be restored with member://{how.member}?dir=DIRECTORY"
+                f"the data that it has set aside can be restored with member://{recovery.member}?dir=DIRECTORY"
             )
             yield self.warns("", saw, do, {"united": True})
 
-    def _compared(
-        self, node: Node, now: Living, content: Content, source: _Source, *elsewhere: str
+    def _compare_with_member(
+        self, node: Node, live: Living, content: Content, source: _RestoredData, *elsewhere: str
     ) -> Iterator[Finding]:
-        gap = now.revision - content.revision
+        gap = live.revision - content.revision
         if gap < 0:
             why = (
-                f"etcd on {node.name} is at revision {now.revision}, below the snapshot's {content.revision}: it "
+                f"etcd on {node.name} is at revision {live.revision}, below the snapshot's {content.revision}: it "
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
-            yield from self._uncounted(content, replace(source, stakes=_uncompared([now])), why, do)
+            yield from self._uncounted(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
             return
         source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
-        if content.prefix != now.prefix:
+        if content.prefix != live.prefix:
             yield from self._uncounted(content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST)
             return
-        if not now.whole:
-            yield from self._uncounted(content, source, now.why, SAVE_FIRST)
+        if not live.whole:
+            yield from self._uncounted(content, source, live.why, SAVE_FIRST)
             return
-        restored = _stamps(content)
+        restored = _read_stamps(content)
         unfinished = {key.encode() for key in content.unfinished_jobs}
         why = ""
-        is_unknown_member = content.members and now.member not in {member.id for member in content.members}
-        if not changes.continues(now.keys, restored, content.revision) or is_unknown_member:
+        is_unknown_member = content.members and live.member not in {member.id for member in content.members}
+        if not changes.continues(live.keys, restored, content.revision) or is_unknown_member:
             why = (
                 f"what the snapshot's own cluster wrote later: etcd on {node.name} has another history, because it "
                 "was restored, started empty, or belongs to another cluster"
             )
         source = replace(source, compared_with=node.name)
-        summary = changes.compare(restored, now.keys, unfinished.__contains__).summary()
-        yield from self._counted(source, summary, why, *elsewhere)
+        summary = changes.compare(restored, live.keys, unfinished.__contains__).summary()
+        yield from self._report_counts(source, summary, why, *elsewhere)
 
-    def _counted(self, source: _Source, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
+    def _report_counts(self, source: _RestoredData, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
         """``uncounted``: what the counts lack; "" for nothing."""
         why = ", and ".join(filter(None, uncounted))
         data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
@@ -275,37 +284,39 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         else:
             outcome = f"not counted: {why}" if why else "no object has changed since"
             yield self.ok("", f"{source.says}; {outcome}", data)
-        for about, found in summary["named"].items():
-            saw, do = NAMED[about]
-            yield self.warns("", f"{saw}: {changes.some(found)}", do, {"about": about, **found})
+        for topic, objects in summary["named"].items():
+            saw, do = NAMED[topic]
+            yield self.warns("", f"{saw}: {changes.some(objects)}", do, {"about": topic, **objects})
 
-    def _uncounted(self, content: Content, source: _Source, why: str, do: str) -> Iterator[Finding]:
+    def _uncounted(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
         saw = f"{source.says}; cannot find out what has changed since then: {why}"
         yield replace(self.warns("", saw, do, {**source.data(), "why": why}), stakes=source.stakes)
-        yield from self._unfinished(content)
+        yield from self._warn_of_unfinished_jobs(content)
 
-    def _unfinished(self, content: Content) -> Iterator[Finding]:
+    def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:
         """Without the later changes, every Job that had not ended may have ended since."""
         if content.unfinished_jobs:
-            found = changes.named([key.encode() for key in content.unfinished_jobs])
-            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(found)}"
-            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **found})
+            jobs = changes.named([key.encode() for key in content.unfinished_jobs])
+            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(jobs)}"
+            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **jobs})
 
 
-def _uncompared(members: Sequence[Living]) -> Stakes:
+def _uncompared_stakes(members: Sequence[Living]) -> Stakes:
     """Without a count of the loss, the journal still has the number of objects."""
     return Stakes(uncompared=max((len(member.keys) for member in members if member.whole), default=None))
 
 
-def _standings(notes: Sequence[Note]) -> dict[str, str]:
+def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
     return {note["data"]["name"]: note["data"].get("standing", "") for note in notes if note["id"] == "disk"}
 
 
-def _stamps(content: Content) -> dict[bytes, Stamp]:
-    return {key: Stamp(at) for key, at in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)}
+def _read_stamps(content: Content) -> dict[bytes, Stamp]:
+    return {
+        key: Stamp(revision) for key, revision in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)
+    }
 
 
-def _unseen(plan: Plan, members: Running) -> str:
+def _describe_unseen_writes(plan: Plan, members: Running) -> str:
     """Say what other members of the cluster may have beyond the first one; "" if nothing."""
     newest, *others = members
     rivals = [
@@ -330,25 +341,27 @@ def taken(content: Content, latest: float) -> tuple[float, bool]:
     return content.touched[3] / 1e9, True
 
 
-def _taken(plan: Plan, content: Content, now: float) -> _Source:
+def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
     """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
-    at, dated = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
-    how = "the file's date, which copying may have changed" if dated else "its Leases"
-    return _Source(f"the snapshot was taken {_ago(at, now, f'according to {how}')}", at, dated)
+    timestamp, is_file_date = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
+    evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
+    return _RestoredData(
+        f"the snapshot was taken {_describe_age(timestamp, now, f'according to {evidence}')}", timestamp, is_file_date
+    )
 
 
-def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _Source:
+def _date_built_snapshot(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _RestoredData:
     """Return the one time of a snapshot that was built: where its followed log ends, or else its Leases."""
     stored = {} if "window" in notes else notes.get("followed") or notes.get("not-followed") or {}
     if stored.get("end"):
-        at = datetime.fromisoformat(stored["end"]).timestamp()
-        how = "according to the store"
+        timestamp = datetime.fromisoformat(stored["end"]).timestamp()
+        evidence = "according to the store"
     else:
-        at = content.renewed
-        how = "according to its Leases"
-    if not 0 < at < now + 86_400:  # a node's clock may be far off
-        return _Source("the restored data has no Lease that shows its time", 0)
-    return _Source(f"the restored data is from {_ago(at, now, how)}", at)
+        timestamp = content.renewed
+        evidence = "according to its Leases"
+    if not 0 < timestamp < now + 86_400:  # a node's clock may be far off
+        return _RestoredData("the restored data has no Lease that shows its time", 0)
+    return _RestoredData(f"the restored data is from {_describe_age(timestamp, now, evidence)}", timestamp)
 
 
 def _is_usable(disk: Mapping[str, Any]) -> bool:
@@ -357,17 +370,17 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
-def _is_apart(node: Node, now: Living, notes: Sequence[Note], content: Content) -> bool:
+def _has_other_history(node: Node, live: Living, notes: Sequence[Note], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
     standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == node.name)
     if any(standing in ("empty", "other") for standing in standings):
         return True
-    if running_keys.mismatch(now, content):
+    if running_keys.mismatch(live, content):
         return True
-    if now.revision >= content.revision:
-        return not changes.continues(now.keys, _stamps(content), content.revision)
-    return now.whole and not changes.continues(_stamps(content), now.keys, now.revision)
+    if live.revision >= content.revision:
+        return not changes.continues(live.keys, _read_stamps(content), content.revision)
+    return live.whole and not changes.continues(_read_stamps(content), live.keys, live.revision)
 
 
-def _ago(at: float, now: float, how: str) -> str:
-    return f"{duration(max(0, now - at))} ago ({datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H:%M:%SZ}, {how})"
+def _describe_age(timestamp: float, now: float, evidence: str) -> str:
+    return f"{duration(max(0, now - timestamp))} ago ({datetime.fromtimestamp(timestamp, UTC):%Y-%m-%dT%H:%M:%SZ}, {evidence})"

@@ -87,9 +87,9 @@ class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
     if_ignored = "the disk fills up, which fails the run and can stop an etcd that still serves"
     collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS, SNAPSHOT_BYTES, DISCARDED_BYTES)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members."""
-        return place in plan.members
+        return host in plan.members
 
     def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
         """The size of a snapshot on this machine."""

@@ -45,27 +45,27 @@ def refusal(
         return saw, "ask the provider's support, or restore the Kubernetes objects from a backup"
     if kinds:
         saw = f"this host runs {listed(kind.name for kind in kinds)}, which does not run etcd in kubeadm's static pods"
-        own = listed(kind.restore for kind in kinds)
-        return saw, f"{distributions.LAST_RESORT}; the distribution's own restore is: {own}"
+        restore_commands = listed(kind.restore for kind in kinds)
+        return saw, f"{distributions.LAST_RESORT}; the distribution's own restore is: {restore_commands}"
     if unit:
         return None
     if "service etcd" in lines:
         saw = "etcd runs as a systemd service, but the plan says that it is a static pod"
         return saw, "set `etcd: {runsAs: systemd}` in the plan's spec, or let `runbook init` write the plan"
-    if "pod kube-apiserver" in lines and not _own_etcd(api, members):
+    if "pod kube-apiserver" in lines and not _uses_planned_etcd(api, members):
         saw = "the host has an API server but no etcd.yaml, so the API server uses an external etcd"
         return saw, "list etcd's hosts in spec.nodes, and this host in spec.controlPlane.hosts"
     return None  # another check reports a lost manifest
 
 
-def _own_etcd(api: ApiServerConfig | None, members: Collection[str]) -> bool:
+def _uses_planned_etcd(api: ApiServerConfig | None, members: Collection[str]) -> bool:
     """Return True if the API server uses an etcd on its own host, or a member of the plan."""
     urls = api.urls("etcd-servers") if api else ()
     hosts = {address[0] for url in urls if (address := host_and_port(url, 2379))}
     return bool(hosts & {"localhost", "::1", *members}) or any(host.startswith("127.") for host in hosts)
 
 
-def _k3s_server(text: str) -> k3s_server.Server | None:
+def _parse_k3s_server(text: str) -> k3s_server.Server | None:
     return k3s_server.parsed(rows(text).get(k3s_server.WORD, ()))
 
 
@@ -92,7 +92,7 @@ class Distribution(Surveyed, id="Distribution"):
             api = CONFIG.of(answers)[node].api
             if reason := refusal(signs.out, api, addresses, unit=bool(plan.runs_as.etcd_unit)):
                 refusals[node] = reason
-                if server := _k3s_server(signs.out):
+                if server := _parse_k3s_server(signs.out):
                     k3s_servers[node] = server
         silent = [node.name for node in plan.nodes if node not in signs_by_node]
         for node, signs in signs_by_node.items():

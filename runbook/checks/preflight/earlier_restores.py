@@ -63,20 +63,20 @@ def _read_restore(run: Run, plan: RestorePlan) -> EarlierRestore | None:
     history = replay_with_effects({}, run.read_lines())
     uids = [str(result.data[CLUSTER_UID]) for result in history.entries(CheckResult) if CLUSTER_UID in result.data]
     uid = uids[0] if uids else ""
-    seen = max(journalled_numbers(history, SEEN_REVISION), default=0)
+    seen_revision = max(journalled_numbers(history, SEEN_REVISION), default=0)
     outages = [change for change in history.entries(StateChange) if change.to == RunStatus.OUTAGE]
     late_rollbacks = [line for line in history.lines if line["event"] == Event.GENERATION]
     # Once clients have seen the data, a rollback restores. New machines are emptied instead, which needs consent.
     was_emptied_after_serving = history.is_on_fresh_hosts and history.consented
     is_undone_unseen = history.status == RunStatus.ROLLED_BACK and not (late_rollbacks or was_emptied_after_serving)
     if not outages or is_undone_unseen:
-        return EarlierRestore(run.id, uid, seen) if seen else None
+        return EarlierRestore(run.id, uid, seen_revision) if seen_revision else None
 
     bump = max([plan.cluster.bump_revision, *journalled_numbers(history, GROWN)])
     snapshots = journalled_numbers(history, SNAPSHOT_REVISION)
     if history.recovery and history.recovery.revision:
         snapshots.append(history.recovery.revision)
-    revisions = [snapshots[0] + bump, seen] if snapshots else []
+    revisions = [snapshots[0] + bump, seen_revision] if snapshots else []
     revisions += [line["revision"] + line["bump"] for line in late_rollbacks]
     highest = max((revision for revision in revisions if revision <= MAX_REVISION), default=0)
     return EarlierRestore(run.id, uid, highest, outages[0].time.timestamp(), bump)

@@ -60,30 +60,31 @@ class Names:
     listens: dict[str, bool] = field(default_factory=dict)
     """Whether a socket takes a connection, by its path on the host, as far as that is known."""
 
-    def reads(self, found: Encrypted) -> bool:
+    def reads(self, group: Encrypted) -> bool:
         """Return True if these values can be decrypted, judged by names."""
-        kind, _, version = found.provider.partition(" ")
+        kind, _, version = group.provider.partition(" ")
         return any(
-            p.kind == kind and found.key in p.names and version in ("", p.version or "v1") for p in self.providers
+            provider.kind == kind and group.key in provider.names and version in ("", provider.version or "v1")
+            for provider in self.providers
         )
 
 
 def configurations(text: str) -> Mapping[str, Names]:
     """Parse the output of :data:`NAMES`, by file on the host."""
-    found: dict[str, Names] = {}
-    here = Names()
+    files: dict[str, Names] = {}
+    current = Names()
     for line in text.splitlines():
-        what, _, word = line.partition(" ")
-        provider = here.providers[-1] if here.providers else Provider("")
-        match what:
+        keyword, _, word = line.partition(" ")
+        provider = current.providers[-1] if current.providers else Provider("")
+        match keyword:
             case "file":
-                here = found.setdefault(word, Names())
+                current = files.setdefault(word, Names())
             case "form":
-                here.known = True
+                current.known = True
             case "unknown":
-                here.odd = True
+                current.odd = True
             case "provider":
-                here.providers.append(Provider(word))
+                current.providers.append(Provider(word))
             case "version":
                 provider.version = word
             case "name":
@@ -91,8 +92,8 @@ def configurations(text: str) -> Mapping[str, Names]:
             case "socket" if _SOCKET.fullmatch(word):
                 provider.socket = word
             case "listens" | "dead":
-                here.listens[word] = what == "listens"
-    return found
+                current.listens[word] = keyword == "listens"
+    return files
 
 
 @dataclass(frozen=True)
@@ -110,7 +111,7 @@ def _read_encryption(visit: Visit) -> Collecting[EncryptionAnswers]:
     if api is None or host_path is None:
         return EncryptionAnswers()
     names = read_only_script(NAMES, host_path, *(word for mount in api.mounts for word in mount))
-    return EncryptionAnswers(**(yield {"names": names, "health": _health(visit.target)}))
+    return EncryptionAnswers(**(yield {"names": names, "health": _readyz_question(visit.target)}))
 
 
 ENCRYPTION = Fact(
@@ -119,7 +120,7 @@ ENCRYPTION = Fact(
     Cost.REQUEST,
     _read_encryption,
     on_api_hosts,
-    lambda target: [read_only_script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _health(target)],
+    lambda target: [read_only_script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _readyz_question(target)],
     keeps_failures=True,
 )
 
@@ -131,9 +132,9 @@ class Encryption(OfContent, id="Encryption"):
     if_ignored = "the API server cannot read the encrypted objects, and may not become ready"
     collectors = (CONFIG, CONTROL_PLANE_NODES, ENCRYPTION)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The API servers' hosts."""
-        return place in plan.api_hosts
+        return host in plan.api_hosts
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
@@ -145,21 +146,21 @@ class Encryption(OfContent, id="Encryption"):
             if api is None:
                 continue  # reported by the checks of the manifests
             if not names.ok:
-                used = _keys(content.encrypted) or "no encryption"
-                said = names.tail() or "no answer"
-                saw = f"cannot read the API server's encryption configuration: {said}; the snapshot uses {used}"
+                used_keys = _describe_keys(content.encrypted) or "no encryption"
+                error = names.tail() or "no answer"
+                saw = f"cannot read the API server's encryption configuration: {error}; the snapshot uses {used_keys}"
                 do = "open the file that its --encryption-provider-config names, and look for the snapshot's keys"
                 yield self.warns(node.name, saw, do)
                 continue
             files = configurations(names.out)
-            of_keys = self._one(node, api, content, files)
-            failure = _plugin_failure(api, files, encryption.health)
-            if not failure or of_keys.severity is Severity.BLOCKS:
-                yield of_keys
+            key_finding = self._judge_configuration(node, api, content, files)
+            failure = _describe_plugin_failure(api, files, encryption.health)
+            if not failure or key_finding.severity is Severity.BLOCKS:
+                yield key_finding
             if failure:
-                yield self._dead_plugin(node, failure, serves=serves)
+                yield self._report_dead_plugin(node, failure, serves=serves)
 
-    def _dead_plugin(self, node: Node, failure: str, *, serves: bool) -> Finding:
+    def _report_dead_plugin(self, node: Node, failure: str, *, serves: bool) -> Finding:
         """A dead cluster has nothing to lose, and its plugin may only be waiting for the kubelet or for the API."""
         saw = f"{failure}; the API server does not become ready without its plugin"
         if serves:
@@ -170,74 +171,91 @@ class Encryption(OfContent, id="Encryption"):
             return self.blocks(node.name, saw, do)
         return self.warns(node.name, saw, "start the plugin first, unless it starts together with the control plane")
 
-    def _one(self, node: Node, api: ApiServerConfig, content: Content, found: Mapping[str, Names]) -> Finding:
-        inside = api.flag(FLAG)
-        path = api.on_host(inside) if inside else ""
-        used = _keys(content.encrypted)
-        if not inside:
+    def _judge_configuration(
+        self, node: Node, api: ApiServerConfig, content: Content, files: Mapping[str, Names]
+    ) -> Finding:
+        container_path = api.flag(FLAG)
+        path = api.on_host(container_path) if container_path else ""
+        used_keys = _describe_keys(content.encrypted)
+        if not container_path:
             if content.encrypted:
-                saw = f"the API server has no --{FLAG}, but the snapshot is encrypted with {used}"
+                saw = f"the API server has no --{FLAG}, but the snapshot is encrypted with {used_keys}"
                 do = "give the API server an encryption configuration with these keys, as when the snapshot was taken"
                 return self.blocks(node.name, saw, do)
             return self.ok(node.name, "neither the snapshot nor the API server uses encryption at rest")
-        if path is None or path not in found:
-            saw = f"--{FLAG} is {inside}, but that file does not exist ({path or 'no host path is mounted there'})"
-            look = ssh_command(node, "ls", "-l", path or inside)
-            return self.blocks(node.name, saw, f"put the encryption configuration back; to check the path: {look}")
-        names = found[path]
+        if path is None or path not in files:
+            saw = f"--{FLAG} is {container_path}, but that file does not exist ({path or 'no host path is mounted there'})"
+            command = ssh_command(node, "ls", "-l", path or container_path)
+            return self.blocks(node.name, saw, f"put the encryption configuration back; to check the path: {command}")
+        names = files[path]
         if not names.known or names.odd or not names.providers:
-            saw = f"runbook cannot parse {path} reliably; the snapshot uses {used or 'no encryption'}"
+            saw = f"runbook cannot parse {path} reliably; the snapshot uses {used_keys or 'no encryption'}"
             do = f"check manually that this file has the snapshot's keys: {ssh_command(node, 'less', path)}"
             if not content.encrypted:
                 return self.ok(node.name, f"nothing in the snapshot is encrypted; {path} was not parsed")
             return self.warns(node.name, saw, do)
-        return self._compared(node, api, content, path, names)
+        return self._compare_keys(node, api, content, path, names)
 
-    def _compared(self, node: Node, api: ApiServerConfig, content: Content, path: str, names: Names) -> Finding:
-        missing = [found for found in content.encrypted if not names.reads(found)]
+    def _compare_keys(self, node: Node, api: ApiServerConfig, content: Content, path: str, names: Names) -> Finding:
+        missing = [group for group in content.encrypted if not names.reads(group)]
         if missing:
-            has = listed(f"{p.kind} {listed(p.names)}".strip() for p in names.providers)
+            available = listed(f"{provider.kind} {listed(provider.names)}".strip() for provider in names.providers)
             do = (
                 f"add the missing keys, with their old values, to {path}; otherwise the restored API server cannot "
                 "read these objects"
             )
             return self.blocks(
-                node.name, f"the snapshot is encrypted with {_keys(missing)}, but {path} has only {has}", do
+                node.name,
+                f"the snapshot is encrypted with {_describe_keys(missing)}, but {path} has only {available}",
+                do,
             )
-        if content.encrypted and not any(p.kind == "identity" for p in names.providers):
-            secrets = sum(e.count for e in content.encrypted if e.kind == "secrets")
-            plain = content.kinds.get("secrets", 0) - secrets
-            if plain > 0:
-                saw = f"the snapshot has {plural(plain, 'unencrypted Secret')}, but {path} has no identity provider"
+        if content.encrypted and not any(provider.kind == "identity" for provider in names.providers):
+            encrypted_count = sum(group.count for group in content.encrypted if group.kind == "secrets")
+            plain_count = content.kinds.get("secrets", 0) - encrypted_count
+            if plain_count > 0:
+                saw = (
+                    f"the snapshot has {plural(plain_count, 'unencrypted Secret')}, but {path} has no identity provider"
+                )
                 do = f"to make them readable, add `identity: {{}}` as the last provider for Secrets in {path}"
                 return self.warns(node.name, saw, do)
-        plugins = [p for p in names.providers if p.kind == "kms" and _needed(p, content.encrypted)]
+        plugins = [
+            provider
+            for provider in names.providers
+            if provider.kind == "kms" and _is_needed(provider, content.encrypted)
+        ]
         if plugins:
-            where = listed(f"{p.names[0]} at {p.socket or 'an unknown socket'}{_there(p, api, names)}" for p in plugins)
+            where = listed(
+                f"{provider.names[0]} at {provider.socket or 'an unknown socket'}{_describe_socket(provider, api, names)}"
+                for provider in plugins
+            )
             do = "make sure that the plugin runs while the control plane is down: it must decrypt the restored objects"
             return self.warns(node.name, f"the snapshot needs the KMS plugin {where}", do)
-        return self.ok(node.name, f"{path} has all keys that the snapshot needs: {_keys(content.encrypted) or 'none'}")
+        return self.ok(
+            node.name, f"{path} has all keys that the snapshot needs: {_describe_keys(content.encrypted) or 'none'}"
+        )
 
 
-def _needed(plugin: Provider, encrypted: Sequence[Encrypted]) -> bool:
-    return bool(plugin.names) and any(e.provider.startswith("kms ") and e.key in plugin.names for e in encrypted)
+def _is_needed(plugin: Provider, encrypted: Sequence[Encrypted]) -> bool:
+    return bool(plugin.names) and any(
+        group.provider.startswith("kms ") and group.key in plugin.names for group in encrypted
+    )
 
 
-def _health(target: Target) -> Command:
+def _readyz_question(target: Target) -> Command:
     return kubectl(target, "get", "--raw", "/readyz?verbose", timeout=8, early=True)
 
 
-def _listens(plugin: Provider, api: ApiServerConfig, names: Names) -> bool | None:
+def _is_listening(plugin: Provider, api: ApiServerConfig, names: Names) -> bool | None:
     """Return whether the plugin takes a connection; None if that is unknown."""
     path = plugin.socket if plugin.socket.startswith("/@") else api.on_host(plugin.socket)
     return names.listens.get(path or "")
 
 
-def _plugin_failure(api: ApiServerConfig, files: Mapping[str, Names], health: Result) -> str:
+def _describe_plugin_failure(api: ApiServerConfig, files: Mapping[str, Names], health: Result) -> str:
     """Return the proof that a plugin does not work, or "". The API server needs each one, whatever the snapshot has."""
     for names in files.values():
         for plugin in names.providers:
-            if plugin.socket and _listens(plugin, api, names) is False:
+            if plugin.socket and _is_listening(plugin, api, names) is False:
                 return f"nothing listens on {plugin.socket}, the socket of the KMS plugin {listed(plugin.names)}"
     with contextlib.suppress(ParseError):
         for check in kubernetes.readyz(f"{health.out}\n{health.err}"):
@@ -246,19 +264,19 @@ def _plugin_failure(api: ApiServerConfig, files: Mapping[str, Names], health: Re
     return ""
 
 
-def _there(plugin: Provider, api: ApiServerConfig, names: Names) -> str:
+def _describe_socket(plugin: Provider, api: ApiServerConfig, names: Names) -> str:
     if not plugin.socket:
         return ""
-    if _listens(plugin, api, names):
+    if _is_listening(plugin, api, names):
         return " (it listens now)"
     if api.on_host(plugin.socket) is None:
         return " (the API server's manifest does not mount this socket from the host)"
     return " (runbook could not try this socket)"
 
 
-def _keys(encrypted: Sequence[Encrypted]) -> str:
+def _describe_keys(encrypted: Sequence[Encrypted]) -> str:
     """Describe the keys in use, and the objects that they encrypt."""
     keys: dict[tuple[str, str], list[str]] = {}
-    for e in encrypted:
-        keys.setdefault((e.provider, e.key), []).append(f"{e.kind}: {e.count}")
-    return listed(f"{provider} {key} ({listed(what)})" for (provider, key), what in keys.items())
+    for group in encrypted:
+        keys.setdefault((group.provider, group.key), []).append(f"{group.kind}: {group.count}")
+    return listed(f"{provider} {key} ({listed(counts)})" for (provider, key), counts in keys.items())

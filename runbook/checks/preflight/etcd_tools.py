@@ -68,7 +68,9 @@ MISSING = shell("missing_tools", "tools.MISSING")
 OPTIONS = shell("missing_options", "tools.OPTIONS")
 _IMAGE_TAG = "3.5.21-0"
 """One that kubeadm uses, so its registry has it."""
-_REPLACE = '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
+_REPLACE_PROGRAMS = (
+    '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
+)
 
 
 def system_program_questions(target: Target) -> list[Command]:
@@ -125,13 +127,13 @@ def lacks(
         remedies.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
     if missing_of_etcd:
         why = "etcd's image does not provide" if has_image else "etcd is a systemd service, and the host has no"
-        remedies.append(f"{why} {listed(missing_of_etcd)}: {_upload(version, machine)}")
+        remedies.append(f"{why} {listed(missing_of_etcd)}: {_advise_on_upload(version, machine)}")
     if not remedies:
         return None
     return Lack(tuple(printable(name[:200]) for name in (*missing, *missing_of_etcd)), "; ".join(remedies))
 
 
-def _upload(version: Version | None, machine: str) -> str:
+def _advise_on_upload(version: Version | None, machine: str) -> str:
     """Return how to let runbook upload etcdctl and etcdutl, with the exact download command if possible."""
     command, directory = release(version, machine) if version else ("", "")
     if command:
@@ -152,12 +154,12 @@ class Programs:
     """The answer that shows the tools."""
 
 
-def _programs(visit: Visit) -> Collecting[Programs]:
+def _collect_programs(visit: Visit) -> Collecting[Programs]:
     answers = yield {"search": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
     return Programs(tools.found(answers["search"]), answers["machine"].out.strip(), answers["search"])
 
 
-PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _programs, on_members)
+PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _collect_programs, on_members)
 
 
 class Tools(Surveyed, id="Tools"):
@@ -180,7 +182,7 @@ class Tools(Surveyed, id="Tools"):
             machine = ""
             etcd_tools: Mapping[str, tools.Found] = {}
             if isinstance(host, Node) and host.is_member:
-                version = _etcd_version(answers, host)
+                version = _find_etcd_version(answers, host)
                 programs = PROGRAMS.of(answers)[host]
                 machine = programs.machine
                 # For an etcd that is too old, the check of the versions says how it is replaced, with its tools.
@@ -284,7 +286,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
         if not plan.tools.upload:
             return ()
         files = [plan.tools.upload / name for name in tools.uploaded(plan, inputs)]
-        return [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
+        return [str(file) for file in files if not (file.is_file() and os.access(file, os.X_OK))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
@@ -318,7 +320,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
         if plan.restore.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]
-        absent = [w for w in wanted if restore and w not in restore.out + restore.err]
+        absent = [option for option in wanted if restore and option not in restore.out + restore.err]
         do = (
             "set spec.tools.upload to a directory on this machine with newer tools: etcdctl and etcdutl from the "
             "latest patch release of the cluster's etcd version"
@@ -327,13 +329,13 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
             saw = f"`etcdutl snapshot restore --help` shows none of the options that runbook needs: {restore.tail()}"
             return self.blocks(host, saw, do)
         if absent:
-            old = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
-            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{old}", do)
+            since = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
+            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{since}", do)
         if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
         if version and not version.ok:
             return self.blocks(host, f"etcdctl fails: {version.tail()}", f"try `etcdctl version` on the host; or {do}")
-        return self.ok(host, f"all options are there in {listed(n for n in tools.ETCD_TOOLS if n in names)}")
+        return self.ok(host, f"all options are there in {listed(name for name in tools.ETCD_TOOLS if name in names)}")
 
 
 class EtcdVersion(Surveyed, id="EtcdVersion"):
@@ -352,13 +354,13 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
-        upload_versions = [_tool_version(result.out) for result in answers[""]]
+        upload_versions = [_parse_tool_version(result.out) for result in answers[""]]
         not_uploaded = tools.of_hosts(plan, inputs)
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
         for node, state in STATUS.of(answers).items():
             programs = PROGRAMS.of(answers)[node]
-            server = _etcd_version(answers, node)
+            server = _find_etcd_version(answers, node)
             if server is None:
                 if not plan.runs_as.etcd_unit:  # the check of the units reports that etcd's program is not there
                     yield self._warn_of_unknown_version(plan, node)
@@ -408,7 +410,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
         return self.ok(node.name, f"etcd and its tools are {series} (etcd {dots(server)}{evidence})")
 
 
-def _tool_version(text: str) -> Version | None:
+def _parse_tool_version(text: str) -> Version | None:
     try:
         return parse.version(text)
     except untrusted.ParseError:
@@ -417,10 +419,10 @@ def _tool_version(text: str) -> Version | None:
 
 def version_of(number: str) -> Version | None:
     """Parse a version of etcd; None if it is none."""
-    return _tool_version(f"etcd version: {number}")
+    return _parse_tool_version(f"etcd version: {number}")
 
 
-def _etcd_version(answers: Answers, node: Node) -> Version | None:
+def _find_etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
     for source in (answering(answers).get(node), member_configs(answers).get(node)):
         if source and (version := version_of(source.version)):
@@ -434,7 +436,7 @@ def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
         retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
         return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
     download, directory = release(OLDEST, machine)
-    receive = ssh_command(node, "sh", "-c", _REPLACE, member.program, member.unit)
+    receive = ssh_command(node, "sh", "-c", _REPLACE_PROGRAMS, member.program, member.unit)
     send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"
     return (download, send) if download else (send,)
 
@@ -446,7 +448,7 @@ class NewerVersions(Surveyed, id="NewerVersions"):
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """New machines get the bundle's images."""
         return not plan.fresh_hosts
 

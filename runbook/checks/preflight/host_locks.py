@@ -94,21 +94,23 @@ class OtherJobs(Check, id="OtherJobs"):
                 do = f"check manually that no backup and no restore is running: {ssh_command(node, 'ps', '-ef')}"
                 yield self.warns(node.name, f"cannot list the running processes: {result.tail() or 'no answer'}", do)
                 continue
-            found = {kind: pids for kind, pids in rows(result.out).items() if kind}
-            for kind, pids in found.items():
-                look = ssh_command(node, "ps", "-fp", ",".join(pids))
+            pids_by_kind = {kind: pids for kind, pids in rows(result.out).items() if kind}
+            for kind, pids in pids_by_kind.items():
+                command = ssh_command(node, "ps", "-fp", ",".join(pids))
                 if kind == "restore":
                     saw = f"a manual restore is running (PID {listed(pids)})"
-                    do = f"wait until the manual restore has finished, or ask its owner to stop it; to see it: {look}"
+                    do = (
+                        f"wait until the manual restore has finished, or ask its owner to stop it; to see it: {command}"
+                    )
                     yield self.blocks(node.name, saw, do)
                 elif kind == "upgrade":
                     saw = f"`kubeadm upgrade` is running (PID {listed(pids)}), and may put old manifests and data back"
-                    yield self.blocks(node.name, saw, f"wait until it has ended, or end it; to see it: {look}")
+                    yield self.blocks(node.name, saw, f"wait until it has ended, or end it; to see it: {command}")
                 else:
-                    what = "a backup" if kind == "save" else "a defragmentation"
-                    by = "the repair may" if plan.repair else "the outage will"
-                    saw = f"{what} is running (PID {listed(pids)}); {by} interrupt it"
-                    do = f"wait until the job has finished, or it may leave an incomplete file; to see it: {look}"
+                    job = "a backup" if kind == "save" else "a defragmentation"
+                    interrupter = "the repair may" if plan.repair else "the outage will"
+                    saw = f"{job} is running (PID {listed(pids)}); {interrupter} interrupt it"
+                    do = f"wait until the job has finished, or it may leave an incomplete file; to see it: {command}"
                     yield self.warns(node.name, saw, do)
-            if not found:
+            if not pids_by_kind:
                 yield self.ok(node.name, "no backup, restore or defragmentation is running")

@@ -36,7 +36,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
         """The same for the preview."""
         return [read_only_script(virtual_ips.RESOLVE, "$NAMES")] if is_node(target) else ()
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Other checks report a fact that is missing, and it proves no virtual IP."""
         return None
 

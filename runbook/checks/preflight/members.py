@@ -69,9 +69,9 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         members = MEMBER_LIST.of(answers)[target.node].members
         if not members:
             return view_questions(target) if STATUS.of(answers)[target.node].has_leader else ()
-        living = {status.member_id for status in answering(answers).values()}
-        unseen = [m for m in members if m.id not in living]
-        if any(not _planned(target.plan, m) for m in unseen):
+        running_ids = {status.member_id for status in answering(answers).values()}
+        unseen = [member for member in members if member.id not in running_ids]
+        if any(not _find_planned_node(target.plan, member) for member in unseen):
             return [with_longer_timeout(all_statuses(target))]
         return [all_statuses(target)] if unseen else ()
 
@@ -102,7 +102,7 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         else:
             running_ids = {status.member_id for status in known_statuses}
             cluster_ids = {status.cluster_id for status in known_statuses}
-            yield from self._listed(plan, inputs, members, running_ids, cluster_ids)
+            yield from self._judge_member_list(plan, inputs, members, running_ids, cluster_ids)
 
     def _judge_silence(self, states: Mapping[Node, MemberState]) -> Finding:
         refusals = []
@@ -117,45 +117,52 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         )
         return self.warns("", f"etcdctl cannot log in to etcd: {listed(refusals)}", do)
 
-    def _listed(
-        self, plan: Plan, inputs: RunInputs, members: dict[int, etcd.Member], living: set[int], clusters: set[int]
+    def _judge_member_list(
+        self,
+        plan: Plan,
+        inputs: RunInputs,
+        members: dict[int, etcd.Member],
+        running_ids: set[int],
+        cluster_ids: set[int],
     ) -> Iterator[Finding]:
-        strangers = {i: m for i, m in members.items() if not _planned(plan, m)}
-        for id_, m in strangers.items():
-            who = f"the etcd member {m.name or '(never started)'} at {listed(m.peer_urls)}"
-            if id_ in living:
-                yield self.blocks("", f"{who} is running, but not in the plan", take_in(plan, inputs, ADD_MEMBER))
+        unplanned = {member_id: member for member_id, member in members.items() if not _find_planned_node(plan, member)}
+        for member_id, member in unplanned.items():
+            subject = f"the etcd member {member.name or '(never started)'} at {listed(member.peer_urls)}"
+            if member_id in running_ids:
+                yield self.blocks("", f"{subject} is running, but not in the plan", take_in(plan, inputs, ADD_MEMBER))
             else:
-                saw = f"{who} does not answer, and is not in the plan, but is still in etcd's member list"
+                saw = f"{subject} does not answer, and is not in the plan, but is still in etcd's member list"
                 yield self.warns("", saw, NEVER_START)
         if not members:
             do = COMPARE_MEMBERS
             saw = "etcd answers, but cannot list the cluster's members; it probably has no quorum"
             yield self.warns("", saw, do, SETTLED_BY_RESTORE)
-        if len(clusters) > 1:
-            saw = f"the etcd members belong to different clusters: {listed(f'{c:x}' for c in sorted(clusters))}"
+        if len(cluster_ids) > 1:
+            saw = f"the etcd members belong to different clusters: {listed(f'{cluster_id:x}' for cluster_id in sorted(cluster_ids))}"
             do = (
                 "check the addresses in the plan: a member with another cluster ID belongs to another cluster, or was "
                 "restored alone; `etcdctl endpoint status -w json` on a host shows its ID"
             )
             yield self.warns("", saw, do, SETTLED_BY_RESTORE)
-        learners = [node.name for m in members.values() if m.is_learner and (node := _planned(plan, m))]
+        learners = [
+            node.name for member in members.values() if member.is_learner and (node := _find_planned_node(plan, member))
+        ]
         if learners:
             saw = f"these etcd members are learners, and will be voting members after the restore: {listed(learners)}"
             yield self.warns("", saw, "if you do not want that, remove these members after the restore")
-        if members and not strangers:
-            yield self.ok("", f"{len(living)} of {plural(len(members), 'member')} answered; all are in the plan")
+        if members and not unplanned:
+            yield self.ok("", f"{len(running_ids)} of {plural(len(members), 'member')} answered; all are in the plan")
 
 
-def _planned(plan: Plan, member: etcd.Member) -> Node | None:
+def _find_planned_node(plan: Plan, member: etcd.Member) -> Node | None:
     """Return the plan's node of a member: by peer URL, or by name if the host's address has changed."""
-    at = (node for node in plan.members if set(node.peer_urls) & set(member.peer_urls))
-    return next(at, None) or next((node for node in plan.members if node.name == member.name), None)
+    at_same_url = (node for node in plan.members if set(node.peer_urls) & set(member.peer_urls))
+    return next(at_same_url, None) or next((node for node in plan.members if node.name == member.name), None)
 
 
-def is_down(said: str) -> bool:
+def is_down(error: str) -> bool:
     """Return True if kubectl's error means that no server listens, or that the server has no working etcd."""
-    return any(words.lower() in said.lower() for words in DOWN)
+    return any(words.lower() in error.lower() for words in DOWN)
 
 
 def _is_planned_node(plan: Plan, node: KubeNode) -> bool:
@@ -174,27 +181,29 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
         listings = CONTROL_PLANE_NODES.of(answers)
-        known = {n.name: n for listing in listings.values() for n in listing.nodes}
-        odd = {node.name: one.said for node, one in listings.items() if one.said and not is_down(one.said)}
-        if not known:
-            if odd:
-                details = "; ".join(f"{host}: {error}" for host, error in odd.items())
+        kube_nodes = {node.name: node for listing in listings.values() for node in listing.nodes}
+        errors = {
+            node.name: listing.said for node, listing in listings.items() if listing.said and not is_down(listing.said)
+        }
+        if not kube_nodes:
+            if errors:
+                details = "; ".join(f"{host}: {error}" for host, error in errors.items())
                 saw = f"cannot list the Kubernetes nodes: {details}"
                 yield self.warns("", saw, COMPARE_MEMBERS, SETTLED_BY_RESTORE)
             else:
                 yield self.ok("", "no API server lists a control-plane node to compare with the plan")
             return
-        control_planes = [n for n in known.values() if n.control_plane]
-        strangers = [node for node in control_planes if not _is_planned_node(plan, node)]
-        for who in strangers:
-            ready = "Ready" if who.ready else f"not Ready: {who.why}"
+        control_planes = [node for node in kube_nodes.values() if node.control_plane]
+        unplanned = [node for node in control_planes if not _is_planned_node(plan, node)]
+        for stranger in unplanned:
+            readiness = "Ready" if stranger.ready else f"not Ready: {stranger.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
-            delete = f"kubectl delete node {quote(who.name)}"
+            delete = f"kubectl delete node {quote(stranger.name)}"
             do = TriageAdvice(
                 f"add the node to {key}; if its host no longer exists: {delete}",
                 f"bring it back, and name it with --host; if it is gone or was reset: {delete}",
             )
-            say = self.blocks if who.ready else self.predicts
-            yield say("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
-        if not strangers:
+            report = self.blocks if stranger.ready else self.predicts
+            yield report("", f"the control-plane node {stranger.name} ({readiness}) is not in the plan", do)
+        if not unplanned:
             yield self.ok("", f"{plural(len(control_planes), 'control-plane node')}, all in the plan")

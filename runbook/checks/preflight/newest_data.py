@@ -61,8 +61,8 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""
-        how = plan.restore.snapshot.recovery
-        return bool(how and how.from_store and not how.until)
+        recovery = plan.restore.snapshot.recovery
+        return bool(recovery and recovery.from_store and not recovery.until)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """When the member last wrote to its log."""
@@ -72,28 +72,28 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
-        account = plan.restore.snapshot.recovery_report or RecoveryReport()
-        ends = [note["data"]["end"] for note in account.notes if note["id"] == "followed"]
+        report = plan.restore.snapshot.recovery_report or RecoveryReport()
+        ends = [note["data"]["end"] for note in report.notes if note["id"] == "followed"]
         if not ends:
             return
         end = datetime.fromisoformat(ends[0])
-        later = {}
-        for node, (written,) in hosts_that_answered(answers, plan.members):
+        lag_by_host = {}
+        for node, (last_write,) in hosts_that_answered(answers, plan.members):
             status = answering(answers).get(node)
-            behind = (whole(written.out.strip()) or 0) - end.timestamp()
-            if behind > BEHIND and (not status or status.revision > account.revision):
-                later[node.name] = behind
-        if not later:
+            lag = (whole(last_write.out.strip()) or 0) - end.timestamp()
+            if lag > BEHIND and (not status or status.revision > report.revision):
+                lag_by_host[node.name] = lag
+        if not lag_by_host:
             yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")
             return
         saw = (
-            f"the shipped log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
-            f"{duration(max(later.values()))}: log shipping had stopped, or the last segments were removed"
+            f"the shipped log ends at {utc(end)}, but etcd on {', '.join(lag_by_host)} wrote for another "
+            f"{duration(max(lag_by_host.values()))}: log shipping had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
         if plan.restore.was_compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
-        yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})
+        yield self.warns("", saw, do, {"end": ends[0], "hosts": list(lag_by_host)})
 
 
 CLUSTER_AT_ANY_PREFIX = Fact(

@@ -31,37 +31,48 @@ def api_places(plan: Plan, apis: Iterable[ApiServerConfig | None]) -> set[str]:
 
 def is_at(node: Node, addresses: Iterable[str]) -> bool:
     """Return True if one of the addresses belongs to the node."""
-    return bool(places_of(node) & {normalize_host(a) for a in addresses})
+    return bool(places_of(node) & {normalize_host(address) for address in addresses})
 
 
-def kube_name(node: Node, known: Sequence[kubernetes.KubeNode]) -> str:
+def kube_name(node: Node, kube_nodes: Sequence[kubernetes.KubeNode]) -> str:
     """Return the name of the Kubernetes node at the host's address, or the member's name if there is no such node."""
-    return next((k.name for k in known if is_at(node, k.addresses)), node.name)
+    return next((kube_node.name for kube_node in kube_nodes if is_at(node, kube_node.addresses)), node.name)
 
 
 def workers_of(plan: Plan, nodes: Iterable[kubernetes.KubeNode]) -> dict[str, str]:
     """Return the plan's worker for each Node that is one, by address or by name with or without a domain."""
-    exact = {w.host.lower(): w.name for w in reversed(plan.workers)}
-    short = {name: w.name for w in reversed(plan.workers) for name in _without_domains(w.host)}
-    found = {}
+    by_host = {worker.host.lower(): worker.name for worker in reversed(plan.workers)}
+    by_short_name = {name: worker.name for worker in reversed(plan.workers) for name in _without_domains(worker.host)}
+    worker_by_node = {}
     for node in nodes:
-        matches = [exact.get(place.lower()) for place in (node.name, *node.addresses)]
-        matches += [short.get(node.name), *map(exact.get, _without_domains(node.name))]
+        matches = [by_host.get(address.lower()) for address in (node.name, *node.addresses)]
+        matches += [by_short_name.get(node.name), *map(by_host.get, _without_domains(node.name))]
         if worker := next(filter(None, matches), None):
-            found[node.name] = worker
-    return found
+            worker_by_node[node.name] = worker
+    return worker_by_node
 
 
 def _without_domains(name: str) -> list[str]:
-    return [name[:at] for at, character in enumerate(name) if character == "."]
+    return [name[:index] for index, character in enumerate(name) if character == "."]
 
 
 def told_by_runtime(result: Result, components: Sequence[str]) -> str:
     """Return the node's name from the host's own ``crictl ps -a -o json``; "" if it has no matching container."""
     try:
-        found = crictl.containers(result.out) if result.ok else ()
+        containers = crictl.containers(result.out) if result.ok else ()
     except untrusted.ParseError:
         return ""
-    mine = [c for c in found if c.namespace == KUBE_SYSTEM and c.name in components]
-    mine.sort(key=lambda c: not c.running)  # stopped containers may be older than the node's current name
-    return next((c.pod.removeprefix(f"{c.name}-") for c in mine if c.pod.startswith(f"{c.name}-")), "")
+    control_plane = [
+        container for container in containers if container.namespace == KUBE_SYSTEM and container.name in components
+    ]
+    control_plane.sort(
+        key=lambda container: not container.running
+    )  # stopped containers may be older than the node's current name
+    return next(
+        (
+            container.pod.removeprefix(f"{container.name}-")
+            for container in control_plane
+            if container.pod.startswith(f"{container.name}-")
+        ),
+        "",
+    )

@@ -25,11 +25,11 @@ RESTARTING = 15.0
 """Seconds during which an unreachable port is tried again."""
 
 
-def _must_connect(plan: Plan, one: Node, other: Node) -> bool:
+def _must_connect(plan: Plan, first: Node, second: Node) -> bool:
     """Return True if both hosts are members in the end, and the plan starts one of them."""
-    last = repair_order.members_before(plan, len(plan.repair))
-    stay = all(node in last and not concerns.is_only_fenced(plan, node) for node in (one, other))
-    return one != other and stay and (concerns.needs_etcd(plan, one) or concerns.needs_etcd(plan, other))
+    final_members = repair_order.members_before(plan, len(plan.repair))
+    both_stay = all(node in final_members and not concerns.is_only_fenced(plan, node) for node in (first, second))
+    return first != second and both_stay and (concerns.needs_etcd(plan, first) or concerns.needs_etcd(plan, second))
 
 
 class PeerPorts(Surveyed, id="PeerPorts"):

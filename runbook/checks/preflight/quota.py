@@ -39,7 +39,7 @@ class Quota(DiskSpace, id="Quota"):
             return Sizes(sizes.file, content.live_size)
         return sizes
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The checks of etcd's settings and of the disks block for a fact that is missing."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -51,15 +51,17 @@ class Quota(DiskSpace, id="Quota"):
         octets = snapshot_size(plan, sizes, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        live = sizes.defragmented if sizes else 0
+        defragmented_bytes = sizes.defragmented if sizes else 0
         configs = member_configs(answers)
         if plan.fresh_hosts and (plane := plane_of(plan)):
             configs = dict.fromkeys(CONFIG.of(answers), plane.member)
         for node, member in configs.items():
-            yield self._fits(plan, node, member, live or octets, is_defragmented=bool(live))
-        if not live:
+            yield self._judge_quota(
+                plan, node, member, defragmented_bytes or octets, is_defragmented=bool(defragmented_bytes)
+            )
+        if not defragmented_bytes:
             return
-        for finding in self.judge_room(plan, inputs, answers, to_defragment=live):
+        for finding in self.judge_room(plan, inputs, answers, to_defragment=defragmented_bytes):
             if finding.severity is Severity.BLOCKS:
                 yield self.blocks(finding.host, f"no room to defragment the restored etcd: {finding.saw}", finding.do)
         for name in inputs.absent:
@@ -67,19 +69,21 @@ class Quota(DiskSpace, id="Quota"):
             saw = f"{name} is left out, so its database may stay as large as the snapshot, and raise NOSPACE again"
             yield self.warns("", saw, f"once {name} has caught up, type there: {defragment}", ADVICE_FOR_LATER)
 
-    def _fits(self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool) -> Finding:
+    def _judge_quota(
+        self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool
+    ) -> Finding:
         place = member.place_of("quota-backend-bytes")
         edit = ssh_command(node, "vi", *place.files)
-        given = member.quota_setting
-        if given is None:
+        configured = member.quota_setting
+        if configured is None:
             setting = member.settings.get("quota-backend-bytes")
             saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
             return self.warns(node.name, saw, f"correct {place}: {edit}")
-        if given < 0:
+        if configured < 0:
             return self.ok(node.name, "etcd's quota is disabled")
-        quota = given or DEFAULT_QUOTA
-        what = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
-        saw = f"{what} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
+        quota = configured or DEFAULT_QUOTA
+        subject = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
+        saw = f"{subject} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
         do = f"raise {place} (8 GiB at most): {edit}"
         if octets <= quota * 9 // 10:
             return self.ok(node.name, saw)

@@ -70,12 +70,12 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
-        findings = list(self._state(plan, answers))
-        stakes = Stakes(service=_service(answers, empty_hosts(plan, findings)))
+        findings = list(self._judge_state(plan, answers))
+        stakes = Stakes(service=_service_level(answers, empty_hosts(plan, findings)))
         for finding in findings:
             yield replace(finding, stakes=stakes)
 
-    def _state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
+    def _judge_state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         identities = {
             node.name: identity_keys.answered(results)
             for node, results in RUNNING_CLUSTER.of(answers).items()
@@ -84,7 +84,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
             identities = {name: held if held and held.kube_system else None for name, held in identities.items()}
-        if foreign := list(self._foreign(plan, identities, snapshot_content.content_in(answers))):
+        if foreign := list(self._report_other_clusters(plan, identities, snapshot_content.content_in(answers))):
             yield from foreign
             return
         statuses = answering(answers)
@@ -99,12 +99,16 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
         elif errors:
             yield self.ok("", f"etcd reports: {'; '.join(errors)}", {"state": "failing"})
         else:
-            yield self._serving(plan, known=any(identities.values()))
+            yield self._warn_of_serving_cluster(plan, is_identified=any(identities.values()))
 
-    def _foreign(self, plan: Plan, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
+    def _report_other_clusters(
+        self, plan: Plan, identities: dict[str, Identity | None], content: Content | None
+    ) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
         snapshot = Profile(content.identity, content.kinds) if content else None
-        reasons = {host: identity.running_mismatch(own, snapshot) for host, own in held.items() if own}
+        reasons = {
+            host: identity.running_mismatch(running, snapshot) for host, running in identities.items() if running
+        }
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
             if reason == identity.EMPTY:
@@ -121,13 +125,15 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
                 do = "make sure that the plan has the right hosts and the right snapshot"
             yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
 
-    def _serving(self, plan: Plan, *, known: bool) -> Finding:
+    def _warn_of_serving_cluster(self, plan: Plan, *, is_identified: bool) -> Finding:
         saw = "all members and all API servers answer"
         if plan.is_stacked:
             saw = "etcd and the API server answer on every host"
-        saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
+        saw = (
+            f"the cluster is healthy: {saw}" if is_identified else f"{saw}, but etcd did not say which cluster it holds"
+        )
         do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
-        return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
+        return self.warns("", saw, do, {"state": "healthy" if is_identified else "unknown"})
 
 
 def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
@@ -139,7 +145,7 @@ def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
     return hosts
 
 
-def _service(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
+def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
     """One host that serves is enough, unless its etcd is ``empty``."""
     has_leader = any(status.leader for node, status in answering(answers).items() if node.name not in empty)
     if empty and not has_leader:
@@ -157,7 +163,7 @@ def _service(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
 def identity_questions(target: Target) -> list[Command]:
     """Return the questions for ``identity_keys.answered`` to a member whose prefix is unknown."""
     namespace, config = which_cluster(target, ETCD_PREFIX)
-    elsewhere = below_prefix.get(
+    at_any_prefix = below_prefix.get(
         target, below_prefix.UNKNOWN, f"{identity.KUBE_SYSTEM} {identity.KUBEADM_CONFIG}", "-w json"
     )
-    return [below_prefix.or_else(namespace, elsewhere), config]
+    return [below_prefix.or_else(namespace, at_any_prefix), config]

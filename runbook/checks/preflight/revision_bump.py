@@ -41,7 +41,7 @@ HEADROOM = 10_000_000
 """Revisions that a busy cluster may make between the checks and the outage."""
 FRESH = 3600 * 1_000_000
 """The bump in a plan that ``init`` wrote within the last hour is high enough for one restore; see :func:`beyond`."""
-_AHEAD = 24 * FRESH
+_REVISIONS_PER_DAY = 24 * FRESH
 
 
 @dataclass(frozen=True)
@@ -57,14 +57,14 @@ class Reached:
         return f"the run {self.run} shows that the cluster {verb} revision {self.revision}"
 
 
-def enough(living: int, snapshot: int) -> int:
+def enough(current: int, snapshot: int) -> int:
     """Return a bump that lifts the snapshot above the current revision, with a margin for writes until the outage."""
-    return round_up_bump(living - snapshot + MARGIN)
+    return round_up_bump(current - snapshot + MARGIN)
 
 
-def billions(living: int, snapshot: int) -> int:
+def billions(current: int, snapshot: int) -> int:
     """Return the bump of a plan that names none: as many billions as it takes to stay above the current revision."""
-    return max(1, (living + HEADROOM - snapshot) // MARGIN + 1) * MARGIN
+    return max(1, (current + HEADROOM - snapshot) // MARGIN + 1) * MARGIN
 
 
 def beyond(now: float) -> int:
@@ -121,7 +121,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
 
         An earlier restore may have raised it. Only a few pages are read, over connections of their own.
         """
-        if not plan.restore.cluster.bump_may_grow or answering(answers) or _on_disks(plan):
+        if not plan.restore.cluster.bump_may_grow or answering(answers) or _highest_revision_on_disks(plan):
             return 0
         nodes = [Target(plan, inputs, node) for node in STATUS.of(answers)]
         if not nodes:
@@ -134,7 +134,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         revisions = {
             node.name: status.revision for node, status in answering(answers).items() if status.revision <= MAX_REVISION
         }
-        highest = max(_on_disks(plan), self.examine_result(answers) or 0, *revisions.values())
+        highest = max(_highest_revision_on_disks(plan), self.examine_result(answers) or 0, *revisions.values())
         for finding in self._judge_bump(plan, inputs, answers, revisions, highest):
             yield replace(finding, data={**finding.data, SEEN_REVISION: highest}) if highest else finding
 
@@ -162,21 +162,21 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             yield self.warns("", saw, "no action needed: the plan names no bump", {**NO_ACTION, GROWN: bump})
             return
         restored = snapshot + bump
-        on_disks = _on_disks(plan)
+        on_disks = _highest_revision_on_disks(plan)
         current = max(revisions.values(), default=None)
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
             saw = "the plan has no revision bump: existing watches and informers will not notice the restore"
             yield self.warns("", saw, do)
         elif only_a_journal_knows and highest < restored <= reached.revision + HEADROOM:
-            yield self._overtaken(snapshot, restored, reached, is_total_loss=highest < snapshot)
+            yield self._judge_overtaken_bump(snapshot, restored, reached, is_total_loss=highest < snapshot)
         elif on_disks and restored >= max(snapshot, on_disks, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif current is None or current < snapshot:
             if restored >= beyond(time.time()) - FRESH:
-                yield self._from_the_clock(plan, snapshot)
+                yield self._judge_bump_from_clock(plan, snapshot)
             else:
-                yield self._unknown(snapshot, restored, current, beyond(time.time()))
+                yield self._judge_without_revision(snapshot, restored, current, beyond(time.time()))
         elif restored > current:
             saw = (
                 f"the restored revision will be {snapshot} + {bump} = {restored}, above the current revision {current}"
@@ -190,7 +190,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             )
             yield self.blocks("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(current, snapshot)}")
 
-    def _overtaken(self, snapshot: int, restored: int, reached: Reached, *, is_total_loss: bool) -> Finding:
+    def _judge_overtaken_bump(self, snapshot: int, restored: int, reached: Reached, *, is_total_loss: bool) -> Finding:
         """Judge a number in the plan that does not clear an earlier run's revisions.
 
         A cluster that has data below them was set back by other means, so its clients may have started anew.
@@ -201,18 +201,18 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         )
         higher = enough(reached.revision, snapshot)
         do = f"in the plan, remove spec.cluster.bumpRevision, or set spec.cluster.bumpRevision: {higher}"
-        say = self.blocks if is_total_loss and reached.is_exact else self.warns
-        return say("", saw, do)
+        report = self.blocks if is_total_loss and reached.is_exact else self.warns
+        return report("", saw, do)
 
-    def _from_the_clock(self, plan: Plan, snapshot: int) -> Finding:
+    def _judge_bump_from_clock(self, plan: Plan, snapshot: int) -> Finding:
         """Judge a bump that only another restore of this kind can have overtaken."""
         bump = plan.restore.cluster.bump_revision
         restored = snapshot + bump
         clock = beyond(time.time())
         known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
         if known >= clock:
-            return self._ahead_of_the_clock(snapshot, restored, known)
-        if restored > clock + _AHEAD:
+            return self._judge_cluster_ahead_of_clock(snapshot, restored, known)
+        if restored > clock + _REVISIONS_PER_DAY:
             saw = (
                 f"the restored revision {restored} is far above the one that runbook derives from the clock, so "
                 "its bump after another total loss could be too small"
@@ -222,7 +222,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         saw = f"the restored revision {restored} is above any that the cluster can have reached"
         return self.ok("", f"{saw}, unless an earlier restore has used this bump or a higher one")
 
-    def _ahead_of_the_clock(self, snapshot: int, restored: int, known: int) -> Finding:
+    def _judge_cluster_ahead_of_clock(self, snapshot: int, restored: int, known: int) -> Finding:
         """Judge the bump of a cluster that an earlier bump has put beyond :func:`beyond`."""
         saw = (
             f"the cluster's last revision is unknown, but a copy has reached {known}; if clients have seen a revision "
@@ -236,18 +236,18 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         )
         return self.warns("", saw, do)
 
-    def _unknown(self, snapshot: int, restored: int, living: int | None, safe: int) -> Finding:
+    def _judge_without_revision(self, snapshot: int, restored: int, current: int | None, safe_revision: int) -> Finding:
         """Judge without a usable revision: no etcd answers, or etcd started empty after the data was lost."""
         why = "no host reports etcd's current revision"
-        if living is not None:
+        if current is not None:
             why = (
-                f"etcd is at revision {living}, below the snapshot's revision {snapshot}, so etcd's data is new, or "
+                f"etcd is at revision {current}, below the snapshot's revision {snapshot}, so etcd's data is new, or "
                 "was restored after the snapshot"
             )
         saw = f"{why}; if clients have seen a revision above {restored}, their watches stay silent"
         do = (
             f"no action needed unless the cluster was restored, or has made {restored - snapshot} revisions, since "
-            f"this snapshot; then set spec.cluster.bumpRevision: {safe - snapshot}"
+            f"this snapshot; then set spec.cluster.bumpRevision: {safe_revision - snapshot}"
         )
         return self.warns("", saw, do)
 
@@ -281,17 +281,17 @@ def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Re
     return highest
 
 
-def _on_disks(plan: Plan) -> int:
+def _highest_revision_on_disks(plan: Plan) -> int:
     """Return the highest revision on the members' disks, if the snapshot was built from their logs; else 0.
 
     A log may go beyond its database, but not by the half of :data:`MARGIN` that the caller adds.
     """
-    how = plan.restore.snapshot.recovery
-    if not (how and plan.restore.snapshot.recovery_report) or how.directory:
+    recovery = plan.restore.snapshot.recovery
+    if not (recovery and plan.restore.snapshot.recovery_report) or recovery.directory:
         return 0
     notes = plan.restore.snapshot.recovery_report.notes
-    noted = {note["id"] for note in notes}
-    if BUILT_EARLIER in noted or not noted & {"disk", "log"}:
+    note_ids = {note["id"] for note in notes}
+    if BUILT_EARLIER in note_ids or not note_ids & {"disk", "log"}:
         return 0
     return max(int(note["data"].get(name) or 0) for note in notes for name in ("revision", "last"))
 

@@ -147,11 +147,11 @@ def quick_questions(target: Target) -> list[Command]:
     ]
 
 
-def old_data_in(look: Result, fault: Result) -> OldData:
+def old_data_in(identity: Result, fault: Result) -> OldData:
     """Return a member's data, from its answers to :data:`LOOK` and :data:`FAULT`."""
     state = {"": DataState.READABLE, NO_DATA: DataState.NONE}.get(fault.out.strip(), DataState.DAMAGED)
-    directory = re.search(r"^directory ([0-9.]{1,50})$", look.out, re.MULTILINE)
-    files = re.search(r"^files ([0-9a-f]{16})", look.out, re.MULTILINE)
+    directory = re.search(r"^directory ([0-9.]{1,50})$", identity.out, re.MULTILINE)
+    files = re.search(r"^files ([0-9a-f]{16})", identity.out, re.MULTILINE)
     return OldData(state, directory[1] if directory else "", files[1] if files else "")
 
 

@@ -71,12 +71,12 @@ def living(result: Result, identifying: Sequence[Result] = ()) -> Living | None:
 def listing(target: Target) -> Command:
     """Return the command that lists a member's keys, unless an earlier member has them all. It needs no quorum."""
     earlier = target.plan.members[: target.plan.members.index(target.node)]
-    before = " ".join(url for node in earlier for url in node.client_urls[:1])
-    words = ("".join(target.node.client_urls[:1]), before, str(SECONDS), "0", key_listing.RESTLESS)
-    ask = read_only_script(
+    earlier_urls = " ".join(url for node in earlier for url in node.client_urls[:1])
+    words = ("".join(target.node.client_urls[:1]), earlier_urls, str(SECONDS), "0", key_listing.RESTLESS)
+    question = read_only_script(
         key_listing.LIST, *words, *clients.etcdctl_words(target, 6), timeout=SECONDS + 6 * len(target.plan.members) + 10
     )
-    return replace(ask, large_output=True, parallel=True)
+    return replace(question, large_output=True, parallel=True)
 
 
 def which_cluster(target: Target, prefix: str) -> list[Command]:
@@ -119,13 +119,13 @@ KEY_LISTING = Fact(
 )
 
 
-def mismatch(now: Living, content: Content) -> str:
+def mismatch(live: Living, content: Content) -> str:
     """Return why this etcd is not of the snapshot's cluster, as ``identity.mismatch`` does; or ""."""
-    known = Profile(content.identity, content.kinds)
-    if not now.whole or now.prefix != content.prefix:
-        return identity.mismatch(Profile(now.identity), known)
-    own = now.identity or identity_keys.identity_of(dict.fromkeys(now.keys, b""))
-    return identity.mismatch(Profile(own, Counter(map(kind_of, now.keys))), known)
+    snapshot = Profile(content.identity, content.kinds)
+    if not live.whole or live.prefix != content.prefix:
+        return identity.mismatch(Profile(live.identity), snapshot)
+    running = live.identity or identity_keys.identity_of(dict.fromkeys(live.keys, b""))
+    return identity.mismatch(Profile(running, Counter(map(kind_of, live.keys))), snapshot)
 
 
 def revisions_at_stake(members: Sequence[Living]) -> Stakes:
@@ -143,8 +143,8 @@ def _checksum(member: Living) -> str:
     return checksum.hexdigest()[:32]
 
 
-def written(now: Living, since: int) -> Changes:
+def written(live: Living, since: int) -> Changes:
     """Return the writes to the running cluster after a revision, without deletions."""
-    new = {key: stamp for key, stamp in now.keys.items() if stamp.changed > since and changes.counts(key, now.keys)}
-    created = [key for key, stamp in new.items() if stamp.created > since]
-    return Changes(created, [key for key, stamp in new.items() if stamp.created <= since])
+    newer = {key: stamp for key, stamp in live.keys.items() if stamp.changed > since and changes.counts(key, live.keys)}
+    created = [key for key, stamp in newer.items() if stamp.created > since]
+    return Changes(created, [key for key, stamp in newer.items() if stamp.created <= since])

@@ -25,10 +25,12 @@ def problems(plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Problem]:
             continue
         for service in host.services.services:
             if service.access:
-                yield from _of_service(plan, inputs, ServiceView(facts, host, host.services, service), service.access)
+                yield from _find_service_problems(
+                    plan, inputs, ServiceView(facts, host, host.services, service), service.access
+                )
 
 
-def _of_service(plan: Plan, inputs: RunInputs, view: ServiceView, access: Access) -> Iterator[Problem]:
+def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, access: Access) -> Iterator[Problem]:
     name = view.service.name
     if access.untested:
         evidence = f"could not test the access of the user {access.user}, as which {name} runs: {access.untested}"

@@ -26,11 +26,13 @@ from runbook.survey.moved_hosts import OF_OLD_ADDRESS
 from runbook.survey.service_view import ServiceView
 
 
-def _needs(plan: Plan, node: Node) -> frozenset[Need]:
+def _needs_of_host(plan: Plan, node: Node) -> frozenset[Need]:
     """Return what the plan needs of a host. Triage's ways ask for at least as much."""
     needs = TO_RUN_ETCD if concerns.needs_etcd(plan, node) else frozenset()
     stays_down = concerns.only_leaves(plan, node) or concerns.is_only_fenced(plan, node)
-    is_restarted = any(one.node == node.name and one.revives_etcd and one.concerns_whole_host for one in plan.repair)
+    is_restarted = any(
+        repair.node == node.name and repair.revives_etcd and repair.concerns_whole_host for repair in plan.repair
+    )
     if node.is_api_host and not stays_down and (is_restarted or API_SERVER in concerns.stopped(plan, node)):
         return needs | TO_RUN_API
     return needs
@@ -56,7 +58,7 @@ def _may_block(problem: Problem, inputs: RunInputs) -> bool:
     return not inputs.generation.is_rollback or COMMAND in problem.details
 
 
-def _further_flag_problems(facts: Facts, host: HostFacts, known: list[Problem]) -> Iterator[Problem]:
+def _find_further_flag_problems(facts: Facts, host: HostFacts, known: list[Problem]) -> Iterator[Problem]:
     """Yield what triage leaves out: mere doubts about etcd's flags, and a refusal on a host that is fenced."""
     if not host.services or not (etcd := host.services.of(ETCD)):
         return
@@ -77,46 +79,52 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
     if_ignored = "the service does not start again, and the run halts with that service down"
     collectors = (host_facts.MACHINE, host_facts.KUBELET, host_facts.SERVICES)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """Only the hosts on which the plan waits for a service, or stops a pod."""
-        return isinstance(place, Node) and bool(_needs(plan, place) or _may_restart_kubelet(plan, place))
+        return isinstance(host, Node) and bool(_needs_of_host(plan, host) or _may_restart_kubelet(plan, host))
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
         """Only a known obstacle blocks."""
-        return self.warns(place.name, f"could not look at {why}", "check the host, then try again")
+        return self.warns(host.name, f"could not look at {why}", "check the host, then try again")
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Let triage's analyzers judge."""
         hosts: dict[Node, dict[str, Any]] = {}
-        for one in self.collectors:
-            for node, found in one.of(answers).items():
-                hosts.setdefault(node, {})[one.field] = found
-        return self.findings(plan, inputs, Facts(tuple(HostFacts(node, **found) for node, found in hosts.items())))
+        for collector in self.collectors:
+            for node, value in collector.of(answers).items():
+                hosts.setdefault(node, {})[collector.field] = value
+        return self.findings(plan, inputs, Facts(tuple(HostFacts(node, **value) for node, value in hosts.items())))
 
     def findings(self, plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Finding]:
         """What may have been corrected since only warns."""
         problems = [*fitness.lasting_problems(facts), *service_access.problems(plan, inputs, facts)]
         for host in facts.hosts:
-            own = [one for one in problems if one.host == host.name and not _is_settled(plan, host, one)]
-            if not _needs(plan, plan.node(host.name)):
-                yield from self._of_kubelet(host.name, own)
+            host_problems = [
+                problem for problem in problems if problem.host == host.name and not _is_settled(plan, host, problem)
+            ]
+            if not _needs_of_host(plan, plan.node(host.name)):
+                yield from self._judge_kubelet_restart(host.name, host_problems)
                 continue
-            own += list(_further_flag_problems(facts, host, own))
-            for one in own:
-                if one.may_be_over:
-                    yield self.warns(host.name, one.evidence, f"unless that is done: {one.remedy}")
-                elif one.prevents & _needs(plan, plan.node(host.name)) and _may_block(one, inputs):
-                    yield self.blocks(host.name, one.evidence, one.remedy)
+            host_problems += list(_find_further_flag_problems(facts, host, host_problems))
+            for problem in host_problems:
+                if problem.may_be_over:
+                    yield self.warns(host.name, problem.evidence, f"unless that is done: {problem.remedy}")
+                elif problem.prevents & _needs_of_host(plan, plan.node(host.name)) and _may_block(problem, inputs):
+                    yield self.blocks(host.name, problem.evidence, problem.remedy)
                 else:
-                    yield self.warns(host.name, one.evidence, one.remedy)
-            if not own:
+                    yield self.warns(host.name, problem.evidence, problem.remedy)
+            if not host_problems:
                 yield self.ok(host.name, "the services' settings, files and logs show no obstacle")
 
-    def _of_kubelet(self, host: str, problems: list[Problem]) -> Iterator[Finding]:
+    def _judge_kubelet_restart(self, host: str, problems: list[Problem]) -> Iterator[Finding]:
         """A fence and a removal work without the kubelet, and may be urgent. So the risk to the Node only warns."""
-        risks = [one for one in problems if one.service == KUBELET and one.severity is Severity.RISK and one.prevents]
-        for one in risks:
-            saw = f"{one.evidence}; the run may restart it to stop the pods, and that Node would then be down"
-            yield self.warns(host, saw, one.remedy)
+        risks = [
+            problem
+            for problem in problems
+            if problem.service == KUBELET and problem.severity is Severity.RISK and problem.prevents
+        ]
+        for problem in risks:
+            saw = f"{problem.evidence}; the run may restart it to stop the pods, and that Node would then be down"
+            yield self.warns(host, saw, problem.remedy)
         if not risks:
             yield self.ok(host, "a restart of the kubelet would do no harm that is known")

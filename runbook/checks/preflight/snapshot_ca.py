@@ -22,11 +22,11 @@ class SnapshotCa(OfContent, id="SnapshotCa"):
     severity = Severity.WARNS
     collectors = (CERTIFICATES,)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The API servers' hosts."""
-        return place in plan.api_hosts
+        return host in plan.api_hosts
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The check of the certificates reports that."""
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:

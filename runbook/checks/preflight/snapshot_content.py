@@ -61,7 +61,7 @@ class Unread:
 
 def wanted(plan: Plan) -> Mapping[str, str]:
     """Return the Secrets, roles and bindings in the plan's verify section: name → key in etcd."""
-    keys = {f"Secret {s}": f"/registry/secrets/{s}" for s in plan.verify.secrets}
+    keys = {f"Secret {secret}": f"/registry/secrets/{secret}" for secret in plan.verify.secrets}
     for text in plan.verify.rbac:
         kind, _, rest = text.partition("/")
         keys[text] = f"/registry/{kind.lower()}s/{rest}"
@@ -130,9 +130,9 @@ def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     return listed(counts)
 
 
-def names(them: Sequence[str], most: int = 20) -> str:
+def names(all_names: Sequence[str], most: int = 20) -> str:
     """List names, at most ``most`` of them."""
-    return some(them, most)
+    return some(all_names, most)
 
 
 class OfContent(Surveyed, LookingCheck[Content | Unread]):
@@ -169,7 +169,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
 
     def unread(self, plan: Plan, inputs: RunInputs, unread: Unread | None) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
-        unknown = (
+        advice = (
             "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "
             "whether the hosts have the keys of encrypted Secrets, whether the file is of this cluster and this etcd "
             "version, and whether one of its members still runs outside the plan"
@@ -177,20 +177,20 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
         if unread is None:
             if plan.restore.snapshot.node in inputs.absent:
                 saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
-                yield self.warns("", saw, unknown)
+                yield self.warns("", saw, advice)
         elif unread.obstacle is Obstacle.UNSOUND:
             yield self.blocks("", unread.saw, unread.do)
         elif unread.obstacle is Obstacle.LATE:
             yield self.blocks("", unread.saw, "try again, or name a copy on a local disk in spec.snapshot.from")
         elif unread.obstacle is Obstacle.UNREADABLE:
-            yield self.warns("", unread.saw, unknown)
+            yield self.warns("", unread.saw, advice)
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report the flaws of the content, and compare its version and its members with the plan's."""
-        found = list(flaws.of_content(content, is_raw=plan.restore.snapshot.allow_missing_trailer))
-        for flaw in found:
-            say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            yield say("", f"{named(plan)}: {flaw.found}", flaw.do or self.advice)
+        content_flaws = list(flaws.of_content(content, is_raw=plan.restore.snapshot.allow_missing_trailer))
+        for flaw in content_flaws:
+            report = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
+            yield report("", f"{named(plan)}: {flaw.found}", flaw.do or self.advice)
         if not content.keys:
             return
         version = content.storage_version or content.cluster_version
@@ -199,33 +199,37 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
             f"{plural(content.keys, 'key')} ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
         )
         if version:
-            yield from self._versions(plan, content, answers)
-        theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}
-        ours = {node.name for node in plan.members} | {url for node in plan.members for url in node.peer_urls}
-        if theirs and not theirs & ours and not plan.fresh_hosts:
-            members = listed(f"{m.name} ({listed(m.peer_urls)})" for m in content.members)
+            yield from self._judge_versions(plan, content, answers)
+        in_snapshot = {member.name for member in content.members} | {
+            url for member in content.members for url in member.peer_urls
+        }
+        in_plan = {node.name for node in plan.members} | {url for node in plan.members for url in node.peer_urls}
+        if in_snapshot and not in_snapshot & in_plan and not plan.fresh_hosts:
+            members = listed(f"{member.name} ({listed(member.peer_urls)})" for member in content.members)
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"
             yield self.warns("", saw, "make sure that the snapshot is from this cluster")
-        if not found:
+        if not content_flaws:
             yield self.ok("", summary, {CLUSTER_UID: content.identity.uid})
 
-    def _versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
+    def _judge_versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
         """Block on a version that the host's etcd refuses, and warn about any other minor version."""
-        theirs = max(filter(None, map(series, (content.storage_version, content.cluster_version))), default=None)
+        snapshot_series = max(
+            filter(None, map(series, (content.storage_version, content.cluster_version))), default=None
+        )
         plane = plane_of(plan) if plan.fresh_hosts else None
-        for node, reply in STATUS.of(answers).items():
+        for node, state in STATUS.of(answers).items():
             member = plane.member if plane else CONFIG.of(answers)[node].member
-            running = series(reply.status.version) if reply.status else None
+            running = series(state.status.version) if state.status else None
             configured = series(member.version if member else "")
             host_series = dict.fromkeys(filter(None, (configured, running)))  # they differ during an upgrade
-            for own in host_series:
-                if not theirs or own == theirs:
+            for etcd_series in host_series:
+                if not snapshot_series or etcd_series == snapshot_series:
                     continue
-                saw = f"the snapshot is from etcd {theirs[0]}.{theirs[1]}, but this host runs {own[0]}.{own[1]}"
-                if etcd_versions.refuses(own, theirs):
-                    do = f"give the hosts etcd {theirs[0]}.{theirs[1]}, or use a snapshot from before etcd's upgrade"
+                saw = f"the snapshot is from etcd {snapshot_series[0]}.{snapshot_series[1]}, but this host runs {etcd_series[0]}.{etcd_series[1]}"
+                if etcd_versions.refuses(etcd_series, snapshot_series):
+                    do = f"give the hosts etcd {snapshot_series[0]}.{snapshot_series[1]}, or use a snapshot from before etcd's upgrade"
                     yield self.predicts(node.name, f"{saw}, which does not start on that data", do)
-                elif own == (running or configured):
+                elif etcd_series == (running or configured):
                     do = "restore with the snapshot's minor version of etcd, then upgrade etcd"
                     yield self.warns(node.name, saw, do)
 
@@ -247,17 +251,17 @@ class KnownObjects(OfContent, id="KnownObjects"):
         """Block on missing objects: they could not be read after the restore, and the run would halt in the outage."""
         missing = {name: key for name, key in wanted(plan).items() if key not in content.present}
         if missing:
-            lost = [f"{name}{_similar(content.near.get(key, ()))}" for name, key in missing.items()]
+            descriptions = [f"{name}{_suggest_similar(content.near.get(key, ()))}" for name, key in missing.items()]
             do = "correct spec.verify in the plan, or restore a snapshot that contains these objects"
             if content.objects and flaws.is_empty(content):
                 do = f"this cluster is empty: {flaws.OLDER}"
             # With another --etcd-prefix, no key looks like an object, so nothing is certain.
-            say = self.blocks if content.objects else self.warns
-            yield say("", f"the snapshot does not contain: {names(lost)}", do)
+            report = self.blocks if content.objects else self.warns
+            yield report("", f"the snapshot does not contain: {names(descriptions)}", do)
         else:
             yield self.ok("", f"the snapshot contains {names(list(wanted(plan)))}")
 
 
-def _similar(keys: Sequence[str]) -> str:
+def _suggest_similar(keys: Sequence[str]) -> str:
     """Suggest similar objects; "" if there are none. A key is ``/registry/KIND/NAME``."""
     return f" (did you mean {' or '.join(key.split('/', 3)[-1] for key in keys)}?)" if keys else ""

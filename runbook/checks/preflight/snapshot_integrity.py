@@ -98,8 +98,8 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         source = target.plan.restore.snapshot
         if source.node != target.name or not isinstance(target.host, Node):
             return ()
-        wait = target.plan.timeouts.restore
-        return [read_only_script(READ, str(source.path), timeout=wait), status_there(target)]
+        timeout = target.plan.timeouts.restore
+        return [read_only_script(READ, str(source.path), timeout=timeout), status_there(target)]
 
     def look(self, plan: Plan, inputs: RunInputs) -> FileFacts:
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
@@ -117,12 +117,12 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
         copy = self.look_result(answers)
         if plan.restore.snapshot.node is None and copy:
-            yield from self._looked(plan, inputs, "", copy)
+            yield from self._judge_file(plan, inputs, "", copy)
         holders = [node for node in plan.members if node.name == plan.restore.snapshot.node]
         for node, (read, status) in hosts_that_answered(answers, holders):
-            yield from self._there(plan, inputs, node, read, status, copy)
+            yield from self._judge_on_host(plan, inputs, node, read, status, copy)
 
-    def _looked(
+    def _judge_file(
         self, plan: Plan, inputs: RunInputs, host: str, facts: SnapshotFacts | SourceProblem
     ) -> Iterator[Finding]:
         if isinstance(facts, SourceProblem):
@@ -136,11 +136,11 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             yield self.blocks(host, f"{path} contains no keys", "use another snapshot")
         else:
             saw = f"{path}: {size(facts.size)}, revision {facts.revision}, sha256 {facts.sha256}"
-            figures = {"bytes": facts.size, SNAPSHOT_REVISION: facts.revision}
-            yield replace(self.ok(host, saw, figures), value=facts.sha256)
+            data = {"bytes": facts.size, SNAPSHOT_REVISION: facts.revision}
+            yield replace(self.ok(host, saw, data), value=facts.sha256)
         for flaw in flaws.of_file(facts):
-            say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            finding = say(host, f"{path}: {flaw.found}", flaw.do or MIND)
+            report = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
+            finding = report(host, f"{path}: {flaw.found}", flaw.do or MIND)
             yield replace(finding, data=SETTLED_BY_RESTORE) if flaw.id == flaws.ALARM else finding
 
     def changed(self, inputs: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
@@ -150,7 +150,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         saw = f"{path} has the sha256 {sha256}, but this run was started with a snapshot that has {inputs.sha256}"
         return self.blocks(host, saw, "the file was changed or replaced: put the original back, or start a new run")
 
-    def _there(
+    def _judge_on_host(
         self, plan: Plan, inputs: RunInputs, node: Node, read: Result, status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
         path = str(plan.restore.snapshot.path)
@@ -159,8 +159,8 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             yield self.blocks(node.name, f"{path} is an incomplete snapshot (.part); a backup may be writing it", do)
             return
         if not read.ok:
-            look = ssh_command(node, "ls", "-la", str(plan.restore.snapshot.path.parent))
-            do = f"correct spec.snapshot.from in the plan; to see the files on the host: {look}"
+            list_files = ssh_command(node, "ls", "-la", str(plan.restore.snapshot.path.parent))
+            do = f"correct spec.snapshot.from in the plan; to see the files on the host: {list_files}"
             yield self.blocks(node.name, f"{path}: {read.tail()}", do)
             return
         if status.code == IN_USE:
@@ -169,10 +169,10 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             yield self.blocks(node.name, f"{path}: {status.tail()}", do)
             return
         facts = dict(line.split(" ", 1) for line in read.out.splitlines() if " " in line)
-        if (odd := file_kind.parse(facts)) and odd.packed:
-            command, _ = file_kind.unpacking(path, odd.packed)
+        if (other_kind := file_kind.parse(facts)) and other_kind.packed:
+            command, _ = file_kind.unpacking(path, other_kind.packed)
             do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
-            yield self.blocks(node.name, f"{path}: {odd.found}. {odd.do}", do)
+            yield self.blocks(node.name, f"{path}: {other_kind.found}. {other_kind.do}", do)
             return
         yield from self._judge_checksums(plan, inputs, node, facts, status, copy)
 
@@ -180,13 +180,13 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         self, plan: Plan, inputs: RunInputs, node: Node, facts: Mapping[str, str], status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
         path = str(plan.restore.snapshot.path)
-        bad = _damage(plan, facts) or _no_keys(status)
+        damage = _damage(plan, facts) or _describe_status_error(status)
         changed = self.changed(inputs, node.name, path, facts.get("whole", ""))
-        if bad and isinstance(copy, SourceProblem):
+        if damage and isinstance(copy, SourceProblem):
             # Reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes.
-            yield from self._looked(plan, inputs, node.name, copy)
-        elif bad:
-            yield self.blocks(node.name, f"{path}: {bad}", OTHER_COPY)
+            yield from self._judge_file(plan, inputs, node.name, copy)
+        elif damage:
+            yield self.blocks(node.name, f"{path}: {damage}", OTHER_COPY)
         elif changed:
             yield changed
         elif isinstance(copy, SnapshotFacts) and copy.sha256 != facts["whole"]:
@@ -194,7 +194,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             do = "try again; if this happens again, a process is writing to the file, or the disk may be failing"
             yield self.blocks(node.name, saw, do)
         elif copy:
-            yield from self._looked(plan, inputs, node.name, copy)
+            yield from self._judge_file(plan, inputs, node.name, copy)
         elif "trailer" not in facts:
             saw = f"{path} has no checksum at its end, so only a sha256 in the plan can reveal damage"
             yield self.warns(node.name, saw, MIND)
@@ -205,8 +205,10 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
 
 def snapshot_sha256_from(findings: Iterable[Finding]) -> str:
     """Return the snapshot's SHA-256 in hex, from the ok finding of this check; "" if there is no ok finding."""
-    own = (f for f in findings if f.check == SnapshotWhole.id() and f.severity is Severity.OK)
-    return next((f.value for f in own if f.value), "")
+    passed = (
+        finding for finding in findings if finding.check == SnapshotWhole.id() and finding.severity is Severity.OK
+    )
+    return next((finding.value for finding in passed if finding.value), "")
 
 
 def _copy(plan: Plan) -> FileFacts:
@@ -252,7 +254,7 @@ def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     return ""
 
 
-def _no_keys(status: Result) -> str:
+def _describe_status_error(status: Result) -> str:
     """Return the error from etcdutl; "" if there is none, or if etcdutl is not installed yet."""
     if status.code in (126, 127):
         return ""

@@ -32,11 +32,11 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
     if_ignored = "the restored etcd refuses that login, and the run halts with the cluster down"
     collectors = (CERTIFICATES, CONFIG)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """New machines have no certificates yet."""
-        return isinstance(place, Node) and not plan.fresh_hosts
+        return isinstance(host, Node) and not plan.fresh_hosts
 
-    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The check of the certificates reports that."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -63,10 +63,13 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
                 yield self.warns(node.name, saw, _TURN_IT_OFF, ADVICE_FOR_LATER)
                 return
         for node, certificates in CERTIFICATES.of(answers).items():
-            findings = [*self._of_run(node, certificates, roots), *self._of_api(node, certificates, content)]
+            findings = [
+                *self._judge_run_login(node, certificates, roots),
+                *self._judge_api_server_login(node, certificates, content),
+            ]
             yield from findings or [self.ok(node.name, "the certificates for etcd are users in the snapshot")]
 
-    def _of_run(self, node: Node, certificates: Certificates, roots: list[str]) -> Iterator[Finding]:
+    def _judge_run_login(self, node: Node, certificates: Certificates, roots: list[str]) -> Iterator[Finding]:
         """Only the role root may ask for the hashes that compare the members."""
         subjects = {file.path: file.subject for file in certificates.files if file.not_after}
         path = node.paths.etcd_cert
@@ -82,7 +85,7 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
                 return
         yield self.blocks(node.name, saw, client_access.root_pair_advice(node))
 
-    def _of_api(self, node: Node, certificates: Certificates, content: Content) -> Iterator[Finding]:
+    def _judge_api_server_login(self, node: Node, certificates: Certificates, content: Content) -> Iterator[Finding]:
         file = certificates.of(API_ETCD_CLIENT)
         if not file or not file.not_after or content.users.get(file.subject):
             return

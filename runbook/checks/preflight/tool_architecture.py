@@ -29,7 +29,7 @@ _ELF_MACHINES = {"3e00": "amd64", "b700": "arm64", "1500": "ppc64le", "0016": "s
 """The last two of a header's first 20 bytes."""
 
 
-def _header(program: Path) -> str:
+def _read_header(program: Path) -> str:
     try:
         with program.open("rb") as file:
             return file.read(20).hex()
@@ -37,7 +37,7 @@ def _header(program: Path) -> str:
         return ""  # a run refuses a file whose checksum it cannot take
 
 
-def _built_for(header: str) -> str:
+def _parse_target_system(header: str) -> str:
     """Return a program's system, such as linux-arm64; "" if it does not tell, as a script does not."""
     digits = "".join(header.split())
     if digits.startswith(_ELF) and digits[-4:] in _ELF_MACHINES:
@@ -80,7 +80,7 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
         directory = plan.tools.upload
         if not directory:
             return {}
-        return {name: _built_for(_header(directory / name)) for name in tools.uploaded(plan, inputs)}
+        return {name: _parse_target_system(_read_header(directory / name)) for name in tools.uploaded(plan, inputs)}
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A run might otherwise start the wrong program for the first time in the outage."""
@@ -92,7 +92,7 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
             systems = {f"{plan.tools.upload}/{name}": upload_systems[name] for name in uploads}
             server_header = SERVER_HEADER.of(answers).get(node)
             if server_header:
-                systems[plan.tools.etcd] = _built_for(server_header.out)
+                systems[plan.tools.etcd] = _parse_target_system(server_header.out)
             architecture = ARCHITECTURES.get(machine.out.strip())
             needed = f"linux-{architecture}"
             wrong = {path: system for path, system in systems.items() if system not in ("", needed)}

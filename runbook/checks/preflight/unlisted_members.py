@@ -73,7 +73,7 @@ MEMBERS_IN_DATA = Fact(
 )
 
 
-def _search(target: Target, answers: Answers) -> Search:
+def _build_search(target: Target, answers: Answers) -> Search:
     """Return a host's search, from its facts and from the snapshot."""
     config = CONFIG.of(answers)[target.node]
     data = MEMBERS_IN_DATA.of(answers)[target.node]
@@ -105,7 +105,7 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
-        return _search(target, answers).questions() if is_member(target) else ()
+        return _build_search(target, answers).questions() if is_member(target) else ()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return these questions, for members that only the answers name."""
@@ -116,29 +116,29 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
         searches = []
-        own_ids = {status.member_id for status in answering(answers).values()}
+        planned_ids = {status.member_id for status in answering(answers).values()}
         for node, data in MEMBERS_IN_DATA.of(answers).items():
             replies = answers.get(node.name, ())
-            search = _search(Target(plan, inputs, node), answers)
+            search = _build_search(Target(plan, inputs, node), answers)
             searches.append((search, replies))
-            yield from self._unfinished(search, data, replies)
-        found = outsiders(plan, searches, own_ids)
-        said: list[Finding] = []
-        for one in found:
-            if one.shares_cluster:
-                said += self._of_this_cluster(plan, inputs, answers, one)
-        originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
+            yield from self._report_search_gaps(search, data, replies)
+        outside = outsiders(plan, searches, planned_ids)
+        findings: list[Finding] = []
+        for outsider in outside:
+            if outsider.shares_cluster:
+                findings += self._of_this_cluster(plan, inputs, answers, outsider)
+        originals = [outsider.known.shown for outsider in outside if outsider.may_run and not outsider.shares_cluster]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
-            said.append(self.warns("", saw, KEEP_APART, COPY))
+            findings.append(self.warns("", saw, KEEP_APART, COPY))
         content = self.look_result(answers)
-        unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
-        if unread and searches and not any(_remembers_peers(search) for search, _ in searches):
+        is_unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
+        if is_unread and searches and not any(_remembers_peers(search) for search, _ in searches):
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
-            said.append(self.blocks("", saw, READ_IT))
-        yield from said or [self.ok("", "no member of this cluster is known outside the plan")]
+            findings.append(self.blocks("", saw, READ_IT))
+        yield from findings or [self.ok("", "no member of this cluster is known outside the plan")]
 
-    def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
+    def _report_search_gaps(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""
         host = search.target.name
         if "late" in data.out.splitlines() or not data.ok:
@@ -153,21 +153,23 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
-        who = f"{one.known.shown} (named in {listed(one.by)})"
-        has_moved = one.known.name in {node.name for node in plan.members}
+    def _of_this_cluster(
+        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
+    ) -> Iterator[Finding]:
+        subject = f"{outsider.known.shown} (named in {listed(outsider.by)})"
+        has_moved = outsider.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
         in_doubt = self.warns if inputs.generation.is_rollback else self.blocks
-        if plan.fresh_hosts and one.may_run:
-            saw = f"{who} still answers, and a new machine has the address of a member of its cluster"
+        if plan.fresh_hosts and outsider.may_run:
+            saw = f"{subject} still answers, and a new machine has the address of a member of its cluster"
             yield self.blocks("", saw, f"{TRIAGE}; or turn all old hosts off for good")
-        elif one.answers:
-            lists = f"; its member list has {listed(one.lists)}" if one.lists else ""
-            do = f"{TRIAGE}; or {ADD_MEMBER}" if one.known.is_in_snapshot else ADD_MEMBER
+        elif outsider.answers:
+            member_list = f"; its member list has {listed(outsider.lists)}" if outsider.lists else ""
+            do = f"{TRIAGE}; or {ADD_MEMBER}" if outsider.known.is_in_snapshot else ADD_MEMBER
             do = TriageAdvice(do, "name its host with --host too")
-            yield self.blocks("", f"{who} is running, but not in the plan{lists}", take_in(plan, inputs, do))
-        elif one.listens:
-            saw = f"{who} is not in the plan, but its peer port is open, so it may be running"
+            yield self.blocks("", f"{subject} is running, but not in the plan{member_list}", take_in(plan, inputs, do))
+        elif outsider.listens:
+            saw = f"{subject} is not in the plan, but its peer port is open, so it may be running"
             do = (
                 "add the member to spec.nodes; if it does not belong to this cluster, stop the process on that "
                 "port, or block the port for the hosts in the plan"
@@ -175,15 +177,18 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
             if inputs.generation.is_rollback:
                 stop = take_in(plan, inputs, do)
                 do = f"if it is of another cluster, block the port for the hosts in the plan; otherwise, {stop}"
-            say = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
-            yield say("", saw, do)
-        elif one.known.unread and not has_moved:
-            saw = f"{who} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
+            report = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
+            yield report("", saw, do)
+        elif outsider.known.unread and not has_moved:
+            saw = f"{subject} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
             do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
             yield in_doubt("", saw, take_in(plan, inputs, do))
-        elif not has_moved and one.sources - {Source.LISTING, Source.KUBERNETES}:  # the members check has the listed
-            do = NEVER_START if one.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
-            yield self.warns("", f"{who} does not answer and is not in the plan", do)
+        elif not has_moved and outsider.sources - {
+            Source.LISTING,
+            Source.KUBERNETES,
+        }:  # the members check has the listed
+            do = NEVER_START if outsider.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
+            yield self.warns("", f"{subject} does not answer and is not in the plan", do)
 
 
 class MovesAlone(Peers, id="MovesAlone"):
@@ -202,13 +207,15 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
+    def _of_this_cluster(
+        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
+    ) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
-        who = f"{one.known.shown} is not in the plan"
+        subject = f"{outsider.known.shown} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
-        if plan.find_move(one.known.name):
+        if plan.find_move(outsider.known.name):
             return
-        if one.may_run:
-            yield self.blocks("", f"{who}, but it runs", do)
+        if outsider.may_run:
+            yield self.blocks("", f"{subject}, but it runs", do)
         else:
-            yield self.warns("", f"{who}, and does not answer", f"unless it was removed, {do}")
+            yield self.warns("", f"{subject}, and does not answer", f"unless it was removed, {do}")

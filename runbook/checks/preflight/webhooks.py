@@ -28,7 +28,7 @@ class Webhooks(LookingCheck[list[UnusableSecret | None]], id="Webhooks"):
 
     def look(self, plan: Plan, inputs: RunInputs) -> list[UnusableSecret | None]:
         """The environment variables and files with the URLs, headers and routing keys."""
-        return [_fault(webhook) for webhook in plan.notify]
+        return [_find_secret_fault(webhook) for webhook in plan.notify]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing or wrong secret never stops a restore: the webhook gets no events."""
@@ -41,7 +41,7 @@ class Webhooks(LookingCheck[list[UnusableSecret | None]], id="Webhooks"):
                 yield replace(self.warns("", f"{where}: {error}", do), code=str(error.fault))
 
 
-def _fault(webhook: Webhook) -> UnusableSecret | None:
+def _find_secret_fault(webhook: Webhook) -> UnusableSecret | None:
     """Return the fault and its message, without the secret."""
     try:
         read_webhook_secrets(webhook)

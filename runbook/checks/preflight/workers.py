@@ -56,7 +56,7 @@ def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
     target = visit.target
     listing = (yield {"listing": node_listing.ask(target, LISTING, early=True)})["listing"]
-    nodes = _workers(target.plan, listing)
+    nodes = _parse_workers(target.plan, listing)
     ready_nodes = [node for node in nodes if node.ready]
     if len(workers_of(target.plan, ready_nodes)) == len(ready_nodes):
         return WorkerNodes(nodes)
@@ -118,10 +118,10 @@ def nodes_of(listing: Result) -> Sequence[kubernetes.KubeNode]:
         return ()
 
 
-def _workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
+def _parse_workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
     nodes = nodes_of(listing)
     planned = {kube_name(node, nodes) for node in plan.nodes}
-    return [one for one in nodes if not one.control_plane and one.name not in planned]
+    return [node for node in nodes if not node.control_plane and node.name not in planned]
 
 
 def find_renewed_leases(now: Result, later: Result) -> frozenset[str]:

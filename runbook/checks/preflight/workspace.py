@@ -37,13 +37,13 @@ class WorkspaceOwner(Check, id="WorkspaceOwner"):
         """In a sticky directory such as /tmp, other users cannot replace root's files, but can create them first."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             path = node.paths.workspace
-            loose = open_places(result, path)
-            if loose is None:
+            writable = open_places(result, path)
+            if writable is None:
                 saw = f"cannot read the owner of {path}: {result.tail()}"
                 yield self.blocks(node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-ld', path)}")
                 continue
-            if loose:
-                saw = f"users other than root can change the files of a run in {path}: {', '.join(loose)}"
+            if writable:
+                saw = f"users other than root can change the files of a run in {path}: {', '.join(writable)}"
                 yield self.blocks(node.name, saw, MAKE_PRIVATE)
             else:
                 yield self.ok(node.name, f"only root can write to {path}")
@@ -55,16 +55,16 @@ def open_places(result: Result, path: str) -> list[str] | None:
     rows = [row for row in (line.split(" ", 3) for line in lines) if len(row) == 4]
     if not result.ok or not rows:
         return None
-    made = path in {name for *_, name in rows}
+    workspace_exists = path in {name for *_, name in rows}
     return [
         f"{name} (owner {user}:{group}, mode {mode})"
         for user, group, mode, name in rows
-        if user != "0" or _open(group, mode, made=made and name != path)
+        if user != "0" or _is_writable_by_others(group, mode, workspace_exists=workspace_exists and name != path)
     ]
 
 
-def _open(group: str, mode: str, *, made: bool) -> bool:
+def _is_writable_by_others(group: str, mode: str, *, workspace_exists: bool) -> bool:
     """Return True if other users than root may replace files in a directory with this group and octal mode."""
     bits = int(mode, 8) if re.fullmatch("[0-7]{1,5}", mode) else EVERYBODY
-    others = bits & (EVERYBODY if group == "0" else EVERYBODY | GROUP)
-    return bool(others) and not (made and bits & STICKY)
+    others_bits = bits & (EVERYBODY if group == "0" else EVERYBODY | GROUP)
+    return bool(others_bits) and not (workspace_exists and bits & STICKY)

@@ -101,9 +101,9 @@ def _list_copied_tools(target: Target, origins: Mapping[str, tools.Found] | None
     return names
 
 
-def _is_from_image(plan: Plan, name: str, found: tools.Found | None) -> bool:
+def _is_from_image(plan: Plan, name: str, tool: tools.Found | None) -> bool:
     """A new machine does not know its image yet. It keeps its own tool if the plan names it, or its series fits."""
     if not (plan.fresh_hosts and (plane := plane_of(plan))):
-        return bool(found and found.origin != "host")
-    fits = found and found.version.split(".")[:2] == plane.member.version.split(".")[:2]
+        return bool(tool and tool.origin != "host")
+    fits = tool and tool.version.split(".")[:2] == plane.member.version.split(".")[:2]
     return not (fits or tools.planned(plan, name).startswith("/"))

@@ -39,9 +39,9 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
         """Only if the plan starts a member, or renews its certificates."""
         return any(_is_judged(plan, node) for node in plan.members)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """All members, for the comparison."""
-        return place in plan.members
+        return host in plan.members
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A newcomer is compared with the members that serve and stay, any other host with the majority."""
@@ -50,30 +50,32 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
         for node, config in CONFIG.of(answers).items():
             if node in hosts and _is_judged(plan, node):
                 joins = node.name in repair_order.newcomers(plan.repair)
-                found = list(self._shared(plan, node, hosts, serving if joins else []))
-                found += once(self._own(plan, node, hosts[node], config))
+                findings = list(self._judge_shared_files(plan, node, hosts, serving if joins else []))
+                findings += once(self._judge_host_files(plan, node, hosts[node], config))
                 if not joins and (node in serving or not concerns.needs_etcd(plan, node)):
-                    found = [replace(one, severity=Severity.WARNS) for one in found]
-                well = "no certificate of this host keeps the member out of the cluster"
-                yield from found or [self.ok(node.name, well)]
+                    findings = [replace(finding, severity=Severity.WARNS) for finding in findings]
+                summary = "no certificate of this host keeps the member out of the cluster"
+                yield from findings or [self.ok(node.name, summary)]
 
     def if_unread(self, plan: Plan, node: Node) -> Severity:
         """That blocks only a member that must serve."""
         return Severity.BLOCKS if concerns.needs_etcd(plan, node) else Severity.WARNS
 
-    def _shared(
+    def _judge_shared_files(
         self, plan: Plan, node: Node, hosts: Mapping[Node, Certificates], serving: Sequence[Node]
     ) -> Iterator[Finding]:
-        compared = {one.name: found for one, found in hosts.items() if one == node or _stays(plan, one)}
-        judges = [one.name for one in serving if one != node and one.name in compared]
-        others = listed(judges or (name for name in compared if name != node.name))
+        compared = {
+            other.name: certificates for other, certificates in hosts.items() if other == node or _stays(plan, other)
+        }
+        references = [other.name for other in serving if other != node and other.name in compared]
+        others = listed(references or (name for name in compared if name != node.name))
         with_api = plan.is_stacked and node.name in repair_order.newcomers(plan.repair)
         roles = (PEER_CA, CA, TOKEN_KEY) if with_api else (PEER_CA,)
         for flaw in flaws(hosts[node]):
             if flaw.file.role in roles and flaw.cause in (causes.UNREADABLE, causes.TOKEN_KEY_DIFFERS):
                 yield self.finding(node, flaw, blocks=True)
         for role in roles:
-            if node.name not in strangers(compared, role, judges):
+            if node.name not in strangers(compared, role, references):
                 continue
             path = shared(compared, role)[node.name].path
             if role == TOKEN_KEY:
@@ -84,24 +86,28 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
                 do = "copy the cluster's CA, with its key, to this host, and issue the host's certificates anew with it"
                 yield self.blocks(node.name, saw, do)
 
-    def _own(self, plan: Plan, node: Node, found: Certificates, config: HostConfig) -> Iterator[Finding]:
+    def _judge_host_files(
+        self, plan: Plan, node: Node, certificates: Certificates, config: HostConfig
+    ) -> Iterator[Finding]:
         """A renewal cures dates and lost keys. Without one, they block a newcomer, which fails after its removal."""
         must_serve = node.name in repair_order.newcomers(plan.repair) or bool(plan.find_move(node.name))
         is_renewed = concerns.is_renewed(plan, node)
-        own = [flaw for flaw in flaws(found) if flaw.file.service == ETCD]
-        lost = dict.fromkeys(flaw.path for flaw in own if flaw.cause is causes.MISSING)
-        if lost and config.member and not is_renewed:
-            say = self.blocks if must_serve else self.warns
+        etcd_flaws = [flaw for flaw in flaws(certificates) if flaw.file.service == ETCD]
+        missing_paths = dict.fromkeys(flaw.path for flaw in etcd_flaws if flaw.cause is causes.MISSING)
+        if missing_paths and config.member and not is_renewed:
+            report = self.blocks if must_serve else self.warns
             do = "put the files back" + ("; `renewCertificates` makes a lost key anew" if plan.is_stacked else "")
-            yield say(node.name, f"etcd cannot start without {listed(lost)}", do)
-        for flaw in (one for one in own if one.file.kind is Kind.CERTIFICATE and one.cause is not causes.MISSING):
+            yield report(node.name, f"etcd cannot start without {listed(missing_paths)}", do)
+        for flaw in (
+            flaw for flaw in etcd_flaws if flaw.file.kind is Kind.CERTIFICATE and flaw.cause is not causes.MISSING
+        ):
             if flaw.cause not in OF_DATES:
                 yield self.finding(node, flaw, blocks=True)
             elif not is_renewed:
                 finding = self.finding(node, flaw, blocks=must_serve and flaw.cause is not causes.EXPIRES_SOON)
                 can_renew = flaw.file.renew and flaw.cause is not causes.PREMATURE
                 yield replace(finding, do=f"put `renewCertificates: {node.name}` first") if can_renew else finding
-        for flaw in filter(stops_kubelet, flaws(found)):
+        for flaw in filter(stops_kubelet, flaws(certificates)):
             if not (is_renewed and flaw.cause is causes.EXPIRED):
                 yield self.finding(node, flaw, blocks=must_serve)
 
@@ -128,31 +134,33 @@ class Reissuable(OnFiles, id=check_ids.REISSUABLE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Triage asks the same of its plan."""
-        hosts = {node.name: found for node, found in all_read(plan, answers).items()}
+        hosts = {node.name: certificates for node, certificates in all_read(plan, answers).items()}
         for node in plan.nodes:
             if node.name in hosts and concerns.is_reissued(plan, node):
-                yield from self._of_host(Target(plan, inputs, node), hosts)
+                yield from self._judge_host(Target(plan, inputs, node), hosts)
 
     def if_unread(self, plan: Plan, node: Node) -> Severity | None:
         """A donor that was not read is among the obstacles."""
         return Severity.BLOCKS if concerns.is_reissued(plan, node) else None
 
-    def _of_host(self, target: Target, hosts: Mapping[str, Certificates]) -> Iterator[Finding]:
+    def _judge_host(self, target: Target, hosts: Mapping[str, Certificates]) -> Iterator[Finding]:
         donors = {role: pairs.donor(target, role).name for role in pairs.authorities(target)}
-        found = [self.blocks(target.name, saw, do) for saw, do in reissuing.obstacles(target.node, donors, hosts)]
-        if not found and (other := reissuing.replaced(target.name, donors, hosts)):
-            saw = f"the host gets the cluster's CA in the place of {listed(other)}"
-            found.append(
+        findings = [self.blocks(target.name, saw, do) for saw, do in reissuing.obstacles(target.node, donors, hosts)]
+        if not findings and (replaced_files := reissuing.replaced(target.name, donors, hosts)):
+            saw = f"the host gets the cluster's CA in the place of {listed(replaced_files)}"
+            findings.append(
                 self.warns(target.name, saw, "the old files stay in the run's directory until `runbook finish`")
             )
         if (serving := hosts[target.name].of(API_SERVING)) and not serving.names:
             saw = (
                 f"{serving.path} shows no names, so the new one has further certSANs only if kubeadm-config can be read"
             )
-            found.append(self.warns(target.name, saw, "check its names afterwards, and add a missing one with kubeadm"))
+            findings.append(
+                self.warns(target.name, saw, "check its names afterwards, and add a missing one with kubeadm")
+            )
         for flaw in filter(stops_kubelet, flaws(hosts[target.name])):
             if not (concerns.is_renewed(target.plan, target.node) and flaw.cause is EXPIRED):
-                found.append(self.finding(target.node, flaw, blocks=concerns.needs_etcd(target.plan, target.node)))
-        yield from found or [
+                findings.append(self.finding(target.node, flaw, blocks=concerns.needs_etcd(target.plan, target.node)))
+        yield from findings or [
             self.ok(target.name, f"the new certificates come from the CAs on {listed(dict.fromkeys(donors.values()))}")
         ]

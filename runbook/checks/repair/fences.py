@@ -28,7 +28,7 @@ LIFTED_BY = "only a rollback, `replace`, `add` or a restore starts it again"
 _NOT_ASKED = Result(1)
 
 
-def _targets(plan: Plan) -> list[str]:
+def _hosts_to_fence(plan: Plan) -> list[str]:
     return [repair.target for repair in plan.repair if repair.fences_host]
 
 
@@ -60,7 +60,7 @@ def _look_at_data(visit: Visit) -> Collecting[_FenceAnswers]:
     """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
     target = visit.target
     readyz = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
-    asks_api = target.plan.is_stacked and target.name in _targets(target.plan)
+    asks_api = target.plan.is_stacked and target.name in _hosts_to_fence(target.plan)
     host_answers = yield {
         "log": repair_files.list_log(target),
         "port": read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}"),
@@ -91,7 +91,7 @@ FENCE_ANSWERS = Fact(
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Copy(ClusterView):
+class _DataCopy(ClusterView):
     """What a host shows of its data. ``empty``: its etcd has answered, and has neither sign of a real cluster."""
 
     has_log: bool
@@ -101,7 +101,7 @@ class _Copy(ClusterView):
     empty: bool
 
     @classmethod
-    def from_answers(cls, status: etcd.EndpointStatus | None, answers: _FenceAnswers) -> _Copy:
+    def from_answers(cls, status: etcd.EndpointStatus | None, answers: _FenceAnswers) -> _DataCopy:
         signs = (answers.kubeadm_config, answers.workloads)
         return cls(
             **vars(view_of(status, answers.listing, answers.everyone)),
@@ -126,32 +126,32 @@ class FenceSafe(Surveyed, id="FenceSafe"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan fences a host."""
-        return bool(_targets(plan))
+        return bool(_hosts_to_fence(plan))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host is judged as if all of the plan's fences stood."""
         fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
         copies = {
-            node.name: _Copy.from_answers(answering(answers).get(node), host_answers)
+            node.name: _DataCopy.from_answers(answering(answers).get(node), host_answers)
             for node, host_answers in FENCE_ANSWERS.of(answers).items()
             if node.name not in fenced
         }
         with_data = {name: copy for name, copy in copies.items() if copy.has_log and not copy.empty}
-        others = {name: copy for name, copy in with_data.items() if name not in _targets(plan)}
-        for name in _targets(plan):
+        others = {name: copy for name, copy in with_data.items() if name not in _hosts_to_fence(plan)}
+        for name in _hosts_to_fence(plan):
             if not plan.node(name).is_member:
                 saw = "this host has no member, so neither `replace` nor `add` can lift its fence"
                 yield self.warns(name, saw, "to lift it without a restore, type `runbook rollback` before `finish`")
             elif name in fenced:
                 yield self.ok(name, "this host is fenced already")
             elif copy := copies.get(name):
-                yield self._one(plan, name, copy, others)
+                yield self._judge_fence(plan, name, copy, others)
 
-    def _one(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
+    def _judge_fence(self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]) -> Finding:
         if copy.empty:
             return self.ok(name, "etcd here has an empty cluster")
         if copy.own and copy.own.leader:
-            return self._serving(plan, name, copy, others)
+            return self._judge_fence_of_serving_member(plan, name, copy, others)
         if not (copy.has_log or copy.listens):
             return self.ok(name, "etcd here has no data")
         if not others:
@@ -163,15 +163,19 @@ class FenceSafe(Surveyed, id="FenceSafe"):
             return self.warns(name, saw, f"{LIFTED_BY}; if in doubt, {TRIAGE}")
         return self.ok(name, f"etcd here does not serve, and there is data on {listed(others)}")
 
-    def _serving(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
-        stopped = {one.id for target in _targets(plan) for one in membership.matching(copy.members, plan, target)}
+    def _judge_fence_of_serving_member(
+        self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]
+    ) -> Finding:
+        stopped = {
+            member.id for target in _hosts_to_fence(plan) for member in membership.matching(copy.members, plan, target)
+        }
         voters = {member.id for member in copy.members if not member.is_learner}
-        left = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
-        if 2 * len(left) > len(voters):
+        remaining = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
+        if 2 * len(remaining) > len(voters):
             return self.warns(
-                name, f"etcd here is one of {len(voters)} voters, and {len(left)} keep serving", LIFTED_BY
+                name, f"etcd here is one of {len(voters)} voters, and {len(remaining)} keep serving", LIFTED_BY
             )
-        rivals = [other for other, its in others.items() if _is_rival(plan, copy, other, its)]
+        rivals = [other for other, other_copy in others.items() if _is_rival(plan, copy, other, other_copy)]
         saw = "etcd here serves a cluster that is not empty, and the fence takes its quorum"
         if rivals:
             return self.warns(name, saw, f"go on only if the right data is on {listed(rivals)}")
@@ -181,15 +185,15 @@ class FenceSafe(Surveyed, id="FenceSafe"):
 def _as_api_server(target: Target, api: ApiServerConfig) -> Target | None:
     """Return the host with its API server's way to its own member. Any member's certificate is valid for loopback."""
     port = clients.client_port(target.node)
-    own = [url for url in api.urls("etcd-servers") if is_self_url(url) and url.endswith(f":{port}")]
+    local_urls = [url for url in api.urls("etcd-servers") if is_self_url(url) and url.endswith(f":{port}")]
     ca, certificate, key = (api.file(f"etcd-{name}file") for name in ("ca", "cert", "key"))
-    if not (own and ca and certificate and key):
+    if not (local_urls and ca and certificate and key):
         return None
     paths = replace(target.node.paths, etcd_ca=ca, etcd_cert=certificate, etcd_key=key)
-    return replace(target, host=replace(target.node, client_urls=(own[0],), paths=paths))
+    return replace(target, host=replace(target.node, client_urls=(local_urls[0],), paths=paths))
 
 
-def _is_rival(plan: Plan, fenced: _Copy, name: str, other: _Copy) -> bool:
+def _is_rival(plan: Plan, fenced: _DataCopy, name: str, other: _DataCopy) -> bool:
     """Return True if the other host has another history. Against kubeadm's ConfigMap, an unread disk proves nothing."""
     if other.by_kubeadm != fenced.by_kubeadm:
         return other.by_kubeadm
@@ -197,16 +201,16 @@ def _is_rival(plan: Plan, fenced: _Copy, name: str, other: _Copy) -> bool:
         return False
     is_foreign = bool(other.own and fenced.own and other.own.cluster_id != fenced.own.cluster_id)
     # A first node that was restored alone keeps the cluster's ID and its own, but knows no other member.
-    known = {one.id for one in other.members if other.own and other.own.leader}
+    known = {member.id for member in other.members if other.own and other.own.leader}
     has_left = bool(known and fenced.own and fenced.own.member_id not in known)
     return is_foreign or has_left or not membership.matching(fenced.members, plan, name)
 
 
-def _started(plan: Plan) -> set[str]:
+def _nodes_started_on_their_data(plan: Plan) -> set[str]:
     """Return the nodes whose services the plan would start on the data that they have."""
-    named = {r.target for r in plan.repair if r.concerns_whole_host and r.may_start_etcd}
+    named = {repair.target for repair in plan.repair if repair.concerns_whole_host and repair.may_start_etcd}
     named |= {name for repair in plan.repair for name in repair.then_start}
-    return named - {*repair_order.newcomers(plan.repair), *_targets(plan)}
+    return named - {*repair_order.newcomers(plan.repair), *_hosts_to_fence(plan)}
 
 
 class StaysFenced(Surveyed, id="StaysFenced"):
@@ -218,11 +222,11 @@ class StaysFenced(Surveyed, id="StaysFenced"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan starts a host on its own data."""
-        return bool(_started(plan))
+        return bool(_nodes_started_on_their_data(plan))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts that are started."""
-        return place.name in _started(plan)
+        return host.name in _nodes_started_on_their_data(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps would leave the fence, and wait in vain."""
@@ -264,9 +268,9 @@ class FencedAddress(Surveyed, id="FencedAddress"):
         """Only if the plan leaves a host fenced."""
         return bool(repair_order.fenced_nodes(plan.repair))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The fenced hosts."""
-        return place.name in repair_order.fenced_nodes(plan.repair)
+        return host.name in repair_order.fenced_nodes(plan.repair)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Clients of an address that stays here reach no API server."""

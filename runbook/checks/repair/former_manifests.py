@@ -52,29 +52,34 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
         configs = CONFIG.of(answers)
         views = CLUSTER_VIEW.of(answers)
         targets = repair_order.required_nodes(plan.repair)
-        others = {node.name: config.api for node, config in configs.items() if config.api and node.name not in targets}
-        said = [one for view in views.values() for one in (view.own, *view.everyone) if one]
-        found: list[Finding] = []
-        for at, name in enumerate(targets):
+        other_apis = {
+            node.name: config.api for node, config in configs.items() if config.api and node.name not in targets
+        }
+        statuses = [status for view in views.values() for status in (view.own, *view.everyone) if status]
+        findings: list[Finding] = []
+        for index, name in enumerate(targets):
             if plan.node(name) not in configs:
                 continue
-            host = Host.among(hosts, Target(plan, inputs, plan.node(name)), said)
+            host = Host.among(hosts, Target(plan, inputs, plan.node(name)), statuses)
             try:
-                changes, objections = _judged(host, others)
+                changes, objections = _apply_rules(host, other_apis)
             except ParseError as error:
-                found.append(self.blocks(name, str(error), "correct the entry in spec.repair, or the files"))
+                findings.append(self.blocks(name, str(error), "correct the entry in spec.repair, or the files"))
                 continue
-            if any(one.name == ETCD for one in changes):
-                objections += against_restart(views[plan.node(name)], repaired=targets[:at])
-            found += [self._to_finding(name, objection) for objection in objections]
-            found += [replace(self.ok(name, f"the plan takes {one}"), lines=tuple(one.difference())) for one in changes]
-        return found
+            if any(change.name == ETCD for change in changes):
+                objections += against_restart(views[plan.node(name)], repaired=targets[:index])
+            findings += [self._to_finding(name, objection) for objection in objections]
+            findings += [
+                replace(self.ok(name, f"the plan takes {change}"), lines=tuple(change.difference()))
+                for change in changes
+            ]
+        return findings
 
     def _to_finding(self, host: str, objection: Objection) -> Finding:
-        say: Callable[[str, str, str], Finding] = self.warns
+        report: Callable[[str, str, str], Finding] = self.warns
         if objection.blocks:
-            say = self.blocks if _is_guard(objection) else self.predicts
-        return replace(say(host, objection.saw, objection.do), code=objection.id)
+            report = self.blocks if _is_guard(objection) else self.predicts
+        return replace(report(host, objection.saw, objection.do), code=objection.id)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield what the rules have found."""
@@ -86,36 +91,40 @@ def _is_guard(objection: Objection) -> bool:
     return objection.blocks and objection.id not in FormerManifests.predicting_codes
 
 
-def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:
+def _apply_rules(host: Host, other_apis: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:
     target = host.target
     changes = []
-    found = []
+    objections = []
     if not (host.says("crictl") or "crictl" in tools.uploaded(target.plan, target.inputs)):
-        found.append(Objection("", "the host has no crictl", "install it, or bring it with spec.tools.upload"))
-    for entry in (one for one in target.plan.repair if isinstance(one, RevertManifests) and one.target == target.name):
-        for name, file in _files(host, entry).items():
+        objections.append(Objection("", "the host has no crictl", "install it, or bring it with spec.tools.upload"))
+    for entry in (
+        repair for repair in target.plan.repair if isinstance(repair, RevertManifests) and repair.target == target.name
+    ):
+        for name, file in _read_former_manifests(host, entry).items():
             if file.text == host.present[name].text and file.text:
                 continue
             change = Change(name, entry.source, host.present[name], host.manifest(name, file.text))
             changes.append(change)
-            own = [*rules.of_one(host, change), *_beside(change, others)]
-            found += own
-            if not any(map(_is_guard, own)):
-                found += _as_planned(host, entry, change)
+            change_objections = [*rules.of_one(host, change), *_compare_with_other_apis(change, other_apis)]
+            objections += change_objections
+            if not any(map(_is_guard, change_objections)):
+                objections += _compare_with_plan(host, entry, change)
             if file.is_shared:
                 saw = f"others than root can write to {change}, and its pod runs as root"
-                found.append(Objection("", saw, "read the difference with care", blocks=False))
+                objections.append(Objection("", saw, "read the difference with care", blocks=False))
     if not changes:
         saw = "the former manifests are the same as the present ones, so nothing changes"
-        found.append(Objection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False))
-    if not any(map(_is_guard, found)):
-        found += rules.of_all(host, changes)
-    return changes, found
+        objections.append(
+            Objection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False)
+        )
+    if not any(map(_is_guard, objections)):
+        objections += rules.of_all(host, changes)
+    return changes, objections
 
 
-def _files(host: Host, entry: RevertManifests) -> dict[str, Read]:
+def _read_former_manifests(host: Host, entry: RevertManifests) -> dict[str, Read]:
     """Return an entry's manifests. kubeadm's backup may have only some. Raises ParseError."""
-    names = [name for one, name in exchange.wanted(host.target) if one is entry]
+    names = [name for repair, name in exchange.wanted(host.target) if repair is entry]
     kind = "file" if entry.local_file else host.kind_of(entry.source)
     if kind == "none":
         raise ParseError(f"{entry.source} does not exist on the host")
@@ -123,16 +132,16 @@ def _files(host: Host, entry: RevertManifests) -> dict[str, Read]:
         raise ParseError(
             f"{entry.source} is one file, so the entry must name its pod, as in `components: [{API_SERVER}]`"
         )
-    files = [_local(entry)] if entry.local_file else host.read([(entry.source, name) for name in names])
-    found = {name: file for name, file in zip(names, files, strict=False) if file}
-    lacking = [name for name in entry.revertible_components if name not in found]
-    if lacking and (entry.components or not found):
+    files = [_read_local_file(entry)] if entry.local_file else host.read([(entry.source, name) for name in names])
+    file_by_name = {name: file for name, file in zip(names, files, strict=False) if file}
+    lacking = [name for name in entry.revertible_components if name not in file_by_name]
+    if lacking and (entry.components or not file_by_name):
         wanted = listed(f"{name}.yaml" for name in lacking)
         raise ParseError(f"{entry.source} lacks {wanted}; for a copy with another name, give `from` that file")
-    return found
+    return file_by_name
 
 
-def _local(entry: RevertManifests) -> Read:
+def _read_local_file(entry: RevertManifests) -> Read:
     try:
         content = Path(entry.local_file).read_bytes()
     except OSError as error:
@@ -142,14 +151,14 @@ def _local(entry: RevertManifests) -> Read:
     return Read(content.decode(errors="replace"))
 
 
-def _beside(change: Change, others: dict[str, ApiServerConfig]) -> Iterator[Objection]:
+def _compare_with_other_apis(change: Change, other_apis: dict[str, ApiServerConfig]) -> Iterator[Objection]:
     """Compare an API server with those that the plan leaves alone."""
     if change.name != API_SERVER or not (change.former.pod and change.former.pod.name == API_SERVER):
         return
-    encrypting = [name for name, api in others.items() if api.flag(rules.KEYS)]
+    encrypting = [name for name, api in other_apis.items() if api.flag(rules.KEYS)]
     if encrypting and not (change.former.flag(rules.KEYS) or change.present.flag(rules.KEYS)):
         yield rules.drops_encryption(change, f"the API server on {encrypting[0]} has")
-    for name, api in others.items():
+    for name, api in other_apis.items():
         former_series = change.former.series
         other_series = series(api.version)
         if former_series and other_series and abs(former_series[1] - other_series[1]) > 1:
@@ -157,7 +166,7 @@ def _beside(change: Change, others: dict[str, ApiServerConfig]) -> Iterator[Obje
             yield Objection(rules.SKEW, saw, "name a copy of the cluster's version")
 
 
-def _as_planned(host: Host, entry: RevertManifests, change: Change) -> Iterator[Objection]:
+def _compare_with_plan(host: Host, entry: RevertManifests, change: Change) -> Iterator[Objection]:
     """The plan must describe the former etcd, because the run waits for that one, and must name a changed directory."""
     pod = change.former.pod
     node = host.target.node
@@ -177,8 +186,8 @@ def _as_planned(host: Host, entry: RevertManifests, change: Change) -> Iterator[
         yield Objection(rules.OTHER_DATA, f"{change} has etcd's data in {pod.data_dir}", "correct or remove `dataDir`")
     if saw:
         node = replace(node, paths=replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir or ""))
-    if differ := "; ".join(differences(node, pod, host.target.plan.members)):
-        yield Objection("", f"{change} does not match the plan: {differ}", "correct the plan, or name another copy")
+    if mismatches := "; ".join(differences(node, pod, host.target.plan.members)):
+        yield Objection("", f"{change} does not match the plan: {mismatches}", "correct the plan, or name another copy")
 
 
 def against_restart(view: ClusterView, *, repaired: Sequence[str] = ()) -> list[Objection]:
@@ -187,10 +196,14 @@ def against_restart(view: ClusterView, *, repaired: Sequence[str] = ()) -> list[
         return []
     if not view.members:
         return [Objection("", f"etcd serves here, but does not list its members: {view.why_no_list}", "try again")]
-    voters = [one for one in view.members if not one.is_learner]
-    serving = {one.member_id for one in view.everyone if one.leader}
-    left = [one for one in voters if one.id != view.own.member_id and (one.id in serving or one.name in repaired)]
-    if 2 * len(left) > len(voters):
+    voters = [member for member in view.members if not member.is_learner]
+    serving = {status.member_id for status in view.everyone if status.leader}
+    remaining = [
+        member
+        for member in voters
+        if member.id != view.own.member_id and (member.id in serving or member.name in repaired)
+    ]
+    if 2 * len(remaining) > len(voters):
         return []
     if len(voters) < 3:
         return [Objection("", f"{INTERRUPTS} while etcd restarts here", CHOOSE_A_TIME, blocks=False)]

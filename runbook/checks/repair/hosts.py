@@ -56,7 +56,9 @@ class RepairFiles(Check, id="RepairFiles"):
         node = target.node
         paths = node.paths
         places = (paths.manifests, repair_files.moved_manifest(plan, node.name), repair_files.wal(node), paths.wal_dir)
-        pods = " ".join(f"{name}.yaml" for name in plan.pod_services(node) if plan.is_stacked or _starts(target, name))
+        pods = " ".join(
+            f"{name}.yaml" for name in plan.pod_services(node) if plan.is_stacked or _is_started(target, name)
+        )
         etcd_pki, pki, _ = repair_files.certificate_places(node)
         certificates = [paths.etcd_ca, paths.etcd_cert] if node.has_tls else []
         if not plan.runs_as.etcd_unit:
@@ -72,27 +74,27 @@ class RepairFiles(Check, id="RepairFiles"):
         for node, (result, blank) in hosts_that_answered(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
             issued = ("manifest", "certificate") if blank.ok and repair_files.joins(plan, node.name) else ()
-            for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
-                is_uploaded = (kind, what) == ("program", "crictl") and "crictl" in tools.uploaded(plan, inputs)
+            for kind, _, name in (line.partition(" ") for line in result.out.splitlines()):
+                is_uploaded = (kind, name) == ("program", "crictl") and "crictl" in tools.uploaded(plan, inputs)
                 if kind not in issued and not is_uploaded:
-                    lacks.setdefault(kind, []).append(what)
-            found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
-            found += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
+                    lacks.setdefault(kind, []).append(name)
+            findings = [self.blocks(node.name, saw, do) for saw, do in _find_obstacles(plan, node, lacks)]
+            findings += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
             if parked := lacks.get("parked"):
                 saw = f"the repair does not put back these other files beside the moved etcd.yaml: {listed(parked)}"
                 do = f"afterwards, move those that were static pods, such as kube-vip, to {node.paths.manifests}"
-                found.append(self.warns(node.name, saw, do))
+                findings.append(self.warns(node.name, saw, do))
             if not result.ok:
-                found = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
-            yield from found or [self.ok(node.name, "the files that the repair needs are there")]
+                findings = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
+            yield from findings or [self.ok(node.name, "the files that the repair needs are there")]
 
 
-def _starts(target: Target, service: str) -> bool:
+def _is_started(target: Target, service: str) -> bool:
     """Beside a unit, only a restart and a renewal concern the static pods."""
     return service == ETCD or concerns.is_tended(target.plan, target.node)
 
 
-def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     joins = node.name in repair_order.newcomers(plan.repair)
     retired = [] if joins else lacks.get("retired", [])
     if files := lacks.get("manifest", []) + retired:
@@ -136,9 +138,9 @@ class RepairSettings(Surveyed, id="RepairSettings"):
         """Only if etcd is a static pod."""
         return not plan.runs_as.etcd_unit
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members under repair."""
-        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+        return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The files that the repair edits."""
@@ -156,21 +158,25 @@ class RepairSettings(Surveyed, id="RepairSettings"):
             if result.code == NO_MANIFEST:
                 continue
             try:
-                before, after = _both(plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer))
+                before, after = _parse_before_and_after(
+                    plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer)
+                )
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
                 continue
-            found = [self.blocks(node.name, saw, do) for saw, do in _faults(plan, node, before, after)]
-            if not found and (force := etcd_pod.forces_new_cluster(before)):
+            findings = [self.blocks(node.name, saw, do) for saw, do in _find_setting_faults(plan, node, before, after)]
+            if not findings and (force := etcd_pod.forces_new_cluster(before)):
                 saw = removes_force(force.by, STATUS.of(answers)[node].has_leader)
-                found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
+                findings.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
             if repair_files.joins(plan, node.name) and (refusals := after.main.settings.refusals):
                 do = f"correct this setting in {before.config_file or 'the manifest of etcd'} on the host"
-                found.insert(0, self.predicts(node.name, "; ".join(refusals), do))
-            yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
+                findings.insert(0, self.predicts(node.name, "; ".join(refusals), do))
+            yield from findings or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
 
-def _both(plan: Plan, node: Node, result: Result, in_place: StaticPod | None) -> tuple[StaticPod, StaticPod]:
+def _parse_before_and_after(
+    plan: Plan, node: Node, result: Result, in_place: StaticPod | None
+) -> tuple[StaticPod, StaticPod]:
     """Return etcd's pod as it is, and as it would be. Raises ParseError."""
     parts = result.out.split("\n#runbook\n")
     if not result.ok or len(parts) != 3:
@@ -193,26 +199,29 @@ def _unedited_settings(pod: StaticPod) -> dict[str, str]:
     return {flag: setting.value for flag, setting in pod.settings.items() if flag not in EDITED_FLAGS}
 
 
-def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
-    named = repair_files.config_file(plan, node.name)
+def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
+    planned_file = repair_files.config_file(plan, node.name)
     members = repair_files.joins(plan, node.name)
-    place = before.config_file or "etcd's manifest"
-    edits = bool(members or etcd_pod.forces_new_cluster(before))
-    if (before.config_file or "") != named and (named or edits):
+    actual_file = before.config_file or "etcd's manifest"
+    needs_edit = bool(members or etcd_pod.forces_new_cluster(before))
+    if (before.config_file or "") != planned_file and (planned_file or needs_edit):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
-        yield f"etcd reads its settings from {place}, but the repair would edit {named or 'the manifest'}", do
+        yield (
+            f"etcd reads its settings from {actual_file}, but the repair would edit {planned_file or 'the manifest'}",
+            do,
+        )
         return
-    if differ := list(manifests.differences(node, before, plan.members)):
-        yield "; ".join(differ), f"correct the plan, or {place} on the host"
-    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if edited else before))):
-        yield "; ".join(dangers), f"correct {place} on the host"
+    if differences := list(manifests.differences(node, before, plan.members)):
+        yield "; ".join(differences), f"correct the plan, or {actual_file} on the host"
+    is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if is_edited else before))):
+        yield "; ".join(dangers), f"correct {actual_file} on the host"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
     changes_others = _unedited_settings(before) != _unedited_settings(after)
     unknown = [why for why in etcd_pod.unknown(after) if members and why not in after.main.settings.refusals]
     if changes_others or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
-        saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
+        saw = f"runbook cannot edit {actual_file} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
         yield saw, "start etcd directly and with plain values, as kubeadm does"
 
 
@@ -259,9 +268,9 @@ class Renewal(Surveyed, id="Renewal"):
         """Only if the plan renews certificates."""
         return any(repair.renews_certificates for repair in plan.repair)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts that sign."""
-        return isinstance(place, Node) and concerns.is_renewed(plan, place)
+        return isinstance(host, Node) and concerns.is_renewed(plan, host)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Outside stacked etcd, the API server's state."""
@@ -296,13 +305,13 @@ class RepairRoom(Surveyed, id="RepairRoom"):
         """Only if the repair talks to etcd."""
         return bool(repair_order.witnesses(plan))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members."""
-        return place in plan.members
+        return host in plan.members
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Whether etcdutl can verify the snapshot."""
-        if target.name != _saves(target.plan, target.inputs):
+        if target.name != _node_taking_snapshot(target.plan, target.inputs):
             return ()
         return [read_only_command(*tools.early(target, "etcdutl"), "version")]
 
@@ -333,7 +342,7 @@ class RepairRoom(Surveyed, id="RepairRoom"):
             yield from findings or [self.ok(node.name, "there is enough room")]
 
 
-def _saves(plan: Plan, inputs: RunInputs) -> str:
+def _node_taking_snapshot(plan: Plan, inputs: RunInputs) -> str:
     """Return the node that takes the snapshot; "" if the plan needs none."""
-    first = next((at for at, r in enumerate(plan.repair) if r.needs_snapshot), None)
+    first = next((index for index, repair in enumerate(plan.repair) if repair.needs_snapshot), None)
     return "" if first is None else repair_order.witness_of(plan, first, inputs.absent)

@@ -67,22 +67,20 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One member above its quota raises NOSPACE for all. A host without settings gets another member's."""
         configs = {node.name: member for node, member in member_configs(answers).items()}
-        said = {node.name: one for node, one in answering(answers).items()}
-        staying = {name: one for name, one in said.items() if not concerns.moves_data(plan, plan.node(name))}
-        oldest = min((series(one.version) or (0, 0) for one in staying.values()), default=(0, 0))
-        database = min((one.db_size for one in staying.values()), default=0)
-        usual = {configs[name].quota for name in staying if name in configs}
+        statuses = {node.name: status for node, status in answering(answers).items()}
+        staying = {name: status for name, status in statuses.items() if not concerns.moves_data(plan, plan.node(name))}
+        oldest = min((series(status.version) or (0, 0) for status in staying.values()), default=(0, 0))
+        database_bytes = min((status.db_size for status in staying.values()), default=0)
+        usual_quotas = {configs[name].quota for name in staying if name in configs}
         for name in (name for name in repair_order.newcomers(plan.repair) if name in configs):
             member = configs[name]
-            version = said[name].version if name in said else member.version
+            version = statuses[name].version if name in statuses else member.version
             quota = member.quota
             if (series(version) or oldest) < oldest:
                 saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
                 yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
-            elif quota and quota <= database and quota not in usual:
-                saw = (
-                    f"etcd's quota is {size(quota)} here, and the database has {size(database)}: all writes would fail"
-                )
+            elif quota and quota <= database_bytes and quota not in usual_quotas:
+                saw = f"etcd's quota is {size(quota)} here, and the database has {size(database_bytes)}: all writes would fail"
                 yield self.blocks(name, saw, f"raise {member.place_of('quota-backend-bytes')}")
             else:
                 yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")
@@ -153,7 +151,9 @@ class BlankHosts(Surveyed, id="BlankHosts"):
             yield self.blocks(name, f"{BLANK}, and {donor.name} does not show its own: {error}", "check that host")
             return
         newcomer = donation.newcomer(plan, index, donor, donated)
-        faults = [*_find_host_faults(newcomer.node, host_answers)] or [*_of_donor(plan, newcomer, donated.causes)]
+        faults = [*_find_host_faults(newcomer.node, host_answers)] or [
+            *_find_donor_faults(plan, newcomer, donated.causes)
+        ]
         if not faults:
             version = needs.pods(newcomer.bundle)[API_SERVER].version
             faults = [*_find_version_faults(version, SKEW, host_answers)]
@@ -161,20 +161,22 @@ class BlankHosts(Surveyed, id="BlankHosts"):
         if faults:
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
             return
-        saw = f"{BLANK}: it gets {listed(_gets(newcomer))} and the manifests from {donor.name}"
+        saw = f"{BLANK}: it gets {listed(_list_donations(newcomer))} and the manifests from {donor.name}"
         do = "if you give the repair up, remove those keys there"
         yield self.warns(name, "; ".join([saw, *donated.warnings]), do)
-        if lacking := list(_not_given(newcomer, donor, _parse_outlines(plan, files_by_host))):
+        if lacking := list(_list_withheld(newcomer, donor, _parse_outlines(plan, files_by_host))):
             do = f"give {name} its own version of what it needs of these: {'; '.join(lacking)}"
             yield self.warns(name, f"the host does not get {'; '.join(lacking)}", do, ADVICE_FOR_LATER)
 
 
-def _gets(new: Newcomer) -> Iterator[str]:
-    bundle = new.bundle
-    usual = {need.path for need in needs.of(bundle) if not need.pod} | {bundle.pods[name].path for name in COMPONENTS}
+def _list_donations(newcomer: Newcomer) -> Iterator[str]:
+    bundle = newcomer.bundle
+    usual_paths = {need.path for need in needs.of(bundle) if not need.pod} | {
+        bundle.pods[name].path for name in COMPONENTS
+    }
     yield "the CAs with their keys"
-    yield from (file.path for file in bundle.files if file.path not in usual)
-    if address := kubelet.node_ip(bundle, new.old_address, new.node.address):
+    yield from (file.path for file in bundle.files if file.path not in usual_paths)
+    if address := kubelet.node_ip(bundle, newcomer.old_address, newcomer.node.address):
         yield f"the kubelet's --node-ip={address}"
 
 
@@ -186,19 +188,21 @@ def _parse_outlines(plan: Plan, files_by_host: Mapping[str, Result]) -> dict[str
     return bundles
 
 
-def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
+def _list_withheld(newcomer: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
     """Yield the static pods and the kubelet's settings that another host has, and that the newcomer will lack."""
-    own = hosts.get(new.node.name, replace(new.bundle, files=(), kubelet_flags=()))
+    present = hosts.get(newcomer.node.name, replace(newcomer.bundle, files=(), kubelet_flags=()))
     withheld = donation.withheld(donor, hosts[donor.name])
-    flags = {*kubelet.added_flags(own)}
+    flags = {*kubelet.added_flags(present)}
     for name, why in withheld.items():
-        if name not in own.pods:
+        if name not in present.pods:
             yield f"{hosts[donor.name].pods[name].path} of {donor.name}, because {why}"
-    yield from (f"{what} of {donor.name}" for what in kubelet.not_passed_on(new.bundle, new.old_address, flags))
-    pods = {*withheld, *own.pods}
-    flags = flags | kubelet.added_flags(new.bundle).keys()
+    yield from (
+        f"{setting} of {donor.name}" for setting in kubelet.not_passed_on(newcomer.bundle, newcomer.old_address, flags)
+    )
+    pods = {*withheld, *present.pods}
+    flags = flags | kubelet.added_flags(newcomer.bundle).keys()
     for other in hosts.values():
-        lacking = [other.pods[name].path for name in comparison.only_there(other, new.bundle) if name not in pods]
+        lacking = [other.pods[name].path for name in comparison.only_there(other, newcomer.bundle) if name not in pods]
         lacking += [f"the kubelet's --{name}" for name in kubelet.added_flags(other) if name not in flags]
         if lacking:
             yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
@@ -239,10 +243,10 @@ def _find_version_faults(version: str, skew: Mapping[str, range], answers: Kubea
             yield saw, f"install {program} 1.{cluster_minor}"
 
 
-def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:
-    bundle = new.bundle
+def _find_donor_faults(plan: Plan, newcomer: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:
+    bundle = newcomer.bundle
     donor = bundle.host
-    node = new.node
+    node = newcomer.node
     lacks = needs.lacks(bundle)
     if any(repair.target == donor and repair.concerns_whole_host for repair in plan.repair):
         lacks = needs.lacks_on_disk(bundle)  # its API server may answer only after that repair
@@ -253,18 +257,18 @@ def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tupl
         yield printable(saw), f"list another member first in spec.nodes, or {BY_HAND}"
         return
     try:
-        pods = {name: pod_manifest.manifest(new.manifest(name)) for name in COMPONENTS}
+        pods = {name: pod_manifest.manifest(newcomer.manifest(name)) for name in COMPONENTS}
     except ParseError as error:
         yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
         return
     etcd = pods[ETCD]
     if etcd.config_file:
-        wrong = ["its etcd has a configuration file"]
+        mismatches = ["its etcd has a configuration file"]
     else:
-        wrong = list(manifests.differences(node, etcd, plan.members))
+        mismatches = list(manifests.differences(node, etcd, plan.members))
         if etcd.flag("initial-cluster-state") != "existing":
-            wrong.append("its etcd.yaml cannot be edited")
+            mismatches.append("its etcd.yaml cannot be edited")
     if pods[API_SERVER].flag("advertise-address") not in ("", node.address):
-        wrong.append("its API server has another address than its etcd")
-    if wrong:
-        yield f"those of {donor} do not fit: {'; '.join(wrong)}", f"correct the plan, or {BY_HAND}"
+        mismatches.append("its API server has another address than its etcd")
+    if mismatches:
+        yield f"those of {donor} do not fit: {'; '.join(mismatches)}", f"correct the plan, or {BY_HAND}"

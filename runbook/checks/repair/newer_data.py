@@ -66,7 +66,7 @@ class JoiningData:
 
 
 @dataclass(frozen=True)
-class _Serving:
+class _ServingCluster:
     """The cluster that the hosts join, asked through one of its members."""
 
     hosts: Hosts
@@ -78,23 +78,31 @@ class _Serving:
 
     def continues(self, disk: Disk) -> bool:
         """Return True if the disk is of this very etcd cluster, and not ahead of it. A restore changes the IDs."""
-        own = statuses(self._ask(own_status(self.witness)))
-        return any(one.member_id in disk.position.members and one.revision >= disk.revision for one in own)
+        cluster_statuses = statuses(self._ask(own_status(self.witness)))
+        return any(
+            status.member_id in disk.position.members and status.revision >= disk.revision
+            for status in cluster_statuses
+        )
 
     def dissent_of(self, disk: Disk) -> Comparison | None:
         """Weigh a member with the cluster's log but other revisions, as triage does. Return None for any other disk."""
-        said = statuses(self._ask(own_status(self.witness)))
-        points = divergence.of_statuses({one.endpoint: one for one in said if one.member_id in disk.position.members})
-        if not any(divergence.Point(disk.applied, disk.revision).differs_from(one) for one in points.values()):
+        cluster_statuses = statuses(self._ask(own_status(self.witness)))
+        points = divergence.of_statuses(
+            {status.endpoint: status for status in cluster_statuses if status.member_id in disk.position.members}
+        )
+        if not any(divergence.Point(disk.applied, disk.revision).differs_from(point) for point in points.values()):
             return None
-        with contextlib.suppress(OSError), host_disks([self.witness]) as (ours,):
+        with contextlib.suppress(OSError), host_disks([self.witness]) as (witness_disk,):
             disk.read_position()
             disk.has_quorum()
-            read_whole_logs([ours, disk])
-            if relation(ours.candidate(), disk.candidate()) is Relation.SAME and disk.verify().state is State.VERIFIED:
-                own, theirs = dissent.compared(ours, disk, ours.entries)
-                lacks = own.lacks(theirs)
-                return Comparison(outvoted=lacks) if own.outweighs(theirs) else Comparison(better=lacks)
+            read_whole_logs([witness_disk, disk])
+            if (
+                relation(witness_disk.candidate(), disk.candidate()) is Relation.SAME
+                and disk.verify().state is State.VERIFIED
+            ):
+                of_witness, of_disk = dissent.compared(witness_disk, disk, witness_disk.entries)
+                lacks = of_witness.lacks(of_disk)
+                return Comparison(outvoted=lacks) if of_witness.outweighs(of_disk) else Comparison(better=lacks)
         return None
 
     def revision_of(self, key: bytes) -> int:
@@ -107,11 +115,11 @@ class _Serving:
         raise Unreadable(f"etcd on {self.witness.name} does not answer: {answer.tail(1)}")
 
 
-def _joining(plan: Plan) -> list[Node]:
+def _joining_nodes(plan: Plan) -> list[Node]:
     return [node for node in plan.members if node.name in repair_order.newcomers(plan.repair)]
 
 
-def _witness(plan: Plan, inputs: RunInputs) -> str:
+def _first_witness(plan: Plan, inputs: RunInputs) -> str:
     return "".join(repair_order.witnesses(plan, inputs.absent)[:1])
 
 
@@ -130,56 +138,58 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
 
     def applies(self, plan: Plan) -> bool:
         """Only `add` and `replace` set data aside."""
-        return bool(_joining(plan))
+        return bool(_joining_nodes(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Whether each host that joins has a database."""
-        if target.host not in _joining(target.plan):
+        if target.host not in _joining_nodes(target.plan):
             return ()
         return [read_only_command("test", "-s", f"{target.node.paths.data_dir}/member/snap/db")]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[JoiningData]:
         """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
-        name = _witness(plan, inputs)
-        view = next((one for node, one in CLUSTER_VIEW.of(answers).items() if node.name == name), None)
+        name = _first_witness(plan, inputs)
+        view = next((view for node, view in CLUSTER_VIEW.of(answers).items() if node.name == name), None)
         if not view:
             return ()
         api = CONFIG.of(answers)[plan.node(name)].api
-        serving = _Serving(hosts, Target(plan, inputs, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
-        answered = hosts_that_answered(answers, _joining(plan))
+        serving = _ServingCluster(hosts, Target(plan, inputs, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
+        answered = hosts_that_answered(answers, _joining_nodes(plan))
         with_data = [node for node, (has_database,) in answered if has_database.ok and node.name != name]
-        found = []
+        joining_data = []
         with host_disks([Target(plan, inputs, node) for node in with_data]) as disks:
             for disk in disks:
                 is_member = bool(membership.matching(view.members, plan, disk.name))
-                weighed = serving.dissent_of(disk) if is_member else None
-                found.append(JoiningData(disk.name, is_member, weighed or _compared(disk, serving)))
-        return found
+                dissent_comparison = serving.dissent_of(disk) if is_member else None
+                joining_data.append(
+                    JoiningData(disk.name, is_member, dissent_comparison or _compare_with_cluster(disk, serving))
+                )
+        return joining_data
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member only warns, unless it has the better data: it was outvoted, or a restore was meant for it too."""
         for joining in self.examine_result(answers):
-            found = joining.comparison
+            comparison = joining.comparison
             node = plan.node(joining.host)
-            newer = _at_stake(found)
+            newer = _describe_stakes(comparison)
             if node.name in repair_order.nodes_discarding_writes(plan.repair):
                 # A fork keeps the IDs, and is then not compared.
                 yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", KEPT)
-            elif newer and joining.is_member and not found.better:
+            elif newer and joining.is_member and not comparison.better:
                 yield self.warns(node.name, f"the data here {newer}", KEPT)
             elif newer:
                 yield self.blocks(node.name, f"the data here {newer}", keep_or_give_up(node))
-            elif keys := found.overwritten:
+            elif keys := comparison.overwritten:
                 yield self.warns(node.name, f"the cluster has overwritten the last changes here, to {keys}", KEPT)
-            elif found.damage and not joining.is_member:
-                yield self.warns(node.name, f"the data here could not be compared: {found.damage}", KEPT)
+            elif comparison.damage and not joining.is_member:
+                yield self.warns(node.name, f"the data here could not be compared: {comparison.damage}", KEPT)
             else:
                 yield self.ok(node.name, "no usable data here has writes that the cluster lacks")
 
 
 def objection(disk: Disk, hosts: Hosts, witness: Target, prefix: str) -> str:
     """Return why the check would not let a former member join, as words that follow "the data"; "" if it would."""
-    return _at_stake(_compared(disk, _Serving(hosts, witness, prefix)))
+    return _describe_stakes(_compare_with_cluster(disk, _ServingCluster(hosts, witness, prefix)))
 
 
 def keep_or_give_up(node: Node) -> str:
@@ -192,17 +202,17 @@ def keep_or_give_up(node: Node) -> str:
     )
 
 
-def _at_stake(found: Comparison) -> str:
-    if unread := found.unread:
+def _describe_stakes(comparison: Comparison) -> str:
+    if unread := comparison.unread:
         return f"may have writes that the cluster lacks, and could not be compared: {unread}"
-    if lacks := found.better or found.outvoted:
+    if lacks := comparison.better or comparison.outvoted:
         return f"differs from the cluster's: {lacks}"
-    if missing := found.missing:
+    if missing := comparison.missing:
         return f"has writes that the cluster lacks: the last changes to {missing}"
     return ""
 
 
-def _compared(disk: Disk, serving: _Serving) -> Comparison:
+def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> Comparison:
     """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
     if not (disk.revision or disk.changing):
         return Comparison(unread=disk.why) if disk.silent else Comparison(damage=disk.why)
@@ -221,13 +231,13 @@ def _compared(disk: Disk, serving: _Serving) -> Comparison:
             disk.read_log(database.applied())
             writes = missing_writes.writes_of(database, disk.candidate())
             prefix = content.prefix if content.objects else serving.prefix
-            found = missing_writes.compare(writes, serving.revision_of, prefix.encode())
+            keys = missing_writes.compare(writes, serving.revision_of, prefix.encode())
     except Refused as error:
         return Comparison(damage=error.message)
     except (Unreadable, SourceError, OSError) as error:
         return Comparison(unread=str(error))
-    return Comparison(missing=_named(found.missing), overwritten=_named(found.overwritten))
+    return Comparison(missing=_format_keys(keys.missing), overwritten=_format_keys(keys.overwritten))
 
 
-def _named(keys: Sequence[bytes]) -> str:
+def _format_keys(keys: Sequence[bytes]) -> str:
     return printable(listed(map(label, keys[: missing_writes.ENOUGH])))

@@ -32,7 +32,7 @@ from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
 
 READY = "the API server is ready"
-_KIND = 2
+_ALARM_KIND_FIELD = 2
 """The number of that field in etcd's ``AlarmMember``."""
 
 
@@ -61,17 +61,17 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
         """After a restart, the members need a quorum before the API servers start."""
         return plan.timeouts.quorum + plan.timeouts.api_server
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """All hosts, unless the repair need not leave them serving."""
         return plan.repair[-1].verifies_hosts
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """On a repaired host, the API server's state, the containers, and the nodes."""
-        if not (self.concerns(target.plan, target.host) and _has_clients(target)):
+        if not (self.concerns(target.plan, target.host) and _has_started_api_server(target)):
             return ()
         ready = clients.kubectl(target, "get", "--raw", "/readyz", early=True)
         has_moved = target.plan.readdress or target.plan.endpoint  # then the checks of the move ask for the same list
-        return [ready, _clients_run(target).command, node_listing.ask(target, 30, early=not has_moved)]
+        return [ready, _components_question(target).command, node_listing.ask(target, 30, early=not has_moved)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
@@ -85,7 +85,7 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
         cluster_ids = {serving[name].cluster_id for name in witnesses if name in serving}
         only_renewed = _find_only_renewed(plan)
         for node in {**states, **api_answers}:
-            if node.name not in (*witnesses, *_subjects(plan)):
+            if node.name not in (*witnesses, *_started_nodes(plan)):
                 continue
             target = Target(plan, inputs, node)
             status = serving.get(node.name)
@@ -135,18 +135,20 @@ def _find_only_renewed(plan: Plan) -> set[str]:
     return renewed - otherwise_repaired
 
 
-def _subjects(plan: Plan) -> list[str]:
+def _started_nodes(plan: Plan) -> list[str]:
     started = repair_order.required_nodes([repair for repair in plan.repair if not repair.leaves_stopped])
     return [name for name in started if name not in repair_order.fenced_nodes(plan.repair)]
 
 
-def _has_clients(target: Target) -> bool:
+def _has_started_api_server(target: Target) -> bool:
     """Whether the repair has started the host's API server."""
     restarted = concerns.is_tended(target.plan, target.node)
-    return target.name in _subjects(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
+    return (
+        target.name in _started_nodes(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
+    )
 
 
-def _clients_run(target: Target) -> Question:
+def _components_question(target: Target) -> Question:
     (question,) = supervisor(target).running(*API_AND_CONTROLLERS).questions
     return question
 
@@ -155,7 +157,7 @@ def _find_api_faults(target: Target, api: _ApiAnswers) -> Iterator[str]:
     if not api.readyz.ok:
         yield f"the API server is not ready: {api.readyz.tail(1)}"
         return
-    if stopped := _clients_run(target).judge(api.containers):
+    if stopped := _components_question(target).judge(api.containers):
         yield str(stopped)
     if not target.plan.pod_services(target.node):  # a control plane of units may have no kubelet, and so no Node
         return
@@ -185,18 +187,18 @@ class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_
         """A few pages of the database."""
         if not is_member(target):
             return ()
-        return [remote_database.piece_command(_database(target.node), 0, remote_database.LENGTH)]
+        return [remote_database.piece_command(_database_path(target.node), 0, remote_database.LENGTH)]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
-        if any(one.leader for one in _current(answers)):
+        if any(status.leader for status in _current_statuses(answers)):
             return ()
-        silent = [node for node, reply in STATUS.of(answers).items() if not reply.status]
-        return [kind for node in silent for kind in _stored(hosts, node)]
+        silent = [node for node, state in STATUS.of(answers).items() if not state.status]
+        return [kind for node in silent for kind in _read_stored_alarms(hosts, node)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Note them in the journal."""
-        kinds = sorted(_kinds(_current(answers)) | set(self.examine_result(answers)))
+        kinds = sorted(_alarm_kinds(_current_statuses(answers)) | set(self.examine_result(answers)))
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
         yield self.ok("", saw, {"alarms": kinds})
 
@@ -217,44 +219,44 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An alarm that the plan has disarmed counts as new."""
-        said = _current(answers)
-        now = _kinds(said)
+        statuses = _current_statuses(answers)
+        alarms = _alarm_kinds(statuses)
         disarmed = {CORRUPT if repair.changes_members else repair.disarmed_alarm for repair in plan.repair}
-        allowed = (now if inputs.alarms is None else inputs.alarms) - disarmed
-        if new := sorted(now - allowed):
-            saw = f"etcd has raised the alarm {listed(new)} during this run, so the cluster refuses writes"
+        allowed = (alarms if inputs.alarms is None else inputs.alarms) - disarmed
+        if new_alarms := sorted(alarms - allowed):
+            saw = f"etcd has raised the alarm {listed(new_alarms)} during this run, so the cluster refuses writes"
             yield self.blocks("", saw, "type `runbook triage`; a rollback alone does not disarm it")
         elif not self._is_last:
             return
-        elif now and inputs.alarms is None:
-            saw = f"etcd has the alarm {listed(sorted(now))}, and this run has not noted whether it had that before"
+        elif alarms and inputs.alarms is None:
+            saw = f"etcd has the alarm {listed(sorted(alarms))}, and this run has not noted whether it had that before"
             yield self.warns("", saw, "type `runbook triage`")
-        elif said:
+        elif statuses:
             yield self.ok("", "etcd has no new alarm")
         elif not any(repair.leaves_stopped or repair.fences_host for repair in plan.repair):
             yield self.warns("", "no etcd member answers, so the alarms are not known", "type `runbook triage`")
 
 
-def _current(answers: Answers) -> list[etcd.EndpointStatus]:
+def _current_statuses(answers: Answers) -> list[etcd.EndpointStatus]:
     """A member without a leader may still show an alarm that the others have disarmed."""
-    said = list(answering(answers).values())
-    return [one for one in said if one.leader] or said
+    statuses = list(answering(answers).values())
+    return [status for status in statuses if status.leader] or statuses
 
 
-def _kinds(said: Iterable[etcd.EndpointStatus]) -> set[str]:
-    return {kind for one in said for _, kind in one.alarms}
+def _alarm_kinds(statuses: Iterable[etcd.EndpointStatus]) -> set[str]:
+    return {kind for status in statuses for _, kind in status.alarms}
 
 
-def _database(node: Node) -> str:
+def _database_path(node: Node) -> str:
     return f"{node.paths.data_dir}/member/snap/db"
 
 
-def _stored(hosts: Hosts, node: Node) -> list[str]:
+def _read_stored_alarms(hosts: Hosts, node: Node) -> list[str]:
     def ask(command: Command) -> Result:
         return hosts.ask({node.name: [command]})[node.name][0]
 
     try:
-        rows = remote_database.remote_database(ask, _database(node)).newest_first(b"alarm")
-        return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _KIND]
+        rows = remote_database.remote_database(ask, _database_path(node)).newest_first(b"alarm")
+        return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _ALARM_KIND_FIELD]
     except (NotBolt, Unreadable, LookupError, ValueError):
         return []

@@ -58,7 +58,7 @@ def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
     if not files:
         return _LogHead()
     newest = max(files)
-    return _LogHead(newest, (yield {"piece": _head(visit.target, newest)})["piece"])
+    return _LogHead(newest, (yield {"piece": _head_question(visit.target, newest)})["piece"])
 
 
 LOG_HEAD = Fact(
@@ -67,7 +67,7 @@ LOG_HEAD = Fact(
     Cost.LOCAL,
     _read_log_head,
     _keeps_log,
-    lambda target: [_head(target, "$FILE")],
+    lambda target: [_head_question(target, "$FILE")],
     keeps_failures=True,
 )
 
@@ -95,8 +95,8 @@ class OwnData(Surveyed, id="OwnData"):
             saw = f"the data here is that of the member {owner.member:x}"
             if twins := [other for other in owners if other != name and owners[other] == owner]:
                 # A renewal, or the preparation of a restore, may be needed before the copy can be replaced.
-                finding = self.blocks if concerns.needs_etcd(plan, plan.node(name)) else self.warns
-                yield finding(name, f"{saw}, and so is that on {listed(twins)}", TRIAGE)
+                report = self.blocks if concerns.needs_etcd(plan, plan.node(name)) else self.warns
+                yield report(name, f"{saw}, and so is that on {listed(twins)}", TRIAGE)
             else:
                 yield self.ok(name, saw)
 
@@ -106,7 +106,7 @@ def starts_as_it_is(plan: Plan, node: Node) -> bool:
     return concerns.may_start_etcd(plan, node) and not concerns.moves_data(plan, node)
 
 
-def _head(target: Target, file: str) -> Command:
+def _head_question(target: Target, file: str) -> Command:
     return remote_reader.command(remote_reader.PIECE, repair_files.wal(target.node), file, "1", str(HEAD))
 
 
@@ -148,33 +148,33 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[_LogState]:
         """Read each stopped member's log as triage does."""
-        if not (stopped := _at_risk(plan, answers)):
+        if not (stopped := _find_members_at_risk(plan, answers)):
             return ()
         with host_disks([Target(plan, inputs, node) for node in stopped]) as disks:
-            return [_damage(disk) for disk in disks]
+            return [_inspect_log(disk) for disk in disks]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With other members, this only warns, because they may have the writes too."""
-        for node, log in zip(_at_risk(plan, answers), self.examine_result(answers), strict=False):
+        for node, log in zip(_find_members_at_risk(plan, answers), self.examine_result(answers), strict=False):
             if log.unread is not None:
                 yield self.warns(node.name, f"the write-ahead log could not be checked: {log.unread}", TRIAGE)
             elif log.damage:
-                finding = self.blocks if len(plan.members) == 1 and concerns.needs_etcd(plan, node) else self.warns
+                report = self.blocks if len(plan.members) == 1 and concerns.needs_etcd(plan, node) else self.warns
                 saw = f"the write-ahead log is damaged ({log.damage}), and a start of etcd may drop all later writes"
-                yield finding(node.name, saw, DEEP_TRIAGE)
+                yield report(node.name, saw, DEEP_TRIAGE)
             else:
                 yield self.ok(node.name, "no hole was found in the write-ahead log")
 
 
-def _at_risk(plan: Plan, answers: Answers) -> list[Node]:
-    said = STATUS.of(answers)
+def _find_members_at_risk(plan: Plan, answers: Answers) -> list[Node]:
+    states = STATUS.of(answers)
     # A member that leads nobody may have started an empty cluster.
-    if len([own for own in said.values() if own.has_leader]) > len(plan.members) // 2:
+    if len([state for state in states.values() if state.has_leader]) > len(plan.members) // 2:
         return []
-    return [node for node, own in said.items() if not own.status and starts_as_it_is(plan, node)]
+    return [node for node, state in states.items() if not state.status and starts_as_it_is(plan, node)]
 
 
-def _damage(disk: HostDisk) -> _LogState:
+def _inspect_log(disk: HostDisk) -> _LogState:
     """Another check reports a log that is missing."""
     if not skimming.skim(disk, serves=False):
         disk.skimmed = False

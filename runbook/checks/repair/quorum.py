@@ -68,7 +68,7 @@ CLUSTER_SIGNS = Fact(
 
 
 @dataclass(frozen=True, kw_only=True)
-class _View(ClusterView):
+class _MemberView(ClusterView):
     """With the signs of a real cluster on that host."""
 
     unconfigured: bool
@@ -77,7 +77,7 @@ class _View(ClusterView):
     may_have_log: bool
 
     @classmethod
-    def from_answers(cls, view: ClusterView, log: Result, signs: ClusterSigns) -> _View:
+    def from_answers(cls, view: ClusterView, log: Result, signs: ClusterSigns) -> _MemberView:
         return cls(
             **vars(view),
             unconfigured=signs.config.ok and not below_prefix.shows(signs.config),
@@ -87,17 +87,23 @@ class _View(ClusterView):
         )
 
 
-def _may_be_the_real_one(dropped: _View, ours: _View) -> bool:
+def _may_be_the_real_one(dropped: _MemberView, witness_view: _MemberView) -> bool:
     """Return True if a host's data may be the real cluster's, while ours has workloads but no kubeadm-config.
 
     A client may have written those into a cluster that has started empty. That has one member, and was never restored.
     """
-    if not ours.own or (dropped.serves and not dropped.unconfigured):
+    if not witness_view.own or (dropped.serves and not dropped.unconfigured):
         return True
-    if dropped.own and dropped.own.leader != ours.own.leader and dropped.own.revision > ours.own.revision:
+    if (
+        dropped.own
+        and dropped.own.leader != witness_view.own.leader
+        and dropped.own.revision > witness_view.own.revision
+    ):
         return True
-    was_restored = ours.own.revision > ours.own.raft_index + 1  # otherwise, each revision has an entry in the log
-    return dropped.may_have_log and len(ours.members) == 1 and not was_restored
+    was_restored = (
+        witness_view.own.revision > witness_view.own.raft_index + 1
+    )  # otherwise, each revision has an entry in the log
+    return dropped.may_have_log and len(witness_view.members) == 1 and not was_restored
 
 
 class Quorum(Surveyed, id=check_ids.QUORUM):
@@ -119,54 +125,59 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         views = {}
         for node, view in CLUSTER_VIEW.of(answers).items():
             (log,) = answers[node.name]
-            views[node.name] = _View.from_answers(view, log, CLUSTER_SIGNS.of(answers)[node])
+            views[node.name] = _MemberView.from_answers(view, log, CLUSTER_SIGNS.of(answers)[node])
         witnesses = list(dict.fromkeys(repair_order.witnesses(plan, inputs.absent)))
-        yield from self._interruptions(plan, views)
+        yield from self._warn_of_interruptions(plan, views)
         if not witnesses:
             yield self.ok(
                 "", "the only member lists its new address" if plan.readdress else "the member list stays as it is"
             )
         elif all(name in views for name in witnesses):
-            found = list(self._witnesses(plan, views, witnesses))
-            yield from found or self._changes(plan, views, witnesses[0])
+            findings = list(self._judge_witnesses(plan, views, witnesses))
+            yield from findings or self._judge_member_changes(plan, views, witnesses[0])
         if views:
-            yield self._beforehand([views[name] for name in (*witnesses, *views) if name in views])
+            yield self._record_serving_members([views[name] for name in (*witnesses, *views) if name in views])
 
-    def _beforehand(self, views: Sequence[_View]) -> Finding:
+    def _record_serving_members(self, views: Sequence[_MemberView]) -> Finding:
         """Note which members serve, for the report and for a repair that halts. The first view that knows counts."""
-        ours = next((view for view in views if view.serves and view.members), None)
-        if not (ours and ours.own):
+        witness_view = next((view for view in views if view.serves and view.members), None)
+        if not (witness_view and witness_view.own):
             return self.ok("", "before the repair, no etcd member was seen to serve", {"serving": [], "down": []})
-        ids = membership.serving_with(ours.own, (ours.own, *ours.everyone))
-        voters = [member for member in ours.members if not member.is_learner]
-        serving = [membership.called(member) for member in voters if member.id in ids]
-        down = [membership.called(member) for member in voters if member.id not in ids]
+        serving_ids = membership.serving_with(witness_view.own, (witness_view.own, *witness_view.everyone))
+        voters = [member for member in witness_view.members if not member.is_learner]
+        serving = [membership.called(member) for member in voters if member.id in serving_ids]
+        down = [membership.called(member) for member in voters if member.id not in serving_ids]
         saw = f"before the repair, etcd served on {len(serving)} of {plural(len(voters), 'member')}"
         if down:
             saw += f", but not on {listed(down)}"
-        if alarms := sorted({alarm for _, alarm in ours.own.alarms}):
+        if alarms := sorted({alarm for _, alarm in witness_view.own.alarms}):
             saw += f", with the alarm {listed(alarms)}"
         return self.ok("", saw, {"serving": serving, "down": down})
 
-    def _interruptions(self, plan: Plan, views: dict[str, _View]) -> Iterator[Finding]:
-        serving = {s.member_id for view in views.values() for s in view.everyone if s.leader and not s.is_learner}
+    def _warn_of_interruptions(self, plan: Plan, views: dict[str, _MemberView]) -> Iterator[Finding]:
+        serving = {
+            status.member_id
+            for view in views.values()
+            for status in view.everyone
+            if status.leader and not status.is_learner
+        }
         ready = [name for name, view in views.items() if view.api_ready]
-        stopped = {r.target for r in plan.repair if r.restarts_api or r.removes_member}
+        stopped = {repair.target for repair in plan.repair if repair.restarts_api or repair.removes_member}
         stopped -= {repair.target for repair in plan.repair if repair.fences_host}  # a fence must not wait
         if saw := last_api_server(ready, stopped):
             yield self.warns("", saw, CHOOSE_A_TIME)
         defragments = any(repair.defragments for repair in plan.repair)
-        voters = max((sum(not m.is_learner for m in view.members) for view in views.values()), default=0)
+        voters = max((sum(not member.is_learner for member in view.members) for view in views.values()), default=0)
         if defragments and serving and 2 * (len(serving) - 1) <= voters:
             yield self.warns(
                 "", f"{INTERRUPTS} while a member defragments, because the others are no quorum", CHOOSE_A_TIME
             )
 
-    def _witnesses(self, plan: Plan, views: dict[str, _View], names: Sequence[str]) -> Iterator[Finding]:
+    def _judge_witnesses(self, plan: Plan, views: dict[str, _MemberView], names: Sequence[str]) -> Iterator[Finding]:
         first = views[names[0]]
         leaving = {repair.target for repair in plan.repair if repair.removes_member}
         for name in names:
-            if name != names[0] and any(r.target == name and r.adds_member for r in plan.repair):
+            if name != names[0] and any(repair.target == name and repair.adds_member for repair in plan.repair):
                 continue  # an earlier repair makes it a member
             view = views[name]
             if not (view.serves and view.members):
@@ -176,20 +187,25 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
             elif view.own and first.own and view.own.cluster_id != first.own.cluster_id:
                 yield self.blocks(name, f"this member is in another cluster than {names[0]}", TRIAGE)
 
-    def _changes(self, plan: Plan, views: dict[str, _View], witness: str) -> Iterator[Finding]:
-        ours = views[witness]
-        cluster = ours.own.cluster_id if ours.own else 0
-        seen = (status for view in views.values() for status in (*view.everyone, view.own) if status)
-        walk = Walk(plan, list(ours.members), membership.serving_with(ours.own, seen))
-        found = []
+    def _judge_member_changes(self, plan: Plan, views: dict[str, _MemberView], witness: str) -> Iterator[Finding]:
+        witness_view = views[witness]
+        cluster_id = witness_view.own.cluster_id if witness_view.own else 0
+        statuses = (status for view in views.values() for status in (*view.everyone, view.own) if status)
+        walk = Walk(plan, list(witness_view.members), membership.serving_with(witness_view.own, statuses))
+        findings = []
         for objection in walk.through():
             report = self.blocks if objection.blocks else self.warns
-            found.append(report("", objection.saw, objection.do))
-        found += [*self._other_data(plan, views, witness, cluster), *self._blamed(plan, ours)]
-        found += self._united(plan, views, witness)
-        yield from found or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]
+            findings.append(report("", objection.saw, objection.do))
+        findings += [
+            *self._judge_dropped_data(plan, views, witness, cluster_id),
+            *self._judge_corrupt_alarm(plan, witness_view),
+        ]
+        findings += self._warn_if_histories_are_united(plan, views, witness)
+        yield from findings or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]
 
-    def _united(self, plan: Plan, views: dict[str, _View], witness: str) -> Iterator[Finding]:
+    def _warn_if_histories_are_united(
+        self, plan: Plan, views: dict[str, _MemberView], witness: str
+    ) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
         for name in repair_order.nodes_discarding_writes(plan.repair):
             view = views.get(name)
@@ -201,38 +217,40 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
                 )
                 yield self.warns(name, saw, do)
 
-    def _blamed(self, plan: Plan, ours: _View) -> Iterator[Finding]:
+    def _judge_corrupt_alarm(self, plan: Plan, witness_view: _MemberView) -> Iterator[Finding]:
         """Only a majority with equal hashes can overrule the alarm, which the repair would disarm."""
         targets = (repair.target for repair in plan.repair if repair.removes_member)
-        leaving = [member for target in targets for member in membership.matching(ours.members, plan, target)]
-        voters = [member for member in ours.members if not member.is_learner]
+        leaving = [member for target in targets for member in membership.matching(witness_view.members, plan, target)]
+        voters = [member for member in witness_view.members if not member.is_learner]
         staying = [member for member in voters if member not in leaving]
-        alarms = ours.own.alarms if ours.own else set()
+        alarms = witness_view.own.alarms if witness_view.own else set()
         blamed = [member for member in staying if alarms & {(member.id, CORRUPT), (0, CORRUPT)}]
         if blamed and 2 * len(staying) <= len(voters):
             saw = f"the alarm CORRUPT applies to {listed(map(membership.called, blamed))}, whose data would stay"
             yield self.blocks("", f"{saw}, and no majority confirms that data", TRIAGE)
 
-    def _other_data(self, plan: Plan, views: dict[str, _View], witness: str, cluster: int) -> Iterator[Finding]:
+    def _judge_dropped_data(
+        self, plan: Plan, views: dict[str, _MemberView], witness: str, cluster_id: int
+    ) -> Iterator[Finding]:
         """The data that is set aside may be the right one."""
-        dropped = list(dict.fromkeys(r.target for r in plan.repair if r.changes_members))
+        dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
         if dropped and views[witness].unconfigured:
             sign = setup_of(plan).name
             saw = (
                 f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
                 f"would put its data in the place of that on {listed(dropped)}"
             )
-            ours = views[witness]
-            if not ours.has_workloads:
+            witness_view = views[witness]
+            if not witness_view.has_workloads:
                 prove = "if that cluster is the right one, create a Deployment in it"
                 yield self.blocks(witness, saw, TriageAdvice(f"{TRIAGE}; {prove}", f"{prove}; if not, replace nothing"))
-            elif any(_may_be_the_real_one(views[name], ours) for name in dropped if name in views):
+            elif any(_may_be_the_real_one(views[name], witness_view) for name in dropped if name in views):
                 yield self.blocks(witness, saw, TRIAGE)
             else:
                 yield self.warns(witness, saw, "it has workloads, so go on if kubeadm has not made this cluster")
         for name in dropped:
             view = views.get(name)
-            if view and view.own and view.own.cluster_id != cluster:
+            if view and view.own and view.own.cluster_id != cluster_id:
                 saw = f"etcd here is of another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
                 is_real_cluster = len(view.members) > 1 and not view.unconfigured
                 if is_real_cluster and name not in repair_order.nodes_discarding_writes(plan.repair):
@@ -252,11 +270,11 @@ def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
     """The witness asks only those that answer it for their hashes: etcdctl would wait minutes for any other."""
     plan = visit.target.plan
     view = yield from CLUSTER_VIEW.collect(visit)
-    staying_urls = {url for name in _staying(plan) for url in plan.node(name).client_urls}
+    staying_urls = {url for name in _staying_members(plan) for url in plan.node(name).client_urls}
     urls = {status.member_id: status.endpoint for status in view.everyone if status.endpoint in staying_urls}
     if not (urls and view.serves):
         return UNASKED
-    return (yield {"hashes": _hashes(visit.target, ",".join(urls.values()))})["hashes"]
+    return (yield {"hashes": _hashes_question(visit.target, ",".join(urls.values()))})["hashes"]
 
 
 STAYING_HASHES = Fact(
@@ -265,7 +283,7 @@ STAYING_HASHES = Fact(
     Cost.EXPENSIVE,
     _ask_for_hashes,
     _is_first_witness,
-    lambda target: [_hashes(target, "$URLS")],
+    lambda target: [_hashes_question(target, "$URLS")],
     keeps_failures=True,
 )
 
@@ -282,7 +300,7 @@ class SameData(Surveyed, id="SameData"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""
-        return bool(repair_order.witnesses(plan)) and len(_staying(plan)) > 1
+        return bool(repair_order.witnesses(plan)) and len(_staying_members(plan)) > 1
 
     def retry_seconds(self, plan: Plan) -> float:
         """A member may be a moment behind, in a compaction, or apply a write while it reports its status."""
@@ -293,7 +311,7 @@ class SameData(Surveyed, id="SameData"):
         statuses = {
             node.name: view.own
             for node, view in CLUSTER_VIEW.of(answers).items()
-            if view.own and view.serves and node.name in _staying(plan)
+            if view.own and view.serves and node.name in _staying_members(plan)
         }
         points = divergence.of_statuses(statuses)
         if divergence.sides(points):
@@ -313,11 +331,11 @@ class SameData(Surveyed, id="SameData"):
                 yield self.ok("", f"{len(hashed_ids)} of the members that stay have answered, with the same hash")
 
 
-def _hashes(target: Target, urls: str) -> Command:
+def _hashes_question(target: Target, urls: str) -> Command:
     words = (*clients.etcdctl_words(target, membership.HASHING), f"--endpoints={urls}")
     return read_only_script(clients.HASHES, "", *words, timeout=3 * membership.HASHING)
 
 
-def _staying(plan: Plan) -> list[str]:
+def _staying_members(plan: Plan) -> list[str]:
     changed = {repair.target for repair in plan.repair if repair.fences_host or repair.changes_members}
     return [node.name for node in plan.members if node.name not in changed]

@@ -28,9 +28,9 @@ def last_api_server(ready: Sequence[str], stopped: Collection[str]) -> str:
     return ""
 
 
-def removes_force(written: str, serves: bool) -> str:
-    """Announce that the repair removes force-new-cluster, which is ``written`` so, from a member that may serve."""
-    saw = f"{written} is set, which drops all other members at each start of etcd; the repair removes it"
+def removes_force(setting: str, serves: bool) -> str:
+    """Announce that the repair removes force-new-cluster, which is ``setting`` so, from a member that may serve."""
+    saw = f"{setting} is set, which drops all other members at each start of etcd; the repair removes it"
     if serves:
         saw += f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile"
     return saw
@@ -55,8 +55,8 @@ class Walk:
 
     def through(self) -> Iterator[Objection]:
         """Yield the objections, up to the first one that blocks."""
-        for at, repair in enumerate(self.plan.repair):
-            for objection in self._apply(at, repair):
+        for index, repair in enumerate(self.plan.repair):
+            for objection in self._apply(index, repair):
                 yield objection
                 if objection.blocks:
                     return
@@ -83,40 +83,38 @@ class Walk:
     def _has_quorum(self) -> bool:
         return 2 * sum(member.id in self.serving for member in self.voters) > len(self.voters)
 
-    def _down(self) -> str:
+    def _list_down_voters(self) -> str:
         return listed(called(member) for member in self.voters if member.id not in self.serving)
 
-    def _found(self, target: str) -> list[Member]:
+    def _find_members(self, target: str) -> list[Member]:
         return membership.matching(self.members, self.plan, target)
 
-    def _apply(self, at: int, repair: Repair) -> Iterator[Objection]:
+    def _apply(self, index: int, repair: Repair) -> Iterator[Objection]:
         if repair.fences_host:
-            self.serving -= {member.id for member in self._found(repair.target)}
+            self.serving -= {member.id for member in self._find_members(repair.target)}
         if repair.readdresses:
             yield from self._move(repair)
         if repair.removes_member:
             yield from self._remove(repair)
         if repair.adds_member:
-            yield from self._add(at, repair)
+            yield from self._add(index, repair)
         elif repair.revives_etcd:
-            self.serving |= {member.id for member in self._found(repair.target)}
+            self.serving |= {member.id for member in self._find_members(repair.target)}
 
     def _move(self, repair: Repair) -> Iterator[Objection]:
         node = self.plan.node(repair.target)
-        found = self._found(repair.target)
-        if others := listed(called(member) for member in found if member.name != node.name):
+        matches = self._find_members(repair.target)
+        if others := listed(called(member) for member in matches if member.name != node.name):
             yield Objection(f"etcd lists {others} at the new address of {node.name}", "move or remove that one first")
-        if not found:
+        if not matches:
             yield Objection(f"etcd has no member {node.name}", f"after {RESET}, write `add: {node.name}`")
-        for member in found:
+        for member in matches:
             if member.is_learner:
                 saw = f"{node.name} is a learner, which older versions of etcd promote when its address changes"
                 yield Objection(saw, f"after {RESET}, write `replace: {node.name}`")
             self.serving.discard(member.id)
             if not self._has_quorum() and len(self.voters) > 2:
-                saw = (
-                    f"etcd would have no quorum while {node.name} restarts, because these would be down: {self._down()}"
-                )
+                saw = f"etcd would have no quorum while {node.name} restarts, because these would be down: {self._list_down_voters()}"
                 yield Objection(saw, "first restart or replace the member that does not serve")
             elif not self._has_quorum():
                 saw = f"{INTERRUPTS} while {node.name} restarts, because the others are no quorum"
@@ -124,14 +122,14 @@ class Walk:
             self.members[self.members.index(member)] = replace(member, peer_urls=node.peer_urls)
 
     def _remove(self, repair: Repair) -> Iterator[Objection]:
-        found = self._found(repair.target)
+        matches = self._find_members(repair.target)
         everyone = listed(f"{member.name} ({member.id:x})".strip() for member in self.members)
-        if len(found) > 1:
+        if len(matches) > 1:
             do = "type `runbook triage`, because one of them may be needed; remove any other by its ID"
             yield Objection(f"{repair.target} fits several members, of {everyone}", TriageAdvice(do))
-        if not found and not membership.peer_urls(self.plan, repair.target):
+        if not matches and not membership.peer_urls(self.plan, repair.target):
             yield Objection(f"etcd has no member {repair.target}, only {everyone}", "correct spec.repair")
-        for member in found:
+        for member in matches:
             node = next((node for node in self.plan.nodes if set(node.peer_urls) & set(member.peer_urls)), None)
             if node and node.name != repair.target:
                 saw = f"{repair.target} is the member at the address of the node {node.name}"
@@ -140,26 +138,26 @@ class Walk:
             if repair.then_start and not self._has_quorum():
                 saw = f"{INTERRUPTS} from the stop of {repair.target} until {listed(repair.then_start)} runs again"
                 yield Objection(saw, "there is no other way while their data differs", blocks=False)
-            self.serving |= {one.id for name in repair.then_start for one in self._found(name)}
+            self.serving |= {started.id for name in repair.then_start for started in self._find_members(name)}
             self.members.remove(member)
             if not self._has_quorum():
-                saw = f"without {repair.target}, etcd would have no quorum, because {self._down()} does not serve"
-                yield Objection(saw, f"first restart or remove {self._down()}")
+                saw = f"without {repair.target}, etcd would have no quorum, because {self._list_down_voters()} does not serve"
+                yield Objection(saw, f"first restart or remove {self._list_down_voters()}")
 
-    def _add(self, at: int, repair: Repair) -> Iterator[Objection]:
+    def _add(self, index: int, repair: Repair) -> Iterator[Objection]:
         node = self.plan.node(repair.target)
-        if self._found(node.name):
+        if self._find_members(node.name):
             yield Objection(f"{node.name} is a member already", f"write `replace: {node.name}`")
-        if down := self._down():
+        if down := self._list_down_voters():
             saw = f"a repair adds no member while another one is down, and {down} does not serve"
             yield Objection(
                 saw, "restart that member first, or remove it in an earlier entry and add it in a later one"
             )
         if learners := listed(called(member) for member in self.members if member.is_learner):
             yield Objection(f"etcd takes one learner at a time, and has {learners}", "remove or replace it first")
-        new_id = -1 - at  # it only has to be unlike the real ones, which are unsigned
+        new_id = -1 - index  # it only has to be unlike the real ones, which are unsigned
         self.members.append(Member(new_id, node.name, node.peer_urls, node.client_urls, is_learner=False))
         self.serving.add(new_id)
-        if differs := membership.difference(self.members, repair_order.members_before(self.plan, at + 1)):
+        if difference := membership.difference(self.members, repair_order.members_before(self.plan, index + 1)):
             do = "spec.nodes must have every member, and no other node but those to add"
-            yield Objection(f"{node.name} must know exactly the members, but {differs}", do)
+            yield Objection(f"{node.name} must know exactly the members, but {difference}", do)

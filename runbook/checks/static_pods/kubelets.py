@@ -33,7 +33,7 @@ from runbook.supervisors.static_pods import crictl
 CONTAINERS = read_only_command("crictl", "ps", "-a", "-o", "json")
 
 
-def _containers(result: Result) -> Sequence[crictl.Container] | None:
+def _parse_containers(result: Result) -> Sequence[crictl.Container] | None:
     try:
         return crictl.containers(result.out) if result.ok else None
     except untrusted.ParseError:
@@ -47,24 +47,24 @@ class KubeletActive(Surveyed, id="KubeletActive"):
     if_ignored = "no static pod stops or starts on that host, and the run halts in its outage"
     collectors = (KUBELET_UNIT,)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """Workers too."""
         return True
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An inactive kubelet does not stop or start pods."""
-        for place, state in KUBELET_UNIT.everywhere(answers).items():
+        for host, state in KUBELET_UNIT.everywhere(answers).items():
             if state == "active":
-                yield self.ok(place.name, "active")
-            elif state == "inactive" and isinstance(place, Node) and plan.restore.start_kubelet:
-                yield self.ok(place.name, "stopped; the run starts it once the restored data is in place")
+                yield self.ok(host.name, "active")
+            elif state == "inactive" and isinstance(host, Node) and plan.restore.start_kubelet:
+                yield self.ok(host.name, "stopped; the run starts it once the restored data is in place")
             else:
-                do = f"start the kubelet: {ssh_command(place, 'systemctl', 'start', 'kubelet')}"
-                has_stacked_member = place in plan.members and plan.is_stacked
+                do = f"start the kubelet: {ssh_command(host, 'systemctl', 'start', 'kubelet')}"
+                has_stacked_member = host in plan.members and plan.is_stacked
                 if state == "inactive" and has_stacked_member and not inputs.generation.is_rollback:
                     why = "an etcd that has lost its data would start as an empty cluster"
                     do = f"if the cluster is down, set spec.restore.startKubelet: true, because {why}. Otherwise {do}"
-                yield self.blocks(place.name, f"the kubelet is {state or 'not active'}", do)
+                yield self.blocks(host.name, f"the kubelet is {state or 'not active'}", do)
 
 
 class Runtime(Check, id=check_ids.RUNTIME):
@@ -81,12 +81,12 @@ class Runtime(Check, id=check_ids.RUNTIME):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without crictl, the steps cannot confirm that a container is gone."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
-            found = _containers(result)
+            containers = _parse_containers(result)
             if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
                 if "crictl" in tools.uploaded(plan, inputs):
                     saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
                     yield self.warns(node.name, saw, "no action needed: the run checks them before it stops anything")
-            elif found is None:
+            elif containers is None:
                 saw = f"`crictl ps` fails: {result.tail()}"
                 do = (
                     "start the container runtime, or correct its endpoint in the kubelet's settings (if they name "
@@ -94,7 +94,9 @@ class Runtime(Check, id=check_ids.RUNTIME):
                 )
                 yield self.blocks(node.name, saw, do)
             else:
-                yield self.ok(node.name, f"{plural(sum(c.running for c in found), 'running container')}")
+                yield self.ok(
+                    node.name, f"{plural(sum(container.running for container in containers), 'running container')}"
+                )
 
 
 class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
@@ -115,19 +117,24 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
         That server is the one in its kubelet.conf (the kubelet's "sources are ready").
         """
         serving: dict[str, bool] = {}
-        through: dict[str, str] = {}
+        server_by_node: dict[str, str] = {}
         for node, (result,) in hosts_that_answered(answers, plan.api_hosts):
-            found = _containers(result)
-            if found is None:
+            containers = _parse_containers(result)
+            if containers is None:
                 continue
-            down = is_down(CONTROL_PLANE_NODES.of(answers)[node].said)  # a crash-looping container may run just now
-            serving[node.name] = any(c.running and c.name == "kube-apiserver" for c in found) and not down
-            through[node.name] = next(iter(API_URLS.of(answers)[node]), "")
-        cut_off = [name for name in serving if not _reached(plan, through[name], name, serving)]
+            is_api_down = is_down(
+                CONTROL_PLANE_NODES.of(answers)[node].said
+            )  # a crash-looping container may run just now
+            serving[node.name] = (
+                any(container.running and container.name == "kube-apiserver" for container in containers)
+                and not is_api_down
+            )
+            server_by_node[node.name] = next(iter(API_URLS.of(answers)[node]), "")
+        cut_off = [name for name in serving if not _is_server_reachable(plan, server_by_node[name], name, serving)]
         if cut_off:
-            who = listed(cut_off)
+            names = listed(cut_off)
             saw = (
-                f"the kubelets on {who} cannot reach an API server; a kubelet that has started since the API server "
+                f"the kubelets on {names} cannot reach an API server; a kubelet that has started since the API server "
                 "went down does not stop pods"
             )
             do = "no action needed: runbook restarts such a kubelet, and stops the pods itself"
@@ -136,7 +143,7 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
             yield self.ok("", "every kubelet can reach an API server")
 
 
-def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) -> bool:
+def _is_server_reachable(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) -> bool:
     """Return True if the API server at this URL works, as seen from the node ``name``.
 
     An address outside the plan is a load balancer or a virtual IP, which leads to any working API server.

@@ -69,9 +69,11 @@ class ListeningSockets:
 
     def is_container(self, pid: int, name: str) -> bool:
         """Return True if the process belongs to a container of that name, by its ancestors or its control group."""
-        mine = self.containers.get(name, [])
-        above = self.parents.get(pid, {pid})
-        return any(first in above or id_ in self.groups.get(pid, "") for id_, first in mine)
+        containers = self.containers.get(name, [])
+        ancestors = self.parents.get(pid, {pid})
+        return any(
+            first_pid in ancestors or container_id in self.groups.get(pid, "") for container_id, first_pid in containers
+        )
 
     def shown(self, name: str, pid: int) -> str:
         """Describe a process, with its unit and container, for a message."""
@@ -89,8 +91,8 @@ class ListeningSockets:
         The service of a container runtime runs all containers, and a user's services do not belong to the system.
         """
         units = _UNIT.findall(self.groups.get(pid, ""))
-        own = units and units[-1] not in RUNTIMES and not any(u.startswith("user@") for u in units)
-        return units[-1] if own else ""
+        is_stoppable = units and units[-1] not in RUNTIMES and not any(unit.startswith("user@") for unit in units)
+        return units[-1] if is_stoppable else ""
 
 
 def _is_pid(word: str) -> bool:
@@ -123,11 +125,11 @@ def seen(text: str) -> ListeningSockets:
 def ports(node: Node) -> Mapping[int, str]:
     """Return the ports that the steps wait for, each with its container."""
     urls = [*((url, 2379) for url in node.client_urls), *((url, 2380) for url in node.peer_urls)]
-    etcd = {address[1]: ETCD for url, usual in urls if (address := host_and_port(url, usual))}
+    etcd = {address[1]: ETCD for url, default_port in urls if (address := host_and_port(url, default_port))}
     return {**etcd, node.api_server.secure_port: API} if node.is_api_host else etcd
 
 
-def _concerned(plan: Plan, node: Node) -> set[str]:
+def _concerned_services(plan: Plan, node: Node) -> set[str]:
     """Return the services whose ports must close, or open, for this plan."""
     if concerns.is_only_fenced(plan, node):
         return set()
@@ -145,9 +147,9 @@ class Listeners(Surveyed, id="Listeners"):
         """A container may be restarting."""
         return SETTLING
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts on which a port must close or open."""
-        return isinstance(place, Node) and bool(_concerned(plan, place))
+        return isinstance(host, Node) and bool(_concerned_services(plan, host))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The listening sockets and the runtime's containers, both with their processes."""
@@ -187,12 +189,12 @@ class Listeners(Surveyed, id="Listeners"):
         foreign = []
         for socket in sockets:
             service = service_by_port.get(socket.port, "")
-            if service in _concerned(plan, node) and _strange(
+            if service in _concerned_services(plan, node) and _is_foreign(
                 listening, socket, service, plan.runs_as.unit_of(service)
             ):
                 foreign.append((socket, service))
         if foreign:
-            yield from self._odd(plan, node, listening, foreign)
+            yield from self._report_foreign_sockets(plan, node, listening, foreign)
         elif sockets:
             owners = "the planned services" if plan.unit_services(node) else "kubeadm's containers"
             used_ports = listed(sorted({socket.port for socket in sockets}))
@@ -200,30 +202,33 @@ class Listeners(Surveyed, id="Listeners"):
         else:
             yield self.ok(node.name, "nothing listens on the ports of etcd and the API server")
 
-    def _odd(
-        self, plan: Plan, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]
+    def _report_foreign_sockets(
+        self, plan: Plan, node: Node, listening: ListeningSockets, foreign: Sequence[tuple[Socket, str]]
     ) -> Iterator[Finding]:
-        used = []
+        descriptions = []
         operation = "repair" if plan.repair else "restore"
-        for socket, name in odd:
-            who = (
-                listed(found.shown(*process) for process in socket.processes) or "an unknown process (not shown by ss)"
+        for socket, name in foreign:
+            users = (
+                listed(listening.shown(*process) for process in socket.processes)
+                or "an unknown process (not shown by ss)"
             )
-            runs = "is not running" if name not in found.containers else "is also running"
-            owner = plan.runs_as.unit_of(name) or f"kubeadm's container {name}, which {runs} according to crictl"
-            used.append(f"{socket.address}:{socket.port} is used by {who}, not by {owner}")
-        processes = [process for socket, _ in odd for process in socket.processes]
-        units = [found.unit(pid) for _, pid in processes if found.unit(pid)]
+            state = "is not running" if name not in listening.containers else "is also running"
+            owner = plan.runs_as.unit_of(name) or f"kubeadm's container {name}, which {state} according to crictl"
+            descriptions.append(f"{socket.address}:{socket.port} is used by {users}, not by {owner}")
+        processes = [process for socket, _ in foreign for process in socket.processes]
+        units = [listening.unit(pid) for _, pid in processes if listening.unit(pid)]
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
-        look = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
-        do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {look}"
+        command = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
+        do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {command}"
         if plan.unit_services(node):
-            do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {look}"
+            do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {command}"
         elif units:
             stop = ssh_command(node, "systemctl", "disable", "--now", units[0])
             do = f"stop the other process, then check whether the cluster works again without a {operation}: {stop}"
         yield self.blocks(
-            node.name, "; ".join(used), f"a {operation} does not free the port; {do}{concerns.or_leave_out(plan, node)}"
+            node.name,
+            "; ".join(descriptions),
+            f"a {operation} does not free the port; {do}{concerns.or_leave_out(plan, node)}",
         )
 
 
@@ -232,15 +237,15 @@ def _serves_metrics_on_usual_port(member: MemberConfig) -> bool:
     return any(port == METRICS_PORT for _, port in addresses)
 
 
-def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
+def _is_foreign(listening: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
     """Return True if no process of the socket belongs to the unit or container; without one, if no container runs."""
     if unit:
-        return not any(found.unit(pid) == unit or found.is_container(pid, unit) for _, pid in socket.processes)
-    if not found.runtime:  # a repair starts the runtime, whose containers may have outlived it
+        return not any(listening.unit(pid) == unit or listening.is_container(pid, unit) for _, pid in socket.processes)
+    if not listening.runtime:  # a repair starts the runtime, whose containers may have outlived it
         return any(process != name for process, _ in socket.processes)
     if not socket.processes:
-        return name not in found.containers
-    return not any(found.is_container(pid, name) for _, pid in socket.processes)
+        return name not in listening.containers
+    return not any(listening.is_container(pid, name) for _, pid in socket.processes)
 
 
 class RuntimeAfterUpload(Runtime, id="RuntimeAfterUpload"):
@@ -254,7 +259,7 @@ class RuntimeAfterUpload(Runtime, id="RuntimeAfterUpload"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The same questions, if crictl is among the uploads."""
-        return _again(Runtime(), target)
+        return _with_uploaded_crictl(Runtime(), target)
 
 
 class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
@@ -266,10 +271,10 @@ class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The same questions, if crictl is among the uploads."""
-        return _again(Listeners(), target)
+        return _with_uploaded_crictl(Listeners(), target)
 
 
-def _again(check: Check, target: Target) -> Sequence[Command]:
+def _with_uploaded_crictl(check: Check, target: Target) -> Sequence[Command]:
     if "crictl" not in tools.uploaded(target.plan, target.inputs):
         return ()
     return [tools.with_crictl(target, command) for command in check.host_commands(target)]

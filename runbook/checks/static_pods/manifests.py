@@ -47,29 +47,29 @@ class OnManifests(Surveyed):
         """Unless everything is a unit."""
         return any(map(plan.pod_services, plan.nodes))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts with static pods."""
-        return isinstance(place, Node) and bool(plan.pod_services(place))
+        return isinstance(host, Node) and bool(plan.pod_services(host))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
         for node, config in CONFIG.of(answers).items():
             result = of_pods(config.answer)
-            found = readable(result)
-            if found is not None:
-                yield from self.host(plan, node, found)
+            files = readable(result)
+            if files is not None:
+                yield from self.host(plan, node, files)
             elif isinstance(self, Manifests):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
-                yield self.blocks(node.name, saw, _unless_moved(do))
+                yield self.blocks(node.name, saw, _advise_unless_moved(do))
 
     @abstractmethod
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Yield findings from one host's files."""
 
 
-def _unless_moved(advice: str) -> TriageAdvice:
+def _advise_unless_moved(advice: str) -> TriageAdvice:
     """An etcd.yaml that a person puts back starts an empty cluster if the data is gone. Triage's repair does not."""
     moved = "if the manifests were moved away, type `runbook triage`, which writes a plan that puts them back safely"
     return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
@@ -82,38 +82,38 @@ class Manifests(OnManifests, id="Manifests"):
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
     guards = "etcd could start with settings that nobody has read, and that destroy its data"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
-        bad: dict[str, str] = {}
-        etcd_name = name_of(found, ETCD)
-        own = programs_by_name(found, plan.pod_services(node))
-        for name, program in own.items():
-            file = found.get(name)
+        faults: dict[str, str] = {}
+        etcd_name = name_of(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        for name, program in programs.items():
+            file = files.get(name)
             if file is None:
-                bad[name] = f"{name} is missing"
+                faults[name] = f"{name} is missing"
             elif file.pod is None:
-                bad[name] = f"{name}: {file.why}"
+                faults[name] = f"{name}: {file.why}"
             elif file.pod.main.program != program:
-                bad[name] = f"{name} {not_running(file.pod, program)}"
-        if bad:
-            other = [name for name in own if (file := found.get(name)) and file.pod]
-            look = ssh_command(node, "ls", "-la", node.paths.manifests)
-            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {look}"
-            if len(other) == len(own):  # all are present, but one starts its program in another way
-                name = next(iter(bad))
+                faults[name] = f"{name} {not_running(file.pod, program)}"
+        if faults:
+            parsed = [name for name in programs if (file := files.get(name)) and file.pod]
+            command = ssh_command(node, "ls", "-la", node.paths.manifests)
+            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
+            if len(parsed) == len(programs):  # all are present, but one starts its program in another way
+                name = next(iter(faults))
                 edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
-                do = f"change {name} so that it starts {own[name]} directly, without a shell: {edit}"
-            elif other == [etcd_name] and node.is_api_host:
+                do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
+            elif parsed == [etcd_name] and node.is_api_host:
                 do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
-            elif etcd_name in own and etcd_name not in found:
-                do = _unless_moved(do)
+            elif etcd_name in programs and etcd_name not in files:
+                do = _advise_unless_moved(do)
             # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
-            say = self.blocks if etcd_name in bad or other == [etcd_name] else self.predicts
-            yield say(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
+            report = self.blocks if etcd_name in faults or parsed == [etcd_name] else self.predicts
+            yield report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
         else:
-            which = "all four manifests" if len(own) == len(FOUR) else f"the host's manifests, {listed(own)},"
+            which = "all four manifests" if len(programs) == len(FOUR) else f"the host's manifests, {listed(programs)},"
             yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
-            if plan.uses_new_directory and node.is_member and found[etcd_name].kind == "link":
+            if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
                 saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
@@ -124,21 +124,21 @@ class OtherManifests(OnManifests, id="OtherManifests"):
     advice = "Move the other manifest out of the directory."
     guards = "the kubelet could start a pod from the copy while its data is being replaced"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        programs = programs_by_name(found, plan.pod_services(node))
-        duplicates = copies(found, programs, or_similar=not plan.repair)
+        programs = programs_by_name(files, plan.pod_services(node))
+        duplicates = copies(files, programs, or_similar=not plan.repair)
         unrelated: list[str] = []
         if not plan.repair:
             known = {*programs, *duplicates}
-            others = (file for file in found.values() if file.name not in known and file.kind != "directory")
+            others = (file for file in files.values() if file.name not in known and file.kind != "directory")
             unrelated = list(map(_describe_file, others))
         if duplicates:
-            files = listed(f"{name} ({found[name].why or component})" for name, component in duplicates.items())
-            saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {files}"
+            descriptions = listed(f"{name} ({files[name].why or component})" for name, component in duplicates.items())
+            saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {descriptions}"
             handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
             report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
-            yield report(node.name, saw, _advise_on_duplicates(plan, node, found, duplicates))
+            yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))
         if unrelated:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
             do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
@@ -175,20 +175,22 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
     guards = "the run could replace the data of another member, or in a directory that etcd does not use"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
-        file = manifest_of(found, ETCD)
+        file = manifest_of(files, ETCD)
         if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
         pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
-        differ = list(differences(node, pod, plan.members, file.name))
-        if differ:
+        mismatches = list(differences(node, pod, plan.members, file.name))
+        if mismatches:
             member = host_config.member(pod, node.paths.manifests)
-            say = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
-            yield say(
-                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or file.name} on the host"
+            report = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
+            yield report(
+                node.name,
+                "; ".join(mismatches),
+                f"correct the plan, or {file.pod.config_file or file.name} on the host",
             )
         else:
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
@@ -209,28 +211,28 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
     if_ignored = "etcd does not start, and the run halts with the cluster down"
     guards = "etcd could start with a setting that destroys its data, or splits the cluster"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
-        file = manifest_of(found, ETCD)
+        file = manifest_of(files, ETCD)
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
-        place = file.pod.config_file or file.name
-        destroys = list(etcd_pod.destroys(file.pod))
+        settings_file = file.pod.config_file or file.name
+        dangers = list(etcd_pod.destroys(file.pod))
         unknown = list(etcd_pod.unknown(file.pod))
-        weakens = list(etcd_pod.weakens(file.pod))
-        if destroys:
-            yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
+        weaknesses = list(etcd_pod.weakens(file.pod))
+        if dangers:
+            yield self.blocks(node.name, "; ".join(dangers), f"remove this setting from {settings_file}: {edit}")
         if unknown:
-            do = f"in {place}, give every setting once, with a plain value: {edit}"
+            do = f"in {settings_file}, give every setting once, with a plain value: {edit}"
             report = self.predicts if set(unknown) <= set(file.pod.main.settings.refusals) else self.blocks
             yield report(node.name, f"{file.name}: {'; '.join(unknown)}", do)
-        if weakens:
+        if weaknesses:
             yield self.warns(
-                node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"
+                node.name, "; ".join(weaknesses), f"remove this setting from {settings_file} unless you need it: {edit}"
             )
-        if not destroys and not unknown and not weakens:
-            yield self.ok(node.name, f"etcd's settings in {place} are clear, and none endangers the data")
+        if not dangers and not unknown and not weaknesses:
+            yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
 
 
 class PodNames(OnManifests, id="PodNames"):
@@ -240,23 +242,23 @@ class PodNames(OnManifests, id="PodNames"):
     if_ignored = "the run does not find that pod, and halts with the cluster down or ends unverified"
     guards = "the run could take a running etcd for stopped, and move its data"
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts whose pods are stopped."""
         return (
-            isinstance(place, Node)
-            and bool(plan.pod_services(place) and concerns.stopped(plan, place))
-            and not concerns.is_only_fenced(plan, place)
+            isinstance(host, Node)
+            and bool(plan.pod_services(host) and concerns.stopped(plan, host))
+            and not concerns.is_only_fenced(plan, host)
         )
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
         differences_by_file: dict[str, str] = {}
         report = self.predicts
-        for name, program in programs_by_name(found).items():
-            file = found.get(name) if program in concerns.stopped(plan, node) else None
+        for name, program in programs_by_name(files).items():
+            file = files.get(name) if program in concerns.stopped(plan, node) else None
             if file is None or file.pod is None or file.pod.main.program != program:
                 continue
-            if odd_names := list(_odd_names(file.pod, program)):
+            if odd_names := list(_find_odd_names(file.pod, program)):
                 differences_by_file[name] = f"{name}: {', '.join(odd_names)}"
                 if program == ETCD:
                     report = self.blocks
@@ -269,18 +271,18 @@ class PodNames(OnManifests, id="PodNames"):
             yield self.ok(node.name, "the static pods have kubeadm's names, namespace and labels")
 
 
-def _odd_names(pod: StaticPod, component: str) -> Iterator[str]:
+def _find_odd_names(pod: StaticPod, component: str) -> Iterator[str]:
     """Yield each name that differs from kubeadm's: the name found, and the one that the steps look for."""
-    wanted = (
+    names = (
         ("the pod's name", pod.name, component),
         ("the namespace", pod.namespace, KUBE_SYSTEM),
         ("the container's name", pod.container, component),
         ("the label `component`", pod.labels.get("component", ""), component),
         ("the label `tier`", pod.labels.get("tier", ""), "control-plane"),
     )
-    for what, is_, looked_for in wanted:
-        if is_ != looked_for:
-            yield f"{what} is {is_ or 'missing'}, but must be {looked_for}"
+    for subject, actual, expected in names:
+        if actual != expected:
+            yield f"{subject} is {actual or 'missing'}, but must be {expected}"
 
 
 class ManifestLinks(Check, id="ManifestLinks"):

@@ -32,29 +32,29 @@ class HostPath(OnManifests, id="HostPath"):
         """Only if the manifest is edited."""
         return plan.uses_new_directory
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Make the edit that the swap will make, and parse the result."""
-        file = manifest_of(found, ETCD)
-        data = node.paths.data_dir
-        if file is None or file.pod is None or file.pod.data_dir != data:
+        file = manifest_of(files, ETCD)
+        data_dir = node.paths.data_dir
+        if file is None or file.pod is None or file.pod.data_dir != data_dir:
             return  # reported by the checks of the manifests
-        if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
-            saw = f"etcd's container mounts {listed(around)}, and would see the file that blocks {data}"
+        if parent_mounts := [path for _, path in file.pod.mounted() if data_dir.startswith(f"{path.rstrip('/')}/")]:
+            saw = f"etcd's container mounts {listed(parent_mounts)}, and would see the file that blocks {data_dir}"
             yield self.blocks(node.name, saw, USE_SWAP)
-        elif (config := file.pod.config_file) and config.startswith(f"{data}/"):
+        elif (config := file.pod.config_file) and config.startswith(f"{data_dir}/"):
             saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
             yield self.blocks(node.name, saw, USE_SWAP)
-        elif _can_move(file.text, file.pod, data):
-            yield self.ok(node.name, f"one volume of {file.name} has the hostPath {data}")
+        elif _can_move(file.text, file.pod, data_dir):
+            yield self.ok(node.name, f"one volume of {file.name} has the hostPath {data_dir}")
         else:
-            saw = f"exactly one volume of {file.name} must have the hostPath {data}, and hold --data-dir"
+            saw = f"exactly one volume of {file.name} must have the hostPath {data_dir}, and hold --data-dir"
             yield self.blocks(node.name, saw, USE_SWAP)
 
 
-def _can_move(text: str, pod: pod_manifest.StaticPod, data: str) -> bool:
-    new = f"{data}-new"
+def _can_move(text: str, pod: pod_manifest.StaticPod, data_dir: str) -> bool:
+    new_dir = f"{data_dir}-new"
     try:
-        return pod_manifest.manifest(host_paths.moved(text, data, new), pod.main.elsewhere).data_dir == new
+        return pod_manifest.manifest(host_paths.moved(text, data_dir, new_dir), pod.main.elsewhere).data_dir == new_dir
     except ParseError:
         return False
 
@@ -76,20 +76,20 @@ class OldDirectory(Check, id="OldDirectory"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Everything in the directory moves with it, and `finish` removes it."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            data = node.paths.data_dir
+            data_dir = node.paths.data_dir
             lines = [line.partition(" ") for line in result.out.splitlines()]
-            needed = [path for path in astuple(node.paths) if path.startswith(f"{data}/")]
+            needed = [path for path in astuple(node.paths) if path.startswith(f"{data_dir}/")]
             needed += [path for word, _, path in lines if word == "mount"]
             others = [path for word, _, path in lines if word == "entry"]
             if not result.ok:
-                yield self.blocks(node.name, f"cannot examine {data}: {result.tail()}", USE_SWAP)
+                yield self.blocks(node.name, f"cannot examine {data_dir}: {result.tail()}", USE_SWAP)
             elif needed:
-                yield self.blocks(node.name, f"{data} cannot be set aside: it contains {listed(needed)}", USE_SWAP)
+                yield self.blocks(node.name, f"{data_dir} cannot be set aside: it contains {listed(needed)}", USE_SWAP)
             elif result.out.strip() == "fixed":
-                saw = f"{data} is a mount point or a link: the new directory will be on the disk of its parent"
+                saw = f"{data_dir} is a mount point or a link: the new directory will be on the disk of its parent"
                 yield self.warns(node.name, saw, f"to keep etcd on its own disk, {USE_SWAP}")
             elif others:
                 saw = f"`runbook finish` would remove these together with the old data: {listed(others)}"
                 yield self.blocks(node.name, saw, f"finish earlier runs and move other files away, or {USE_SWAP}")
             else:
-                yield self.ok(node.name, f"{data} has only etcd's data")
+                yield self.ok(node.name, f"{data_dir} has only etcd's data")

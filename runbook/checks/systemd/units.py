@@ -37,9 +37,9 @@ class OnUnits(Surveyed):
         """If anything is a unit, etcd is."""
         return bool(plan.runs_as.etcd_unit)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts with units."""
-        return isinstance(place, Node) and bool(plan.unit_services(place))
+        return isinstance(host, Node) and bool(plan.unit_services(host))
 
 
 class UnitsUsable(OnUnits, id="Units"):
@@ -54,23 +54,23 @@ class UnitsUsable(OnUnits, id="Units"):
         """The steps know a service only as its unit's process."""
         for node, config in CONFIG.of(answers).items():
             result = config.answer
-            found = units(result.out)
+            unit_by_name = units(result.out)
             findings: list[Finding] = []
             for service in plan.unit_services(node):
                 name = plan.runs_as.unit_of(service)
-                if unit := found.get(name):
-                    findings += self._one(plan, node, unit, service)
+                if unit := unit_by_name.get(name):
+                    findings += self._judge_unit(plan, node, unit, service)
                 else:
                     saw = f"cannot read {name}: {result.tail(1) if result.err else 'the answer is incomplete'}"
                     do = f"make this command work: {ssh_command(node, 'systemctl', 'cat', name)}"
                     findings.append(self.blocks(node.name, saw, do))
-            yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(found)}")]
+            yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(unit_by_name)}")]
 
-    def _one(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
+    def _judge_unit(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
         name = unit.name
         facts = unit.facts
         reload = ssh_command(node, "systemctl", "daemon-reload")
-        path = next((program for program, version in unit.of_kind("program").items() if not version), "")
+        broken_program = next((program for program, version in unit.of_kind("program").items() if not version), "")
         if why := not_running(unit, service):
             key = "spec.etcd.unit" if service == ETCD else "spec.controlPlane.runsAs"
             do = f"correct {key}, or let the unit start {service} directly; to see it: "
@@ -84,16 +84,16 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
-        elif path.endswith("/etcd"):
-            do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
-            yield self.predicts(node.name, f"{name} starts {path}, which does not print its version", do)
+        elif broken_program.endswith("/etcd"):
+            do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, broken_program, '--version')}"
+            yield self.predicts(node.name, f"{name} starts {broken_program}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(
                 node.name, f"{name} is disabled, so it does not start after a reboot", do, ADVICE_FOR_LATER
             )
-        own = {plan.runs_as.unit_of(one) for one in COMPONENTS}
-        if others := [one for one in unit.followers if one not in own]:
+        control_plane_units = {plan.runs_as.unit_of(component) for component in COMPONENTS}
+        if others := [follower for follower in unit.followers if follower not in control_plane_units]:
             saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
             do = f"start the others after this run: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
             yield self.warns(node.name, saw, do)
@@ -116,21 +116,23 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
                 saw = f"the settings of etcd in {plan.runs_as.etcd_unit} cannot be read"
                 yield self.blocks(node.name, saw, "let the unit start etcd directly, or correct spec.etcd.unit")
                 continue
-            files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
+            show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
             if member.dangers:
                 place = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
-                yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {files}")
+                yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {show_files}")
             if member.refusals:
                 refusals = f"{member.unit}: {'; '.join(member.refusals)}"
-                yield self.predicts(node.name, refusals, f"correct this setting; {files}")
+                yield self.predicts(node.name, refusals, f"correct this setting; {show_files}")
             if unclear := [fault for fault in member.unclear if fault not in member.refusals]:
-                do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
+                do = f"give every setting once, with a plain value, and as the running etcd has it; {show_files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
-            elif differ := list(differences(node, member, plan.members)):
-                say = self.predicts if is_planned_member(node, member) else self.blocks
-                yield say(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
-            elif weakens := list(dangers.weakens(member.settings)):
-                yield self.warns(node.name, "; ".join(weakens), f"remove this setting unless you need it; {files}")
+            elif mismatches := list(differences(node, member, plan.members)):
+                report = self.predicts if is_planned_member(node, member) else self.blocks
+                yield report(node.name, "; ".join(mismatches), f"correct the plan, or the setting; {show_files}")
+            elif weaknesses := list(dangers.weakens(member.settings)):
+                yield self.warns(
+                    node.name, "; ".join(weaknesses), f"remove this setting unless you need it; {show_files}"
+                )
             elif not member.dangers and not member.refusals:
                 saw = f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}"
                 yield self.ok(node.name, saw)
@@ -151,9 +153,9 @@ class RepairUnit(Surveyed, id="RepairUnit"):
         """Only if etcd is a unit."""
         return bool(plan.runs_as.etcd_unit)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members under repair."""
-        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+        return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The unit after the edit."""
@@ -165,21 +167,23 @@ class RepairUnit(Surveyed, id="RepairUnit"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
-        for node, (then,) in hosts_that_answered(answers, plan.members):
-            now = CONFIG.of(answers)[node].answer
-            before = unit.units(now.out).get(name)
-            after = unit.units(then.out).get(name)
+        for node, (as_repaired,) in hosts_that_answered(answers, plan.members):
+            as_it_is = CONFIG.of(answers)[node].answer
+            before = unit.units(as_it_is.out).get(name)
+            after = unit.units(as_repaired.out).get(name)
             if after:
                 after = _with_mended_config(after, repair_files.joins(plan, node.name))
-            look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
+            show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
-                yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
+                yield self.blocks(
+                    node.name, f"cannot read {name}: {as_it_is.tail(1) if as_it_is.err else 'no answer'}", show_files
+                )
                 continue
             if refusals := host_config.member(before).refusals:
-                yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {look}")
-            if faults := list(_faults(plan, node, before, after)):
-                yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
-            elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
+                yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {show_files}")
+            if faults := list(_find_unit_faults(plan, node, before, after)):
+                yield from (self.blocks(node.name, saw, f"{do}; {show_files}") for saw, do in faults)
+            elif edited := [path for path, text in _file_texts(before).items() if _file_texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:
                     saw += f"; {removes_force('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
@@ -188,19 +192,19 @@ class RepairUnit(Surveyed, id="RepairUnit"):
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
 
 
-def _with_mended_config(of: Unit, members: str) -> Unit:
+def _with_mended_config(unit: Unit, members: str) -> Unit:
     """Edit the first configuration file, as the repair does. A file that cannot be edited shows in the settings."""
     with contextlib.suppress(ParseError):
-        for path, text in of.of_kind("config").items():
-            return replace(of, parts=(*of.parts, ("config", path, etcd_config.mended(text, members))))
-    return of
+        for path, text in unit.of_kind("config").items():
+            return replace(unit, parts=(*unit.parts, ("config", path, etcd_config.mended(text, members))))
+    return unit
 
 
-def _texts(of: Unit) -> dict[str, str]:
-    return {path: text for kind in ("file", "variables", "config") for path, text in of.of_kind(kind).items()}
+def _file_texts(unit: Unit) -> dict[str, str]:
+    return {path: text for kind in ("file", "variables", "config") for path, text in unit.of_kind(kind).items()}
 
 
-def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
+def _find_unit_faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
     if why := host_config.not_running(as_it_is, "etcd"):
         yield why, "correct spec.etcd.unit, or let the unit start etcd directly"
         return
@@ -225,10 +229,10 @@ def _find_setting_faults(
 ) -> Iterator[tuple[str, str]]:
     members = repair_files.joins(plan, node.name)
     unclear = [fault for fault in before.unclear if fault not in before.refusals]
-    if wrong := [*unclear, *differences(node, before, plan.members)]:
-        yield "; ".join(wrong), "correct the plan, or the setting"
-    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    started = after if edited else before
+    if mismatches := [*unclear, *differences(node, before, plan.members)]:
+        yield "; ".join(mismatches), "correct the plan, or the setting"
+    is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    started = after if is_edited else before
     if not concerns.only_leaves(plan, node) and started.dangers:
         yield "; ".join(started.dangers), "remove this setting"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}

@@ -30,13 +30,13 @@ _NOT_MADE = {
     roles.OPERATED: ("their operators have not created these yet", "let the operators run, and check them"),
     UNREADABLE: ("these could not be read, and are missing", "undelete them with their key, or create them by hand"),
 }
-_GRACE = 10.0
+_GRACE_SECONDS = 10.0
 """Seconds for a controller to notice the new objects."""
 _BY_KUBERNETES = ("their controllers have not made these again", "see the events in the namespace")
 
 
-def _naming(finding: Finding, names: Iterable[object]) -> Finding:
-    return replace(finding, data={NOT_BACK: [str(one) for one in islice(names, JOURNALLED)]})
+def _with_names(finding: Finding, names: Iterable[object]) -> Finding:
+    return replace(finding, data={NOT_BACK: [str(name) for name in islice(names, JOURNALLED)]})
 
 
 @dataclass(frozen=True)
@@ -65,11 +65,11 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
         target = sight.host_of(plan, inputs)
         (listing,) = answers[target.name]
         try:
-            seen = sight.parsed(sight.answer(listing))
-            comparison = account.compared(seen, seen.items, sight.through(hosts, target), target)
+            cluster = sight.parsed(sight.answer(listing))
+            comparison = account.compared(cluster, cluster.items, sight.through(hosts, target), target)
         except ParseError as error:
             return error
-        uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
+        uids = {str(item.id): cluster.created[item.word] for item in cluster.items if item.word in cluster.created}
         return UndeleteOutcome(comparison, uids)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -87,14 +87,14 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
         if comparison.missing:
             report = self.warns if sight.is_partial(plan) else self.blocks
             saw = f"these do not exist: {some(comparison.missing)}"
-            yield _naming(report("", saw, "find out what refuses or deletes them"), comparison.missing)
+            yield _with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
         if comparison.differing:
             saw = f"these differ from the source: {comparison.differences()}"
-            yield _naming(self.warns("", saw, OLD_ONE), comparison.differing)
+            yield _with_names(self.warns("", saw, OLD_ONE), comparison.differing)
         if comparison.unmanaged:
             saw = f"these lack their old field managers: {some(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
-            yield _naming(self.warns("", saw, do), comparison.unmanaged)
+            yield _with_names(self.warns("", saw, do), comparison.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
@@ -120,42 +120,42 @@ class UndeletedWork(Check, id="UndeletedWork"):
         """A claim without its volume only warns, as it did before the question."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             try:
-                yield from self._judged(plan, sight.parsed(sight.answer(result)))
+                yield from self._judge_workloads(plan, sight.parsed(sight.answer(result)))
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot list the objects: {error}", AGAIN)
 
-    def _judged(self, plan: Plan, seen: Sight) -> Iterator[Finding]:
+    def _judge_workloads(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
         hopeless: set[Id] = set()
         for wanted, (saw, do) in VOLUMES.items():
-            if claims := [item for item, fate in volumes.fates(seen) if fate is wanted]:
+            if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
                 hopeless.update(item.id for item in claims)
                 names = some(f"pv/{item.volume}" for item in claims)
-                yield _naming(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
-        yield from self._of_controllers(plan, seen)
+                yield _with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+        yield from self._judge_controllers(plan, cluster)
         idle = []
-        for item in seen.items:
+        for item in cluster.items:
             must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
-            if must_work and (live := seen.own(item)) and not _works(item, live):
+            if must_work and (live := cluster.own(item)) and not _is_working(item, live):
                 idle.append(live)
-        if waiting := some(one.id for one in idle if one.get("status") is not None):
+        if waiting := some(live.id for live in idle if live.get("status") is not None):
             yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
         elif idle:
-            saw = f"these have no status, so it is unknown whether they work: {some(one.id for one in idle)}"
+            saw = f"these have no status, so it is unknown whether they work: {some(live.id for live in idle)}"
             yield self.warns("", saw, "check the controller manager")
         elif not hopeless:
             yield self.ok("", "the claims are bound, and the workloads are as available as before")
 
-    def _of_controllers(self, plan: Plan, seen: Sight) -> Iterator[Finding]:
+    def _judge_controllers(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
         missing = defaultdict(list)
-        for item in account.not_made(seen):
+        for item in account.not_made(cluster):
             if plan.verify.pods or item.left_out in _NOT_MADE:
                 missing[_NOT_MADE.get(item.left_out, _BY_KUBERNETES)].append(item.id)
         for (saw, do), names in missing.items():
-            patience = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE
-            yield _naming(replace(self.warns("", f"{saw}: {some(names)}", do), retry_seconds=patience), names)
+            retry_seconds = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE_SECONDS
+            yield _with_names(replace(self.warns("", f"{saw}: {some(names)}", do), retry_seconds=retry_seconds), names)
         moved = {}
-        for item in (item for item in seen.items if item.outdated):
-            live = seen.lasting(item.id)
+        for item in (item for item in cluster.items if item.outdated):
+            live = cluster.lasting(item.id)
             if not (live and live.get("status.observedGeneration")):
                 continue
             outdated_now = outdated(item.id.kind, live.body)
@@ -163,17 +163,17 @@ class UndeletedWork(Check, id="UndeletedWork"):
                 moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
             saw = f"these rollouts have gone on, and fewer pods have a former version: {some(moved.values())}"
-            yield _naming(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
+            yield _with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
-def _works(item: Item, own: Live) -> bool:
+def _is_working(item: Item, live: Live) -> bool:
     if item.volume:
-        return (own.get("status.phase"), own.get("spec.volumeName")) == ("Bound", item.volume)
+        return (live.get("status.phase"), live.get("spec.volumeName")) == ("Bound", item.volume)
     if item.id.kind == POD:
-        return bool(available(POD, own.body)) or own.get("status.phase") == "Succeeded"
+        return bool(available(POD, live.body)) or live.get("status.phase") == "Succeeded"
     if item.id.kind == JOB:
-        return bool(available(JOB, own.body) or own.get("status.succeeded"))
-    if not own.get("status.observedGeneration"):
+        return bool(available(JOB, live.body) or live.get("status.succeeded"))
+    if not live.get("status.observedGeneration"):
         return False
-    wanted = own.get("spec.replicas") or own.get("status.desiredNumberScheduled") or 0
-    return bool(available(item.id.kind, own.body) >= min(item.available, wanted))
+    wanted = live.get("spec.replicas") or live.get("status.desiredNumberScheduled") or 0
+    return bool(available(item.id.kind, live.body) >= min(item.available, wanted))

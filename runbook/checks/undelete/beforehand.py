@@ -61,7 +61,7 @@ OLD_ONE = (
 )
 JOURNALLED = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
-_NAMES = 2000
+_MAX_NAMES_PER_NOTE = 2000
 """Of each note, in the journal."""
 _PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan"
 
@@ -84,10 +84,10 @@ def _list_live_objects(visit: Visit) -> Collecting[LiveObjects]:
     services: list[str] = []
     if listing.ok:
         with contextlib.suppress(ParseError):  # the check reports that
-            services = list(_webhooks(sight.parsed(listing.out)))
+            services = list(_group_webhooks(sight.parsed(listing.out)))
     if not services:
         return LiveObjects(listing, {})
-    return LiveObjects(listing, (yield {service: _ready_pods(target, service) for service in services}))
+    return LiveObjects(listing, (yield {service: _ready_pods_question(target, service) for service in services}))
 
 
 LIVE_OBJECTS = Fact(
@@ -96,7 +96,7 @@ LIVE_OBJECTS = Fact(
     Cost.CLUSTER,
     _list_live_objects,
     lambda visit: _is_asked(visit.target),
-    lambda target: [_ready_pods(target, "$NAMESPACE/$SERVICE")],
+    lambda target: [_ready_pods_question(target, "$NAMESPACE/$SERVICE")],
     keeps_failures=True,
 )
 
@@ -126,9 +126,9 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
         target = sight.host_of(plan, inputs)
         for live in LIVE_OBJECTS.of(answers).values():
             try:
-                seen = sight.parsed(sight.answer(live.listing))
-                existing = (item for item in parcel.items(plan.deleted_objects) if seen.lasting(item.id))
-                return account.compared(seen, existing, sight.through(hosts, target), target)
+                cluster = sight.parsed(sight.answer(live.listing))
+                existing = (item for item in parcel.items(plan.deleted_objects) if cluster.lasting(item.id))
+                return account.compared(cluster, existing, sight.through(hosts, target), target)
             except ParseError as error:
                 return error
         return None
@@ -141,42 +141,47 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
                 yield self.blocks(node.name, f"{'awk' if programs.out else 'gzip'} is missing", "install it")
                 return
             try:
-                seen = replace(sight.parsed(sight.answer(live.listing)), items=parcel.items(plan.deleted_objects))
+                cluster = replace(sight.parsed(sight.answer(live.listing)), items=parcel.items(plan.deleted_objects))
             except ParseError as error:
                 do = "use a host whose API server works; `runbook triage` shows why this one does not"
                 yield self.blocks(node.name, f"cannot list the objects: {error}", do)
                 return
-            new = work.to_create(seen)
-            yield from self._summary(plan, seen, new)
+            to_create = work.to_create(cluster)
+            yield from self._summarize(plan, cluster, to_create)
             if compared := self.examine_result(answers):
-                yield from self._existing(seen, compared)
-            for saw, do in _impossible(seen, new, versions.out.split()):
+                yield from self._judge_existing(cluster, compared)
+            for saw, do in _find_impossible(cluster, to_create, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.predicts("", saw, f"{do}; {_PARTIAL}")
-            rolling = some(item.id for item in new if item.outdated or item.current_revision)
+            rolling = some(item.id for item in to_create if item.outdated or item.current_revision)
             if rolling and sight.is_partial(plan):
                 saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
                 yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
             kubeconfig = node.paths.kubeconfig
             warnings = (
-                *_losses(seen, new),
-                *_hindrances(seen, new, live.webhook_pods, kubeconfig),
-                *_of_volumes(seen, kubeconfig),
+                *_warn_of_losses(cluster, to_create),
+                *_warn_of_hindrances(cluster, to_create, live.webhook_pods, kubeconfig),
+                *_warn_of_volumes(cluster, kubeconfig),
             )
-            yield from (self.warns("", saw, do, {"about": about}) for about, saw, do in warnings)
+            yield from (self.warns("", saw, do, {"about": topic}) for topic, saw, do in warnings)
 
-    def _summary(self, plan: Plan, seen: Sight, new: Sequence[Item]) -> Iterator[Finding]:
-        counts = Counter(item.id.kind.partition(".")[0] for item in new)
-        if new:
+    def _summarize(self, plan: Plan, cluster: Sight, to_create: Sequence[Item]) -> Iterator[Finding]:
+        counts = Counter(item.id.kind.partition(".")[0] for item in to_create)
+        if to_create:
             kinds = some((f"{kind} {count}" for kind, count in counts.items()), 30)
             yield self.ok(
-                "", f"{plural(len(new), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
+                "", f"{plural(len(to_create), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
             )
         else:
-            patches = [*work.retaining(seen), *work.freeing(seen), *work.completing(seen), *work.linking(seen)]
+            patches = [
+                *work.retaining(cluster),
+                *work.freeing(cluster),
+                *work.completing(cluster),
+                *work.linking(cluster),
+            ]
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
         for note in parcel.notes(plan.deleted_objects):
-            data: dict[str, object] = {"about": note.id, "names": note.names[:_NAMES]}
+            data: dict[str, object] = {"about": note.id, "names": note.names[:_MAX_NAMES_PER_NOTE]}
             if note.copies:
                 data["copies"] = note.copies
             do = note.do
@@ -185,37 +190,41 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
                 do += f": {note.command}"
             yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
 
-    def _existing(self, seen: Sight, found: account.Account | ParseError) -> Iterator[Finding]:
-        if isinstance(found, ParseError):
-            saw = f"the objects that exist cannot be compared with the deleted ones: {found}"
+    def _judge_existing(self, cluster: Sight, comparison: account.Account | ParseError) -> Iterator[Finding]:
+        if isinstance(comparison, ParseError):
+            saw = f"the objects that exist cannot be compared with the deleted ones: {comparison}"
             yield self.warns("", saw, "check the API server; they are not overwritten")
             return
-        if found.back:
-            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(seen) if fate is Fate.FINE]
-            data = {"about": EXISTING, "names": [*disks, *found.back][:JOURNALLED]}
-            yield self.ok("", f"these exist as they were: {some(found.back)}", data)
-        for item in (item for item in seen.items if item.additions):  # the run completes it
-            found.differing.pop(str(item.id), None)
-        if found.differing:
-            saw = f"these exist, differ from the deleted ones, and are not overwritten: {found.differences()}"
-            yield self.warns("", saw, OLD_ONE, {"about": "differing", "names": list(found.differing)[:_NAMES]})
+        if comparison.back:
+            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is Fate.FINE]
+            data = {"about": EXISTING, "names": [*disks, *comparison.back][:JOURNALLED]}
+            yield self.ok("", f"these exist as they were: {some(comparison.back)}", data)
+        for item in (item for item in cluster.items if item.additions):  # the run completes it
+            comparison.differing.pop(str(item.id), None)
+        if comparison.differing:
+            saw = f"these exist, differ from the deleted ones, and are not overwritten: {comparison.differences()}"
+            yield self.warns(
+                "", saw, OLD_ONE, {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]}
+            )
 
 
 Warnings = Iterator[tuple[str, str, str]]
 """What each is about, what was seen, and what to do."""
 
 
-def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
-    coming = {item.id for item in new}
-    defined = {item.defines for item in new}
-    spaces = (Id(NAMESPACE, "", item.id.namespace) for item in new if item.id.namespace)
-    if gone := some(one for one in spaces if one not in coming and not seen.lasting(one)):
+def _find_impossible(cluster: Sight, to_create: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
+    coming = {item.id for item in to_create}
+    defined = {item.defines for item in to_create}
+    namespaces = (Id(NAMESPACE, "", item.id.namespace) for item in to_create if item.id.namespace)
+    if gone := some(
+        namespace for namespace in namespaces if namespace not in coming and not cluster.lasting(namespace)
+    ):
         yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
     unknown = []
     retired = []
-    for item in (item for item in new if item.id.kind not in defined):
+    for item in (item for item in to_create if item.id.kind not in defined):
         kind = f"{item.id.kind.partition('.')[0]} of {item.api_version}"
-        if item.id.kind not in seen.served:
+        if item.id.kind not in cluster.served:
             unknown.append(kind)
         elif versions and item.api_version not in versions:
             retired.append(kind)
@@ -229,61 +238,65 @@ def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> It
         yield f"the API server no longer serves {some(retired)}, and could not convert the deleted objects", do
 
 
-def _find_orphans(seen: Sight, new: Sequence[Item]) -> Iterator[Id]:
+def _find_orphans(cluster: Sight, to_create: Sequence[Item]) -> Iterator[Id]:
     """Yield an object for each of its owners that neither exists nor comes back."""
-    coming = {item.id for item in new}
-    for item in new:
+    coming = {item.id for item in to_create}
+    for item in to_create:
         for owner in item.owners:
-            if not any(owner_id in coming or seen.lasting(owner_id) for owner_id in work.owner_ids(item, owner)):
+            if not any(owner_id in coming or cluster.lasting(owner_id) for owner_id in work.owner_ids(item, owner)):
                 yield item.id
 
 
-def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
-    accounts = [f"all ServiceAccounts in {item.id}" for item in new if item.id.kind == NAMESPACE]
-    accounts = accounts or [str(item.id) for item in new if item.id.kind == ACCOUNT]
+def _warn_of_losses(cluster: Sight, to_create: Sequence[Item]) -> Warnings:
+    accounts = [f"all ServiceAccounts in {item.id}" for item in to_create if item.id.kind == NAMESPACE]
+    accounts = accounts or [str(item.id) for item in to_create if item.id.kind == ACCOUNT]
     if accounts:
         yield (
             "tokens",
             f"the old tokens of {some(accounts)} stay invalid",
             "give new ones to clients outside the cluster",
         )
-    others = (one for one in seen.of_kind(SERVICE) if seen.lasting(one.id))
-    taken = {address for one in others for address in addresses(one.body)}
-    if moved := some(f"{one} of {item.id}" for item in new for one in item.addresses if one in taken):
+    services = (service for service in cluster.of_kind(SERVICE) if cluster.lasting(service.id))
+    taken = {address for service in services for address in addresses(service.body)}
+    if moved := some(f"{address} of {item.id}" for item in to_create for address in item.addresses if address in taken):
         yield "addresses", f"other Services have taken {moved}", "give the new address to clients that do not use DNS"
-    if balancers := some(item.id for item in new if item.balanced):
+    if balancers := some(item.id for item in to_create if item.balanced):
         yield "balancers", f"a load balancer may give {balancers} another address", "check the DNS records afterwards"
-    if orphans := some(_find_orphans(seen, new)):
+    if orphans := some(_find_orphans(cluster, to_create)):
         yield (
             "owners",
             f"an owner of these does not come back: {orphans}",
             "undelete it too, or remove them yourself in time",
         )
-    if jobs := some((item.id for item in new if item.id.kind in (JOB, POD) and not item.part), 40):
+    if jobs := some((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
         do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
         yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
-    anew = (item for item in seen.items if item.outdated and (live := seen.lasting(item.id)) and live.uid != item.uid)
+    anew = (
+        item for item in cluster.items if item.outdated and (live := cluster.lasting(item.id)) and live.uid != item.uid
+    )
     if lost := some(item.id for item in anew):
         yield (
             "rollouts-lost",
             f"these were in a rollout and exist anew, so the run brings no former version back: {lost}",
             OLD_ONE,
         )
-    if rolling := some(item.id for item in new if item.outdated):
+    if rolling := some(item.id for item in to_create if item.outdated):
         saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
-def _hindrances(seen: Sight, new: Sequence[Item], webhook_pods: Mapping[str, Result], kubeconfig: str) -> Warnings:
-    if saw := work.still_deleting(seen):
+def _warn_of_hindrances(
+    cluster: Sight, to_create: Sequence[Item], webhook_pods: Mapping[str, Result], kubeconfig: str
+) -> Warnings:
+    if saw := work.still_deleting(cluster):
         do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
-        yield "finalizers", saw, work.setting_aside(seen, kubeconfig) or do
-    groups = [item.api_version.partition("/")[0] for item in new if item.wave == Wave.CUSTOM]
+        yield "finalizers", saw, work.setting_aside(cluster, kubeconfig) or do
+    groups = [item.api_version.partition("/")[0] for item in to_create if item.wave == Wave.CUSTOM]
     if groups:
         saw = f"the operators of {some(groups)} see their resources for a moment without status and owners"
         yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
-    patterns = _list_resource_patterns(seen, new)
-    for service, hooks in _webhooks(seen).items():
+    patterns = _list_resource_patterns(cluster, to_create)
+    for service, hooks in _group_webhooks(cluster).items():
         if "true" in webhook_pods[service].out.split():
             continue
         for hook in hooks:
@@ -293,11 +306,11 @@ def _hindrances(seen: Sight, new: Sequence[Item], webhook_pods: Mapping[str, Res
                 yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
 
 
-def _list_resource_patterns(seen: Sight, new: Sequence[Item]) -> set[str]:
+def _list_resource_patterns(cluster: Sight, to_create: Sequence[Item]) -> set[str]:
     """Return each way in which a webhook's rule can name a resource that the run or a controller creates."""
-    resources = {seen.served[item.id.kind].name for item in new if item.id.kind in seen.served}
-    resources |= {item.id.name for item in new if item.defines}
-    if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in new):
+    resources = {cluster.served[item.id.kind].name for item in to_create if item.id.kind in cluster.served}
+    resources |= {item.id.name for item in to_create if item.defines}
+    if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in to_create):
         resources |= {"pods", "replicasets.apps"}
     patterns: set[str] = set()
     for resource in resources:
@@ -306,14 +319,14 @@ def _list_resource_patterns(seen: Sight, new: Sequence[Item]) -> set[str]:
     return patterns
 
 
-def _of_volumes(seen: Sight, kubeconfig: str) -> Warnings:
+def _warn_of_volumes(cluster: Sight, kubeconfig: str) -> Warnings:
     for wanted, (saw, do) in VOLUMES.items():
-        if names := some(f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(seen) if fate is wanted):
+        if names := some(f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(cluster) if fate is wanted):
             yield f"volumes-{wanted.name.lower().replace('_', '-')}", f"{saw}: {names}", do
-    if emptied := some(volumes.emptied(seen)):
+    if emptied := some(volumes.emptied(cluster)):
         saw = f"these had the policy Delete, so they may come back without their data: {emptied}"
         yield "volumes-emptied", saw, "check your storage; if the data is gone, undelete only the claims"
-    if doomed := [one.id.name for one in volumes.endangered(seen)]:
+    if doomed := [volume.id.name for volume in volumes.endangered(cluster)]:
         patch = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
         command = shlex.join(
             ("kubectl", "patch", "pv", *doomed, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig)
@@ -322,18 +335,20 @@ def _of_volumes(seen: Sight, kubeconfig: str) -> Warnings:
         yield "retain", saw, f"the run first sets them to Retain, and leaves them so; to do that at once: {command}"
 
 
-def _webhooks(seen: Sight) -> dict[str, list[admission.Webhook]]:
+def _group_webhooks(cluster: Sight) -> dict[str, list[admission.Webhook]]:
     """Return the webhooks that refuse requests while they do not answer, by their Service."""
-    found = defaultdict(list)
-    for one in seen.of_kind(*WEBHOOKS):
-        for hook in (hook for hook in admission.fail_closed(Untrusted(one.body, str(one.id))) if hook.service):
-            found[hook.service].append(hook)
-    return found
+    hooks_by_service = defaultdict(list)
+    for configuration in cluster.of_kind(*WEBHOOKS):
+        for hook in (
+            hook for hook in admission.fail_closed(Untrusted(configuration.body, str(configuration.id))) if hook.service
+        ):
+            hooks_by_service[hook.service].append(hook)
+    return hooks_by_service
 
 
-def _ready_pods(target: Target, service: str) -> Command:
+def _ready_pods_question(target: Target, service: str) -> Command:
     namespace, _, name = service.partition("/")
-    which = (f"--namespace={namespace}", f"--selector=kubernetes.io/service-name={name}")
+    selectors = (f"--namespace={namespace}", f"--selector=kubernetes.io/service-name={name}")
     return clients.kubectl(
-        target, "get", "endpointslices", *which, "-o", "jsonpath={.items[*].endpoints[*].conditions.ready}"
+        target, "get", "endpointslices", *selectors, "-o", "jsonpath={.items[*].endpoints[*].conditions.ready}"
     )

@@ -17,7 +17,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.requests import error_of
 
 
-def _request(target: Target, server: str) -> Command:
+def _readyz_question(target: Target, server: str) -> Command:
     words = clients.with_kubeconfig(target.node.paths.kubeconfig, QUICK, "--server", server)
     return Command((*words, "get", "--raw", "/readyz"), QUICK, changes=False)
 
@@ -27,7 +27,7 @@ def _ask_endpoints(visit: Visit) -> Collecting[Mapping[str, Result]]:
     servers = yield from API_URLS.collect(visit)
     if not servers:
         return {}
-    return (yield {server: _request(visit.target, server) for server in servers})
+    return (yield {server: _readyz_question(visit.target, server) for server in servers})
 
 
 ENDPOINT_REPLIES = Fact(
@@ -36,7 +36,7 @@ ENDPOINT_REPLIES = Fact(
     Cost.REQUEST,
     _ask_endpoints,
     on_api_hosts,
-    lambda target: [_request(target, "$SERVER")],
+    lambda target: [_readyz_question(target, "$SERVER")],
     keeps_failures=True,
 )
 """By URL."""

@@ -28,7 +28,7 @@ def _is_first_member(visit: Visit) -> bool:
 
 
 def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
-    return (yield {"hashes": _hashes_of_all(visit.target)})["hashes"]
+    return (yield {"hashes": _all_hashes_question(visit.target)})["hashes"]
 
 
 ALL_HASHES = Fact(
@@ -72,7 +72,7 @@ class EtcdHealthy(Surveyed, id="EtcdHealthy"):
                 total(member_view.alarms, target)(alarms),
             ]
             if hashes := ALL_HASHES.of(answers).get(node):
-                verdicts.append(total(_hashes, target)(hashes))
+                verdicts.append(total(_compare_hashes, target)(hashes))
             if faults := [text for text in map(str, verdicts) if text]:
                 do = f"check etcd's log: {ssh_command(node, *supervisor(target).show_log(ETCD))}"
                 yield self.blocks(node.name, "; ".join(faults), do)
@@ -96,15 +96,15 @@ class _StillNoAlarm(Check, id="EtcdHealthy"):
                 yield self.blocks(node.name, saw, "type `runbook triage`")
 
 
-def _hashes_of_all(target: Target) -> Command:
+def _all_hashes_question(target: Target) -> Command:
     """Return the command for the hashes of all members; with absent nodes, the others are listed by name."""
-    asked = etcdctl(target, timeout=hashing(target), everyone=True).unmasked_argv()
-    words = [word for word in asked if word != "--cluster"]
-    return read_only_script(HASHES, "--cluster" if "--cluster" in asked else "", *words, timeout=hashing(target) + 20)
+    argv = etcdctl(target, timeout=hashing(target), everyone=True).unmasked_argv()
+    words = [word for word in argv if word != "--cluster"]
+    return read_only_script(HASHES, "--cluster" if "--cluster" in argv else "", *words, timeout=hashing(target) + 20)
 
 
-def _hashes(target: Target, result: Result) -> str:
-    seen = member_view.told_hashes(target, result, result.out)
-    if seen is None:
+def _compare_hashes(target: Target, result: Result) -> str:
+    hashes = member_view.told_hashes(target, result, result.out)
+    if hashes is None:
         return f"cannot compare the members' data: {result.tail(1)}"
-    return member_view.hashes(target, seen, "their current revision")
+    return member_view.hashes(target, hashes, "their current revision")

@@ -112,10 +112,10 @@ class NodesReady(OnCluster, id="NodesReady"):
             return
         kube_nodes = tuple(reasons)
         absent = {kube_name(node, kube_nodes) for node in plan.nodes if node.name in inputs.absent}
-        outside = _outside(plan, kube_nodes)
+        outside = _find_unplanned_control_planes(plan, kube_nodes)
         planned = {kube_name(node, kube_nodes) for node in plan.nodes}
         late = [node for node in kube_nodes if reasons[node] and node.name not in absent | outside]
-        expected = planned | _must_return(plan, inputs, late)
+        expected = planned | _find_expected_nodes(plan, inputs, late)
         awaited = {node.name: reasons[node] for node in late if node.name in expected}
         pause = min(GRACE, len(kube_nodes) / NODES_PER_SECOND)
         if awaited:
@@ -175,7 +175,7 @@ def _why_not_ready(node: kubernetes.KubeNode, lease_revision: int, restored_revi
     return "" if lease_revision > restored_revision else "no heartbeat since the restore"
 
 
-def _must_return(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
+def _find_expected_nodes(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the names of the control planes, and of the workers that worked before the run."""
     before = inputs.workers
     workers = workers_of(plan, nodes)
@@ -183,20 +183,20 @@ def _must_return(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeN
     not_ready = set(before.not_ready)
     working = set(before.working)
 
-    def worked(node: kubernetes.KubeNode) -> bool:
+    def has_worked(node: kubernetes.KubeNode) -> bool:
         if workers.get(node.name) in unfit or node.name in not_ready:
             return False
-        restored_so = not node.ready and node.since < before.began_at
-        return node.name in working or (node.name in workers and not restored_so)
+        was_down_in_snapshot = not node.ready and node.since < before.began_at
+        return node.name in working or (node.name in workers and not was_down_in_snapshot)
 
-    return {node.name for node in nodes if node.control_plane or worked(node)}
+    return {node.name for node in nodes if node.control_plane or has_worked(node)}
 
 
-def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
+def _find_unplanned_control_planes(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the control planes that are not in the plan; none if a planned node cannot be told from them."""
     planned = {kube_name(node, nodes) for node in plan.api_hosts}
-    there = {n.name for n in nodes if n.control_plane}
-    return there - planned if planned <= there else set()
+    control_planes = {node.name for node in nodes if node.control_plane}
+    return control_planes - planned if planned <= control_planes else set()
 
 
 @dataclass(frozen=True)
@@ -223,8 +223,8 @@ def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
     containers = (yield {"containers": crictl_ps})["containers"]
     node_name = told_by_runtime(containers, COMPONENTS)
     selector = f"{OF_NODE}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
-    listing = (yield {"listing": _system_pods(target, selector)})["listing"]
-    urls = [url for pod in _unprobed(target.node, containers, listing) for url in pod.probes]
+    listing = (yield {"listing": _system_pods_question(target, selector)})["listing"]
+    urls = [url for pod in _find_unprobed_pods(target.node, containers, listing) for url in pod.probes]
     if not urls:
         return ControlPlanePods(containers, listing)
     probes = (yield {"probes": _probe_question(*urls)})["probes"]
@@ -237,7 +237,7 @@ CONTROL_PLANE_PODS = Fact(
     Cost.REQUEST,
     _look_at_pods,
     _has_static_pods,
-    lambda target: [_system_pods(target, f"{OF_NODE}$NODE"), _probe_question("$URLS")],
+    lambda target: [_system_pods_question(target, f"{OF_NODE}$NODE"), _probe_question("$URLS")],
     keeps_failures=True,
 )
 
@@ -271,9 +271,9 @@ class Pods(OnCluster, id="Pods"):
                 why = str(error) if state.listing.ok else state.listing.tail(1)
                 yield self.blocks(node.name, f"cannot list the pods: {why}", CHECK_API_SERVERS)
                 continue
-            node_name = _kube_node(node, state.containers, pods)
+            node_name = _find_node_name_in_pods(node, state.containers, pods)
             pods_by_name = {pod.name: pod for pod in pods}
-            unprobed = _unprobed(node, state.containers, state.listing)
+            unprobed = _find_unprobed_pods(node, state.containers, state.listing)
             proven = [pod for pod in unprobed if state.passed_probes.issuperset(pod.probes)]
             faults = []
             for component in plan.pod_services(node):
@@ -294,25 +294,29 @@ UNWELL = shell("unwell_pods", "verify.UNWELL")
 PROBES = shell("own_probes", "verify.PROBES")
 
 
-def _unprobed(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
+def _find_unprobed_pods(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
     """Return the control-plane pods that are not reported as ready, have never exited, and have probes on this host."""
     try:
         pods = kubernetes.pods(listing.out)
         containers = crictl.containers(runtime.out)
     except untrusted.ParseError:
         return []
-    own = [c for c in containers if c.namespace == KUBE_SYSTEM and c.name in COMPONENTS]
-    steady = {c.pod for c in own} - {c.pod for c in own if not c.running}
+    control_plane = [
+        container for container in containers if container.namespace == KUBE_SYSTEM and container.name in COMPONENTS
+    ]
+    steady = {container.pod for container in control_plane} - {
+        container.pod for container in control_plane if not container.running
+    }
 
-    def is_here(url: str) -> bool:
+    def is_on_host(url: str) -> bool:
         host, _ = host_and_port(url, 0) or ("", 0)
         return host in ("127.0.0.1", "::1") or is_at(node, [host])
 
     waiting = (pod for pod in pods if not pod.ready and not pod.waiting and pod.name in steady)
-    return [pod for pod in waiting if pod.probes and all(map(is_here, pod.probes))]
+    return [pod for pod in waiting if pod.probes and all(map(is_on_host, pod.probes))]
 
 
-def _system_pods(target: Target, selector: str) -> Command:
+def _system_pods_question(target: Target, selector: str) -> Command:
     path = f"/api/v1/namespaces/{KUBE_SYSTEM}/pods?{selector}"
     return replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True)
 
@@ -346,17 +350,17 @@ class _OtherPods(Check, id="Pods"):
                     yield self.warns("", saw, "look at them yourself: kubectl get pods -A")
 
 
-def _kube_node(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
+def _find_node_name_in_pods(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
     """Return the node's name in its static pods: from the runtime, else by address, else the member's name."""
     if runtime and (name := told_by_runtime(runtime, COMPONENTS)):
         return name
-    return next((p.node for p in pods if p.node and is_at(node, p.host_ips)), node.name)
+    return next((pod.node for pod in pods if pod.node and is_at(node, pod.host_ips)), node.name)
 
 
 THERE = shell("object_exists", "verify.THERE")
 
 
-class _Objects(OnCluster):
+class _ReadableObjects(OnCluster):
     """Objects that must be readable through every host's own API server."""
 
     @abstractmethod
@@ -378,24 +382,28 @@ class _Objects(OnCluster):
         """Judge each host separately: its API server may use other keys than the next one."""
         names = list(self.named(plan))
         for node, results in hosts_that_answered(answers, plan.api_hosts):
-            bad = [f"{n}: {_reason(r)}" for n, r in zip(names, results, strict=True) if not r.ok]
-            if bad:
+            errors = [
+                f"{name}: {_describe_error(result)}"
+                for name, result in zip(names, results, strict=True)
+                if not result.ok
+            ]
+            if errors:
                 do = (
                     "correct spec.verify in the plan if it names a wrong object; if a Secret cannot be decrypted, put "
                     "back the encryption configuration from the time of the snapshot; if access is forbidden, set "
                     "spec.paths.kubeconfig to an administrator's file, or repair its ClusterRoleBinding"
                 )
-                yield self.blocks(node.name, f"the API server on this host cannot read {'; '.join(bad)}", do)
+                yield self.blocks(node.name, f"the API server on this host cannot read {'; '.join(errors)}", do)
             else:
                 yield self.ok(node.name, listed(names))
 
 
-def _reason(result: Result) -> str:
+def _describe_error(result: Result) -> str:
     """Return kubectl's error text, which contains no object."""
     return " ".join(result.err.split())[-200:] or f"exit code {result.code}"
 
 
-class Secrets(_Objects, id="Secrets"):
+class Secrets(_ReadableObjects, id="Secrets"):
     """Every API server can read the Secrets in the plan."""
 
     advice = "Check the encryption configuration of the API server on the host."
@@ -414,7 +422,7 @@ class Secrets(_Objects, id="Secrets"):
 _RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
 
-class Rbac(_Objects, id="Rbac"):
+class Rbac(_ReadableObjects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
@@ -452,24 +460,35 @@ class OwnChecks(OnCluster, id="OwnChecks"):
 
         At least a few seconds: an API server that has just become ready answers 403 until its RBAC caches are loaded.
         """
-        return max(RBAC_LOADS, *(c.within for c in plan.verify.checks))
+        return max(RBAC_LOADS, *(check.within for check in plan.verify.checks))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
-        return [_own(c.run, c.within) for c in target.plan.verify.checks if _runs_on(c.on, target.host)]
+        return [
+            _shell_command(check.run, check.within)
+            for check in target.plan.verify.checks
+            if _runs_on(check.on, target.host)
+        ]
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
         """The plan's checks for the responder's machine."""
         checks = (check for check in plan.verify.checks if check.on == "local")
-        return [replace(_own(c.run, c.within), directory=str(directory_of_check(plan, c.run))) for c in checks]
+        return [
+            replace(_shell_command(check.run, check.within), directory=str(directory_of_check(plan, check.run)))
+            for check in checks
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the exit code."""
-        yield from self._results("", [c.name for c in plan.verify.checks if c.on == "local"], answers.get("", ()))
+        yield from self._judge_results(
+            "", [check.name for check in plan.verify.checks if check.on == "local"], answers.get("", ())
+        )
         for node, results in hosts_that_answered(answers, plan.nodes):
-            yield from self._results(node.name, [c.name for c in plan.verify.checks if _runs_on(c.on, node)], results)
+            yield from self._judge_results(
+                node.name, [check.name for check in plan.verify.checks if _runs_on(check.on, node)], results
+            )
 
-    def _results(self, host: str, names: Sequence[str], results: Sequence[Result]) -> Iterator[Finding]:
+    def _judge_results(self, host: str, names: Sequence[str], results: Sequence[Result]) -> Iterator[Finding]:
         for name, result in zip(names, results, strict=True):
             if result.ok:
                 yield self.ok(host, name)
@@ -487,7 +506,7 @@ class HeldBack(OnCluster, id="HeldBack"):
 
     def applies(self, plan: Plan) -> bool:
         """Only after an adoption that brought in local checks."""
-        return any(c.on == WITHHELD for c in plan.verify.checks)
+        return any(check.on == WITHHELD for check in plan.verify.checks)
 
     def retry_seconds(self, plan: Plan) -> float:
         """Do not repeat: waiting does not approve a check."""
@@ -502,10 +521,10 @@ class HeldBack(OnCluster, id="HeldBack"):
                 yield self.blocks("", saw, f"read the command in the run's plan, then approve it: {command}")
 
 
-def _own(text: str, within: float) -> Command:
+def _shell_command(text: str, within: float) -> Command:
     timeout = max(1.0, min(within, 60.0)) if within else 60.0
     return Command(("sh", "-c", text), timeout, changes=False, may_leave_processes=True)
 
 
-def _runs_on(on_: str, place: object) -> bool:
-    return isinstance(place, Node) and on_ in ("all", place.name)
+def _runs_on(where: str, host: object) -> bool:
+    return isinstance(host, Node) and where in ("all", host.name)
