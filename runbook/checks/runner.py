@@ -181,7 +181,7 @@ class _Pass:
         findings_by_check: dict[str, list[Finding]] = {check.id(): [] for check in checks}
         for round_number in sorted({check.round for check in checks}):
             in_round = [check for check in checks if check.round == round_number]
-            self._tell(in_round, STAGES.get(round_number, ""))
+            self._announce_round(in_round, STAGES.get(round_number, ""))
             findings_by_check |= self._run_round(in_round)
             if any(
                 finding.severity is Severity.LOCKED_BY_OTHER_RUN
@@ -191,7 +191,7 @@ class _Pass:
                 break
         return findings_by_check
 
-    def _tell(self, checks: Sequence[Check], stage: str) -> None:
+    def _announce_round(self, checks: Sequence[Check], stage: str) -> None:
         asked = (
             _list_first_hosts([target.name for target in self.targets if target.name not in self.survey.silent])
             or "no host"

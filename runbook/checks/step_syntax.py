@@ -52,7 +52,7 @@ class _StepText:
         return not self.is_undo and self.step.on_failure == "halt" and self.step.name not in inputs.skipped_steps
 
 
-def _texts_at(plan: Plan, inputs: RunInputs, place: str) -> list[_StepText]:
+def _list_texts_at(plan: Plan, inputs: RunInputs, place: str) -> list[_StepText]:
     """Return the texts that run on this host, or on this machine."""
     texts = []
     for index, step in enumerate(plan.steps):
@@ -75,11 +75,11 @@ class StepSyntax(Check, id="StepSyntax"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Let the host's shell parse the texts that it will run."""
-        return [text.parse_command() for text in _texts_at(target.plan, target.inputs, target.name)]
+        return [text.parse_command() for text in _list_texts_at(target.plan, target.inputs, target.name)]
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
         """The same for this machine."""
-        return [text.parse_command() for text in _texts_at(plan, inputs, LOCAL)]
+        return [text.parse_command() for text in _list_texts_at(plan, inputs, LOCAL)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The findings concern the plan and no host, so that a step for the workers blocks too."""
@@ -87,7 +87,7 @@ class StepSyntax(Check, id="StepSyntax"):
         results_by_place[LOCAL] = answers.get("", ())
         places_by_fault: dict[tuple[_StepText, str], list[str]] = {}
         for place, results in results_by_place.items():
-            for text, result in zip(_texts_at(plan, inputs, place), results, strict=False):
+            for text, result in zip(_list_texts_at(plan, inputs, place), results, strict=False):
                 for fault in _faults_in(result):
                     places_by_fault.setdefault((text, fault), []).append("this machine" if place == LOCAL else place)
         for (text, fault), places in places_by_fault.items():

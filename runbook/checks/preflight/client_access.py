@@ -248,7 +248,7 @@ class StepCommands(Surveyed, id="StepCommands"):
                     for words, why in _find_etcdctl_errors(state, members, is_alive=is_alive)
                 ]
             if node.is_api_host:
-                errors += [f"`kubectl get nodes`: {why}" for why in _kubectl(listings[node].answer)]
+                errors += [f"`kubectl get nodes`: {why}" for why in _find_kubectl_errors(listings[node].answer)]
             if errors:
                 saw = f"a command that runbook needs fails on this host: {'; '.join(errors)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")
@@ -268,7 +268,7 @@ def _find_etcdctl_errors(state: MemberState, members: Result, *, is_alive: bool)
             yield words, _error_line(result)
 
 
-def _kubectl(listing: Result) -> Iterator[str]:
+def _find_kubectl_errors(listing: Result) -> Iterator[str]:
     if not listing.ok and listing.code not in NOT_INSTALLED and _CLIENT_ERROR.search(listing.err):
         yield _error_line(listing)
 

@@ -34,7 +34,7 @@ class _Directory:
     hidden: list[str] = field(default_factory=list)
 
 
-def _directories(text: str) -> list[_Directory]:
+def _parse_directories(text: str) -> list[_Directory]:
     directories: list[_Directory] = []
     for line in text.splitlines():
         word, _, rest = line.partition(" ")
@@ -62,7 +62,7 @@ class DataDirectory(Check, id="DataDirectory"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            directories = _directories(result.out)
+            directories = _parse_directories(result.out)
             if not result.ok or len(directories) != (2 if node.paths.wal_dir else 1):
                 saw = f"cannot examine {node.paths.data_dir}: {result.tail()}"
                 yield self.blocks(

@@ -86,7 +86,7 @@ class _RestoredData:
     serve an empty cluster, or another one.
     """
 
-    says: str
+    description: str
     at: float
     dated: bool = False
     compared_with: str = ""
@@ -163,7 +163,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         source = replace(source, stakes=_uncompared_stakes([member for _, member in running]))
         mismatches = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
         do = "check whether you have a newer snapshot" if plan.restore.was_compared_with_disks else TRIAGE_FIRST
-        yield from self._uncounted(content, source, mismatches or silence, do)
+        yield from self._report_without_counts(content, source, mismatches or silence, do)
 
     def _judge_salvaged_data(
         self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
@@ -171,7 +171,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         """There are no counts: a zero would claim more than is known."""
         source = _date_built_snapshot({}, content, now)
         data = {**source.data(), "why": SALVAGED, "salvaged": True}
-        yield self.warns("", f"{source.says}; {SALVAGED}", "if you have a backup, compare the two first", data)
+        yield self.warns("", f"{source.description}; {SALVAGED}", "if you have a backup, compare the two first", data)
         yield from self._warn_of_unfinished_jobs(content)
         if serving:
             saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
@@ -250,14 +250,14 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
-            yield from self._uncounted(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
+            yield from self._report_without_counts(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
             return
-        source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
+        source = replace(source, description=f"{source.description}, {plural(gap, 'revision')} before the current one on {node.name}")
         if content.prefix != live.prefix:
-            yield from self._uncounted(content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST)
+            yield from self._report_without_counts(content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST)
             return
         if not live.whole:
-            yield from self._uncounted(content, source, live.why, SAVE_FIRST)
+            yield from self._report_without_counts(content, source, live.why, SAVE_FIRST)
             return
         restored = _read_stamps(content)
         unfinished = {key.encode() for key in content.unfinished_jobs}
@@ -279,17 +279,17 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         if counts := changes.by_kind(summary):
             counts += f"; the first names: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
-            saw = f"{source.says}; changes since then: {counts}; not counted: {lacking}"
+            saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
         else:
             outcome = f"not counted: {why}" if why else "no object has changed since"
-            yield self.ok("", f"{source.says}; {outcome}", data)
+            yield self.ok("", f"{source.description}; {outcome}", data)
         for topic, objects in summary["named"].items():
             saw, do = NAMED[topic]
             yield self.warns("", f"{saw}: {changes.some(objects)}", do, {"about": topic, **objects})
 
-    def _uncounted(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
-        saw = f"{source.says}; cannot find out what has changed since then: {why}"
+    def _report_without_counts(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
+        saw = f"{source.description}; cannot find out what has changed since then: {why}"
         yield replace(self.warns("", saw, do, {**source.data(), "why": why}), stakes=source.stakes)
         yield from self._warn_of_unfinished_jobs(content)
 

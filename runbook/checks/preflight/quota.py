@@ -72,19 +72,19 @@ class Quota(DiskSpace, id="Quota"):
     def _judge_quota(
         self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool
     ) -> Finding:
-        place = member.place_of("quota-backend-bytes")
-        edit = ssh_command(node, "vi", *place.files)
+        location = member.place_of("quota-backend-bytes")
+        edit = ssh_command(node, "vi", *location.files)
         configured = member.quota_setting
         if configured is None:
             setting = member.settings.get("quota-backend-bytes")
             saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
-            return self.warns(node.name, saw, f"correct {place}: {edit}")
+            return self.warns(node.name, saw, f"correct {location}: {edit}")
         if configured < 0:
             return self.ok(node.name, "etcd's quota is disabled")
         quota = configured or DEFAULT_QUOTA
         subject = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
         saw = f"{subject} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
-        do = f"raise {place} (8 GiB at most): {edit}"
+        do = f"raise {location} (8 GiB at most): {edit}"
         if octets <= quota * 9 // 10:
             return self.ok(node.name, saw)
         if plan.fresh_hosts:  # nobody can edit the bundle's manifest beforehand

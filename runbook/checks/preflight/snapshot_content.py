@@ -94,7 +94,7 @@ def fetched(plan: Plan) -> Future[Fetched]:
     return begin_there(There(address, str(source.path), keys, source.sha256 or "", source.allow_missing_trailer))
 
 
-def _content(plan: Plan) -> Content:
+def _read_content(plan: Plan) -> Content:
     source = plan.restore.snapshot
     if source.node:
         return fetched(plan).result().content
@@ -105,7 +105,7 @@ def _content(plan: Plan) -> Content:
 def look(plan: Plan, inputs: RunInputs) -> Content | Unread:
     """Return the snapshot's content."""
     try:
-        return Content(revision=0, compacted=0, keys=0, kinds={}) if inputs.without_snapshot else _content(plan)
+        return Content(revision=0, compacted=0, keys=0, kinds={}) if inputs.without_snapshot else _read_content(plan)
     except Flawed as error:
         obstacle = Obstacle.UNSOUND if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE) else Obstacle.NOT_WHOLE
         return Unread(obstacle, f"{named(plan)}: {error.flaw.found}", error.flaw.do)

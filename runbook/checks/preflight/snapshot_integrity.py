@@ -105,7 +105,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
         source = plan.restore.snapshot
         if source.node:
-            return _copy(plan)
+            return _inspect_downloaded_copy(plan)
         if source.trouble:
             return source.trouble
         try:
@@ -180,7 +180,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         self, plan: Plan, inputs: RunInputs, node: Node, facts: Mapping[str, str], status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
         path = str(plan.restore.snapshot.path)
-        damage = _damage(plan, facts) or _describe_status_error(status)
+        damage = _describe_damage(plan, facts) or _describe_status_error(status)
         changed = self.changed(inputs, node.name, path, facts.get("whole", ""))
         if damage and isinstance(copy, SourceProblem):
             # Reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes.
@@ -211,7 +211,7 @@ def snapshot_sha256_from(findings: Iterable[Finding]) -> str:
     return next((finding.value for finding in passed if finding.value), "")
 
 
-def _copy(plan: Plan) -> FileFacts:
+def _inspect_downloaded_copy(plan: Plan) -> FileFacts:
     """Return the facts of a downloaded copy as for a local file."""
     try:
         return fetched(plan).result().facts
@@ -223,7 +223,7 @@ def _copy(plan: Plan) -> FileFacts:
         return None
 
 
-def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
+def _describe_damage(plan: Plan, facts: Mapping[str, str]) -> str:
     """Describe the damage to the file; "" if it is intact."""
     octets = whole(facts.get("size", "")) or 0
     sha256 = facts.get("whole", "")

@@ -126,7 +126,7 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
         findings: list[Finding] = []
         for outsider in outside:
             if outsider.shares_cluster:
-                findings += self._of_this_cluster(plan, inputs, answers, outsider)
+                findings += self._judge_outsider(plan, inputs, answers, outsider)
         originals = [outsider.known.shown for outsider in outside if outsider.may_run and not outsider.shares_cluster]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
@@ -153,7 +153,7 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _of_this_cluster(
+    def _judge_outsider(
         self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
     ) -> Iterator[Finding]:
         subject = f"{outsider.known.shown} (named in {listed(outsider.by)})"
@@ -207,7 +207,7 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _of_this_cluster(
+    def _judge_outsider(
         self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
     ) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""

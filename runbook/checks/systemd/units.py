@@ -118,8 +118,8 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
                 continue
             show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
             if member.dangers:
-                place = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
-                yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {show_files}")
+                location = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
+                yield self.blocks(node.name, "; ".join(member.dangers), f"{location.advise_removal()}; {show_files}")
             if member.refusals:
                 refusals = f"{member.unit}: {'; '.join(member.refusals)}"
                 yield self.predicts(node.name, refusals, f"correct this setting; {show_files}")
