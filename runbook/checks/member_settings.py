@@ -31,7 +31,8 @@ def differences(
     if share_one_machine([(planned.host, planned.peer_urls) for planned in members]):
         loopback = [url for url in loopback if not url_names_host(url, node.host)]
     if loopback:
-        yield f"--advertise-client-urls has {listed(loopback)}, a loopback address: other hosts cannot reach this member"
+        urls = listed(loopback)
+        yield f"--advertise-client-urls has {urls}, a loopback address: other hosts cannot reach this member"
     elif not set(node.client_urls) <= set(member.client_urls) and not member.advertises_nothing:
         flag = "advertise-client-urls"
         yield _describe_difference(member, f"--{flag}", member.flag(flag), ",".join(node.client_urls))

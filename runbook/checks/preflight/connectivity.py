@@ -27,7 +27,8 @@ from runbook.survey.facts.machine import CLOCKS_AGREE
 
 def _advise_on_failure(host: Node | Worker, trouble: HostFailure) -> str:
     """Return the advice for a failed connection: a plan key, and a command."""
-    known_hosts, test_login = host.ssh.known_hosts_file, ssh_command(host, "true")
+    known_hosts = host.ssh.known_hosts_file
+    test_login = ssh_command(host, "true")
     match trouble.cause:
         case Cause.SUDO_REFUSED if not trouble.check:
             remedy = sudo_remedy(effective_login(host).user, trouble.text)
@@ -172,7 +173,8 @@ class Clocks(Surveyed, id="Clocks"):
         for host, machine in MACHINE.everywhere(answers).items():
             if machine.clock_differs:
                 command = ssh_command(host, "timedatectl")
-                do = f"correct the wrong clock; to compare, type `timedatectl` on this machine, and for the host: {command}"
+                do = "correct the wrong clock; to compare, type `timedatectl` on this machine, "
+                do += f"and for the host: {command}"
                 yield self.warns(host.name, f"the host's clock is {machine.clock_differs}", do)
             else:
                 yield self.ok(host.name, f"the clock is within {CLOCKS_AGREE} s of this machine's clock")

@@ -91,7 +91,8 @@ class DataDirectory(Check, id="DataDirectory"):
         elif "member" in directory.facts and directory.facts["member"] != directory.facts.get("directory"):
             yield f"{directory.path}/member is not on the same file system as {directory.path}"
         if "inside" in directory.facts:
-            yield f"{directory.facts['inside']} is a mount point inside etcd's data: a reboot would undo a rename of the data"
+            mount_point = directory.facts["inside"]
+            yield f"{mount_point} is a mount point inside etcd's data: a reboot would undo a rename of the data"
         if directory.path == node.paths.wal_dir and f"{directory.path}/".startswith(
             f"{node.paths.data_dir.rstrip('/')}/member/"
         ):

@@ -252,9 +252,13 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
             yield from self._report_without_counts(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
             return
-        source = replace(source, description=f"{source.description}, {plural(gap, 'revision')} before the current one on {node.name}")
+        source = replace(
+            source, description=f"{source.description}, {plural(gap, 'revision')} before the current one on {node.name}"
+        )
         if content.prefix != live.prefix:
-            yield from self._report_without_counts(content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST)
+            yield from self._report_without_counts(
+                content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST
+            )
             return
         if not live.whole:
             yield from self._report_without_counts(content, source, live.why, SAVE_FIRST)
@@ -338,12 +342,18 @@ def taken(content: Content, latest: float) -> tuple[float, bool]:
     """
     if 0 < content.renewed <= latest + AHEAD.total_seconds():
         return min(content.renewed, latest), False
-    return content.touched[3] / 1e9, True
+    return _file_date(content), True
+
+
+def _file_date(content: Content) -> float:
+    """Return when the file was last written, in seconds since 1970."""
+    return content.touched[3] / 1e9
 
 
 def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
     """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
-    timestamp, is_file_date = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
+    latest = _file_date(content) if is_name(plan.restore.snapshot.name) else now
+    timestamp, is_file_date = taken(content, latest)
     evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
     return _RestoredData(
         f"the snapshot was taken {_describe_age(timestamp, now, f'according to {evidence}')}", timestamp, is_file_date
@@ -383,4 +393,5 @@ def _has_other_history(node: Node, live: Living, notes: Sequence[Note], content:
 
 
 def _describe_age(timestamp: float, now: float, evidence: str) -> str:
-    return f"{duration(max(0, now - timestamp))} ago ({datetime.fromtimestamp(timestamp, UTC):%Y-%m-%dT%H:%M:%SZ}, {evidence})"
+    age = duration(max(0, now - timestamp))
+    return f"{age} ago ({datetime.fromtimestamp(timestamp, UTC):%Y-%m-%dT%H:%M:%SZ}, {evidence})"

@@ -184,7 +184,8 @@ class Encryption(OfContent, id="Encryption"):
                 return self.blocks(node.name, saw, do)
             return self.ok(node.name, "neither the snapshot nor the API server uses encryption at rest")
         if path is None or path not in files:
-            saw = f"--{FLAG} is {container_path}, but that file does not exist ({path or 'no host path is mounted there'})"
+            on_host = path or "no host path is mounted there"
+            saw = f"--{FLAG} is {container_path}, but that file does not exist ({on_host})"
             command = ssh_command(node, "ls", "-l", path or container_path)
             return self.blocks(node.name, saw, f"put the encryption configuration back; to check the path: {command}")
         names = files[path]
@@ -225,7 +226,8 @@ class Encryption(OfContent, id="Encryption"):
         ]
         if plugins:
             where = listed(
-                f"{provider.names[0]} at {provider.socket or 'an unknown socket'}{_describe_socket(provider, api, names)}"
+                f"{provider.names[0]} at {provider.socket or 'an unknown socket'}"
+                f"{_describe_socket(provider, api, names)}"
                 for provider in plugins
             )
             do = "make sure that the plugin runs while the control plane is down: it must decrypt the restored objects"

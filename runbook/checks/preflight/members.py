@@ -138,7 +138,8 @@ class Members(Surveyed, id=check_ids.MEMBERS):
             saw = "etcd answers, but cannot list the cluster's members; it probably has no quorum"
             yield self.warns("", saw, do, SETTLED_BY_RESTORE)
         if len(cluster_ids) > 1:
-            saw = f"the etcd members belong to different clusters: {listed(f'{cluster_id:x}' for cluster_id in sorted(cluster_ids))}"
+            clusters = listed(f"{cluster_id:x}" for cluster_id in sorted(cluster_ids))
+            saw = f"the etcd members belong to different clusters: {clusters}"
             do = (
                 "check the addresses in the plan: a member with another cluster ID belongs to another cluster, or was "
                 "restored alone; `etcdctl endpoint status -w json` on a host shows its ID"

@@ -56,9 +56,9 @@ class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
         """Possible sources of an etcd server, and the size and the state of the data."""
         if not is_member(target):
             return ()
-        paths, plan_etcd = target.node.paths, target.plan.tools.etcd
+        paths = target.node.paths
         fault = read_only_script(FAULT, paths.data_dir, paths.wal_dir, *tools.early(target, "etcdutl"), timeout=READING)
-        words = (paths.data_dir, paths.wal_dir, plan_etcd, paths.manifests)
+        words = (paths.data_dir, paths.wal_dir, target.plan.tools.etcd, paths.manifests)
         return [read_only_script(LOOK, *words), noexec_mount(target), replace(fault, parallel=True)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

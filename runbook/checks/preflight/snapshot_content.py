@@ -225,9 +225,11 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
             for etcd_series in host_series:
                 if not snapshot_series or etcd_series == snapshot_series:
                     continue
-                saw = f"the snapshot is from etcd {snapshot_series[0]}.{snapshot_series[1]}, but this host runs {etcd_series[0]}.{etcd_series[1]}"
+                snapshot_version = "{}.{}".format(*snapshot_series)
+                etcd_version = "{}.{}".format(*etcd_series)
+                saw = f"the snapshot is from etcd {snapshot_version}, but this host runs {etcd_version}"
                 if etcd_versions.refuses(etcd_series, snapshot_series):
-                    do = f"give the hosts etcd {snapshot_series[0]}.{snapshot_series[1]}, or use a snapshot from before etcd's upgrade"
+                    do = f"give the hosts etcd {snapshot_version}, or use a snapshot from before etcd's upgrade"
                     yield self.predicts(node.name, f"{saw}, which does not start on that data", do)
                 elif etcd_series == (running or configured):
                     do = "restore with the snapshot's minor version of etcd, then upgrade etcd"

@@ -80,7 +80,8 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
                 saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
                 yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
             elif quota and quota <= database_bytes and quota not in usual_quotas:
-                saw = f"etcd's quota is {size(quota)} here, and the database has {size(database_bytes)}: all writes would fail"
+                saw = f"etcd's quota is {size(quota)} here, and the database has {size(database_bytes)}"
+                saw += ": all writes would fail"
                 yield self.blocks(name, saw, f"raise {member.place_of('quota-backend-bytes')}")
             else:
                 yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")

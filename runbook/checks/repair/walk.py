@@ -114,7 +114,8 @@ class Walk:
                 yield Objection(saw, f"after {RESET}, write `replace: {node.name}`")
             self.serving.discard(member.id)
             if not self._has_quorum() and len(self.voters) > 2:
-                saw = f"etcd would have no quorum while {node.name} restarts, because these would be down: {self._list_down_voters()}"
+                down = self._list_down_voters()
+                saw = f"etcd would have no quorum while {node.name} restarts, because these would be down: {down}"
                 yield Objection(saw, "first restart or replace the member that does not serve")
             elif not self._has_quorum():
                 saw = f"{INTERRUPTS} while {node.name} restarts, because the others are no quorum"
@@ -141,8 +142,9 @@ class Walk:
             self.serving |= {started.id for name in repair.then_start for started in self._find_members(name)}
             self.members.remove(member)
             if not self._has_quorum():
-                saw = f"without {repair.target}, etcd would have no quorum, because {self._list_down_voters()} does not serve"
-                yield Objection(saw, f"first restart or remove {self._list_down_voters()}")
+                down = self._list_down_voters()
+                saw = f"without {repair.target}, etcd would have no quorum, because {down} does not serve"
+                yield Objection(saw, f"first restart or remove {down}")
 
     def _add(self, index: int, repair: Repair) -> Iterator[Objection]:
         node = self.plan.node(repair.target)

@@ -135,7 +135,8 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             unrelated = list(map(_describe_file, others))
         if duplicates:
             descriptions = listed(f"{name} ({files[name].why or component})" for name, component in duplicates.items())
-            saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {descriptions}"
+            saw = f"{node.paths.manifests} has another manifest for the control plane, "
+            saw += f"which the kubelet reads: {descriptions}"
             handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
             report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
             yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))

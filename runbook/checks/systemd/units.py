@@ -85,7 +85,8 @@ class UnitsUsable(OnUnits, id="Units"):
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
         elif broken_program.endswith("/etcd"):
-            do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, broken_program, '--version')}"
+            command = ssh_command(node, broken_program, "--version")
+            do = f"install an etcd for the host's architecture; to try it: {command}"
             yield self.predicts(node.name, f"{name} starts {broken_program}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
