@@ -87,14 +87,14 @@ class _RestoredData:
     """
 
     description: str
-    at: float
+    timestamp: float
     dated: bool = False
     compared_with: str = ""
     foreign: tuple[str, ...] = ()
     stakes: Stakes | None = None
 
     def data(self) -> dict[str, Any]:
-        stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
+        stamp = datetime.fromtimestamp(self.timestamp, UTC).isoformat(timespec="seconds") if self.timestamp else ""
         optional = {"dated": self.dated, "compared_with": self.compared_with, "foreign": list(self.foreign)}
         return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
 

@@ -153,9 +153,7 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _judge_outsider(
-        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
-    ) -> Iterator[Finding]:
+    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
         subject = f"{outsider.known.shown} (named in {listed(outsider.by)})"
         has_moved = outsider.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
@@ -207,9 +205,7 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _judge_outsider(
-        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider
-    ) -> Iterator[Finding]:
+    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
         subject = f"{outsider.known.shown} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")

@@ -76,7 +76,7 @@ class _ServingCluster:
     def _ask(self, command: Command) -> Result:
         return self.hosts.ask({self.witness.name: [command]})[self.witness.name][0]
 
-    def continues(self, disk: Disk) -> bool:
+    def is_not_behind(self, disk: Disk) -> bool:
         """Return True if the disk is of this very etcd cluster, and not ahead of it. A restore changes the IDs."""
         cluster_statuses = statuses(self._ask(own_status(self.witness)))
         return any(
@@ -216,7 +216,7 @@ def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> Comparison:
     """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
     if not (disk.revision or disk.changing):
         return Comparison(unread=disk.why) if disk.silent else Comparison(damage=disk.why)
-    if serving.continues(disk):
+    if serving.is_not_behind(disk):
         return Comparison()
     try:
         with scratch.room(0) as copy, readable():

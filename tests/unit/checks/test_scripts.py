@@ -143,7 +143,7 @@ def damage(plan: Snapshot, path: Path) -> str:
     if not result.ok:
         return result.err.strip()
     facts = dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line)
-    return snapshot_integrity._damage(type(PLAN)("p", NODES, snapshot=plan), facts)
+    return snapshot_integrity._describe_damage(type(PLAN)("p", NODES, snapshot=plan), facts)
 
 
 def test_a_snapshot_on_a_host(tmp_path: Path) -> None:
@@ -292,7 +292,7 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
     (data / ".prod-20260401t000000z-ffff.old").mkdir()
     link = tmp_path / "link"
     link.symlink_to(data)
-    one, two, none, file = data_directory._directories(
+    one, two, none, file = data_directory._parse_directories(
         sh(data_directory.LOOK, data, link, "", tmp_path / "none", "/etc/hostname").out
     )
     assert one.facts == {"directory": str(data.stat().st_dev), "member": str(data.stat().st_dev)}
@@ -302,7 +302,7 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
     assert "other" in file.facts
     (data / "member").rmdir()
     (data / "member").symlink_to("nowhere")
-    assert "member-link" in data_directory._directories(sh(data_directory.LOOK, data).out)[0].facts
+    assert "member-link" in data_directory._parse_directories(sh(data_directory.LOOK, data).out)[0].facts
 
 
 def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
