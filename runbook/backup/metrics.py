@@ -15,7 +15,8 @@ from runbook.stores.sidecar import Sidecar
 from runbook.view.textfile import Textfile
 
 PREFIX = "runbook_snapshot_"
-_SUCCESS, _AGE = "last_success_timestamp_seconds", "age_seconds"
+_SUCCESS = "last_success_timestamp_seconds"
+_AGE = "age_seconds"
 KNOWN = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
     "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
@@ -37,7 +38,8 @@ KNOWN = {
 }
 """Help text by metric. All are gauges with the label ``cluster``."""
 _METRICS = Textfile(PREFIX, KNOWN)
-file, read = _METRICS.file, _METRICS.read
+file = _METRICS.file
+read = _METRICS.read
 
 
 def objects(sidecar: Sidecar) -> dict[str, float]:
@@ -51,11 +53,11 @@ def write(directory: Path, cluster: str, values: Mapping[str, float], now: float
     ``now`` is in seconds since 1970. It updates the age of the newest snapshot, even if none was added.
     """
     path = file(directory, cluster)
-    known = read(path) | dict(values)
-    known.pop(_AGE, None)
-    if _SUCCESS in known:
-        known[_AGE] = round(now - known[_SUCCESS], 3)
-    _METRICS.write(path, cluster, known)
+    merged = read(path) | dict(values)
+    merged.pop(_AGE, None)
+    if _SUCCESS in merged:
+        merged[_AGE] = round(now - merged[_SUCCESS], 3)
+    _METRICS.write(path, cluster, merged)
 
 
 def record(backup: Backup, values: Mapping[str, float]) -> list[str]:

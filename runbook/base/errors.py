@@ -29,9 +29,10 @@ class NextStep(str):
     def __new__(cls, command: str, note: str = "") -> NextStep:
         """``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
-        made = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
-        made.command, made.note = command, note
-        return made
+        step = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
+        step.command = command
+        step.note = note
+        return step
 
     @property
     def verb(self) -> str:
@@ -46,7 +47,11 @@ class Again(NextStep):
 
 def command(words: Sequence[str], options: Mapping[str, str]) -> str:
     """Quote a command to type: its words, and each option that has a value."""
-    return shlex.join([*words, *(word for option, value in options.items() if value for word in (option, value))])
+    arguments = list(words)
+    for option, value in options.items():
+        if value:
+            arguments += [option, value]
+    return shlex.join(arguments)
 
 
 def closing(true: str, means: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:
@@ -74,14 +79,23 @@ def last_screen(
     come before the verdict, and ``above`` names them. So does the summary if there is no room, and the least likely
     commands. Only a verdict that has to be cut stands twice. Without ``headed``, the details contain the verdict.
     """
-    head, named = screen.wrapped(verdict), screen.labelled("Reference:", reference)
-    whole = [*(head if headed else ()), *named, *details, *summary, *essentials, *closing("", "", next, screen)]
-    if not screen.columns or screen.rows(whole) <= screen.room:
-        return whole
+    head = screen.wrapped(verdict)
+    reference_lines = screen.labelled("Reference:", reference)
+    all_lines = [
+        *(head if headed else ()),
+        *reference_lines,
+        *details,
+        *summary,
+        *essentials,
+        *closing("", "", next, screen),
+    ]
+    if not screen.columns or screen.rows(all_lines) <= screen.room:
+        return all_lines
     essentials = [*screen.labelled("Read above:", above), *essentials]
-    room = screen.room - screen.rows([*named, *essentials])
+    room = screen.room - screen.rows([*reference_lines, *essentials])
     kept = list(next)
-    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room - min(screen.rows(head), room // 3):
+    room_for_commands = room - min(screen.rows(head), room // 3)
+    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room_for_commands:
         kept.pop()
     others = ["Also possible:", *screen.commands(next[len(kept) :])] if len(kept) < len(next) else []
     commands = closing("", "", kept, screen)
@@ -89,8 +103,8 @@ def last_screen(
     if headed and shown != head:
         details = [*head, *details]
     if screen.rows([*shown, *summary, *commands]) <= room:
-        return [*details, *others, "", *shown, *named, *summary, *essentials, *commands]
-    return [*details, *others, *summary, "", *shown, *named, *essentials, *commands]
+        return [*details, *others, "", *shown, *reference_lines, *summary, *essentials, *commands]
+    return [*details, *others, *summary, "", *shown, *reference_lines, *essentials, *commands]
 
 
 class Sentences(TypedDict):
@@ -141,11 +155,9 @@ class RunbookError(Exception):
 
     def text(self, screen: Screen, label: str = "") -> str:
         """Format the error for a screen. ``label`` precedes the message."""
-        details = [
-            *closing(self.true, "", (), screen),
-            *self.aftercare,
-            *(["By hand:", *(f"  {line}" for line in self.by_hand)] if self.by_hand else []),
-        ]
+        details = [*closing(self.true, "", (), screen), *self.aftercare]
+        if self.by_hand:
+            details += ["By hand:", *(f"  {line}" for line in self.by_hand)]
         summary = closing("", self.means, (), screen)
         lines = last_screen(
             label + self.message,
@@ -161,16 +173,18 @@ class RunbookError(Exception):
 
     def document(self) -> dict[str, object]:
         """Return the error for JSON output, with the commands but not their notes."""
-        next_ = [invocation.typed(step.command) for step in self.next]
-        found = {
+        commands = [invocation.typed(step.command) for step in self.next]
+        document = {
             "exit_code": self.code,
             "reference": self.reference,
             "error": self.message,
             "true": self.true,
             "means": self.means,
-            "next": next_,
+            "next": commands,
         }
-        return found | ({"by_hand": list(self.by_hand)} if self.by_hand else {})
+        if self.by_hand:
+            document["by_hand"] = list(self.by_hand)
+        return document
 
 
 class UsageError(RunbookError):
@@ -194,7 +208,8 @@ class NotFound(Refused):
 
     def __init__(self, message: str, *, reference: str, wanted: str, nearest: Sequence[str]) -> None:
         super().__init__(message, reference=reference)
-        self.wanted, self.nearest = wanted, tuple(nearest)
+        self.wanted = wanted
+        self.nearest = tuple(nearest)
         self.instead: NextStep | None = None
         """The command for a namespace that exists, but has lost objects."""
 

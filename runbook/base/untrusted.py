@@ -9,6 +9,7 @@ import json
 import re
 import reprlib
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -39,10 +40,10 @@ def from_json(text: str, what: str) -> Any:
     """Parse one JSON document; ``what`` names the program in error messages."""
     try:
         return load(text)
-    except ValueError as e:
+    except ValueError as error:
         if CUT in text[-80:]:
             raise ParseError(f"{what}: the answer is too long: {text[text.rindex(CUT) :].strip()}") from None
-        raise ParseError(f"{what}: not JSON ({brief(e)}): {brief(text)}") from None
+        raise ParseError(f"{what}: not JSON ({brief(error)}): {brief(text)}") from None
 
 
 def load(text: str | bytes) -> Any:
@@ -56,9 +57,9 @@ def load(text: str | bytes) -> Any:
         raise ValueError("nested too deep") from None
 
 
-def whole(text: str, most: int = 19) -> int | None:
-    """Return the number if the text is 1 to ``most`` ASCII digits, else None. No file size has more than 19 digits."""
-    return int(text) if 0 < len(text) <= most and text.isascii() and text.isdecimal() else None
+def whole(text: str, max_digits: int = 19) -> int | None:
+    """Return the number if the text is 1 to ``max_digits`` ASCII digits, else None. No file size has more than 19."""
+    return int(text) if 0 < len(text) <= max_digits and text.isascii() and text.isdecimal() else None
 
 
 def from_yaml(text: str) -> Any:
@@ -71,14 +72,14 @@ def from_yaml(text: str) -> Any:
         raise ParseError(f"the YAML is too long: more than {MANIFEST} characters")
     loader = _loader()
     try:
-        _measure(text, loader)
+        _require_bounded(text, loader)
         reader = loader(text)
         try:
             return reader.get_data()
         finally:
             reader.dispose()
-    except (yaml.YAMLError, RecursionError) as e:
-        raise ParseError(f"not YAML: {brief(e)}") from None
+    except (yaml.YAMLError, RecursionError) as error:
+        raise ParseError(f"not YAML: {brief(error)}") from None
 
 
 def syntax_error(text: str) -> str:
@@ -108,46 +109,66 @@ def _loader() -> Any:
     return Loader
 
 
-def _measure(text: str, loader: Any) -> None:
+@dataclass(slots=True)
+class _Extent:
+    """The size of a YAML node with its aliases resolved, and its anchor."""
+
+    values: int = 0
+    depth: int = 0
+    characters: int = 0
+    anchor: str | None = None
+
+    def include(self, child: _Extent) -> None:
+        self.values += child.values
+        self.depth = max(self.depth, child.depth)
+        self.characters += child.characters
+
+
+def _require_bounded(text: str, loader: Any) -> None:
     """Raise ParseError if the first document is too deep, too large, or contains itself."""
-    # For each anchor, with aliases resolved: number of values, depth, number of characters.
-    anchors: dict[str, tuple[int, int, int]] = {}
-    open_: list[list[Any]] = [["", 0, 0, 0]]  # the same for each open collection, after its anchor
-    total = characters = 0
+    anchors: dict[str, _Extent] = {}
+    open_collections = [_Extent()]
+    values = 0
+    characters = 0
     for event in yaml.parse(text, loader):
         if isinstance(event, yaml.DocumentEndEvent):
             return
         if isinstance(event, yaml.CollectionStartEvent):
-            open_.append([event.anchor, 1, 0, 0])
-            values, depth, length, total = 0, 0, 0, total + 1
+            open_collections.append(_Extent(values=1, anchor=event.anchor))
+            node = _Extent()
+            values += 1
         elif isinstance(event, yaml.CollectionEndEvent):
-            anchor, values, depth, length = open_.pop()
-            depth += 1
-            if anchor:
-                anchors[anchor] = values, depth, length
+            node = open_collections.pop()
+            node.depth += 1
         elif isinstance(event, yaml.ScalarEvent):
-            _readable(event)
-            values, depth, length = 1, 0, len(event.value)
-            total, characters = total + 1, characters + length
-            if event.anchor:
-                anchors[event.anchor] = values, depth, length
+            _require_supported(event)
+            node = _Extent(values=1, characters=len(event.value), anchor=event.anchor)
+            values += 1
+            characters += node.characters
         elif isinstance(event, yaml.AliasEvent):
             if event.anchor not in anchors:
                 raise ParseError(f"invalid YAML: the alias *{brief(event.anchor, 20)} contains itself")
-            values, depth, length = anchors[event.anchor]
-            total, characters = total + values, characters + length
+            node = anchors[event.anchor]
+            values += node.values
+            characters += node.characters
         else:
             continue
-        open_[-1][1:] = open_[-1][1] + values, max(open_[-1][2], depth), open_[-1][3] + length
-        if len(open_) - 1 + depth > DEEP:
-            raise ParseError(f"the YAML is nested too deep: more than {DEEP} levels")
-        if total > NODES:
-            raise ParseError(f"the YAML is too long: more than {NODES} values")
-        if characters > MANIFEST:
-            raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
+        if node.anchor:
+            anchors[node.anchor] = node
+        open_collections[-1].include(node)
+        _require_within_limits(len(open_collections) - 1 + node.depth, values, characters)
 
 
-def _readable(scalar: Any) -> None:
+def _require_within_limits(depth: int, values: int, characters: int) -> None:
+    if depth > DEEP:
+        raise ParseError(f"the YAML is nested too deep: more than {DEEP} levels")
+    if values > NODES:
+        raise ParseError(f"the YAML is too long: more than {NODES} values")
+    if characters > MANIFEST:
+        raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
+
+
+def _require_supported(scalar: Any) -> None:
     """Reject merge keys (`<<`) and type tags: the kubelet applies them, and this parser does not."""
     if scalar.value == "<<" and not scalar.style:
         raise ParseError("unsupported YAML: a merge key (<<)")
@@ -161,11 +182,11 @@ def brief(thing: object, limit: int = 120) -> str:
     return line if len(line) <= limit else line[: limit - 1] + "…"
 
 
-def cut(text: str, most: int = 4000) -> str:
+def cut(text: str, max_length: int = 4000) -> str:
     """Cut out the middle of a long text, for messages that quote another program."""
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
-    return f"{text[: most // 2]} […] {text[-most // 2 :]}"
+    return f"{text[: max_length // 2]} […] {text[-max_length // 2 :]}"
 
 
 def one_line(text: str) -> str:
@@ -198,7 +219,7 @@ class Untrusted:
         return self._get(key) is not None
 
     def __iter__(self) -> Iterator[str]:
-        return (k for k in self._value if isinstance(k, str))
+        return (key for key in self._value if isinstance(key, str))
 
     def text(self, key: str, default: str | None = None) -> str:
         """Return a string. If it is missing or null, return the default; without a default, raise ParseError."""
@@ -236,15 +257,15 @@ class Untrusted:
 
     def children(self, key: str) -> list[Untrusted]:
         """Return a list of objects; empty if missing or null, as in Go's JSON."""
-        return [Untrusted(v, f"{self.path}.{key}[{i}]") for i, v in enumerate(self._list(key))]
+        return [Untrusted(item, f"{self.path}.{key}[{index}]") for index, item in enumerate(self._list(key))]
 
     def texts(self, key: str) -> tuple[str, ...]:
         """Return a list of strings; empty if missing or null."""
-        found = self._list(key)
-        for i, v in enumerate(found):
-            if not isinstance(v, str):
-                raise ParseError(f"{self.path}.{key}[{i}]: expected a string, found {shown(v)}")
-        return tuple(found)
+        items = self._list(key)
+        for index, item in enumerate(items):
+            if not isinstance(item, str):
+                raise ParseError(f"{self.path}.{key}[{index}]: expected a string, found {shown(item)}")
+        return tuple(items)
 
     def _list(self, key: str) -> list[Any]:
         value = self._get(key)

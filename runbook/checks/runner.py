@@ -20,7 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
-from runbook.checks.surveyed import Seen, Surveyed
+from runbook.checks.surveyed import ExaminingCheck, LookingCheck, Seen, Surveyed, is_slow
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
@@ -32,7 +32,8 @@ from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, workers_beyond_limit
 from runbook.survey.facts import Facts
 
-POLL, LONGEST_POLL = 0.5, 5.0
+POLL = 0.5
+LONGEST_POLL = 5.0
 """Seconds between two attempts of checks that may still pass. The pause grows, to spare a struggling cluster."""
 
 STAGES = {
@@ -66,72 +67,92 @@ def inspect(
     ``tell`` is called with a progress message before each round. A worker blocks only in the final checks.
     The first pass collects only the facts that are not ``known``.
     """
-    asked = [c for c in checks if c.applies(plan)]
+    applicable = [check for check in checks if check.applies(plan)]
     unasked = workers_beyond_limit(plan)
     targets = [target for target in targets if target.name not in unasked]
     start = clock.monotonic()
     try:
         new_pass = partial(_Pass, hosts, plan, inputs, targets)
-        found = new_pass(tell=tell, known=known).run(asked)
+        findings_by_check = new_pass(tell=tell, known=known).run(applicable)
         elapsed = 0.0
-        while True:
-            again = [c for c in asked if _pending(found[c.id()], elapsed) and elapsed < c.retry_seconds(plan)]
-            if not again:
-                break
-            first = _pending(found[again[0].id()], elapsed)[0]
-            more = f" and {len(again) - 1} more" if again[1:] else ""
-            note_awaited(f"the check {again[0].reference()}{more}: {first.host}{': ' * bool(first.host)}{first.saw}")
-            pauses = [f.retry_pause for c in again for f in _pending(found[c.id()], elapsed)]
+        while pending := _find_pending_checks(applicable, findings_by_check, plan, elapsed):
+            note_awaited(_describe_pending(pending))
+            pauses = [finding.retry_pause for findings in pending.values() for finding in findings]
             clock.sleep(max(POLL, min(LONGEST_POLL, elapsed / 20), *pauses))
-            found |= new_pass(repeats=True).run(again)
+            findings_by_check |= new_pass(repeats=True).run(list(pending))
             elapsed = clock.monotonic() - start
-        passed = not any(_blocked(apply_ignored_checks(own, plan, inputs)) for own in found.values())
-        rest = new_pass().run([part for c in asked if passed and (part := c.final_check())])
+        is_blocked = any(
+            _is_blocked(apply_ignored_checks(findings, plan, inputs)) for findings in findings_by_check.values()
+        )
+        final_checks = [] if is_blocked else [check.final_check() for check in applicable]
+        final_findings = new_pass().run([check for check in final_checks if check])
     finally:
         note_awaited("")
-    spare = set() if inputs.workers.required else {worker.name for worker in plan.workers}
-    findings = [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
-    return apply_ignored_checks(findings, plan, inputs)
+    optional_hosts = set() if inputs.workers.required else {worker.name for worker in plan.workers}
+    all_findings = []
+    for check in applicable:
+        for finding in (*findings_by_check[check.id()], *final_findings.get(check.id(), ())):
+            all_findings.append(_downgrade_for_worker(finding) if finding.host in optional_hosts else finding)
+    return apply_ignored_checks(all_findings, plan, inputs)
 
 
-def _first(hosts: Sequence[str], most: int = 12) -> str:
+def _list_first_hosts(hosts: Sequence[str], most: int = 12) -> str:
     more = f" and {len(hosts) - most} more" if hosts[most:] else ""
     return ", ".join(hosts[:most]) + more
 
 
-def _pending(findings: Sequence[Finding], elapsed: float) -> list[Finding]:
-    """Return the findings for which a check is worth repeating."""
-    return [f for f in findings if _blocked([f]) or elapsed < f.retry_seconds]
+def _find_pending_checks(
+    checks: Sequence[Check], findings_by_check: Mapping[str, Sequence[Finding]], plan: Plan, elapsed: float
+) -> dict[Check, list[Finding]]:
+    """Return the checks that still have time, each with the findings for which it is worth repeating."""
+    pending = {}
+    for check in checks:
+        findings = [
+            finding
+            for finding in findings_by_check[check.id()]
+            if finding.is_blocking or elapsed < finding.retry_seconds
+        ]
+        if findings and elapsed < check.retry_seconds(plan):
+            pending[check] = findings
+    return pending
 
 
-def _unnoticed(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
+def _describe_pending(pending: Mapping[Check, Sequence[Finding]]) -> str:
+    check, (finding, *_) = next(iter(pending.items()))
+    others = f" and {len(pending) - 1} more" if len(pending) > 1 else ""
+    host = f"{finding.host}: " if finding.host else ""
+    return f"the check {check.reference()}{others}: {host}{finding.saw}"
+
+
+def _find_unnoticed_hosts(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
     """Return those of the late hosts about which a check neither warns nor blocks."""
-    told = {f.host for f in findings if f.severity is not Severity.OK}
-    return [] if _blocked(findings) else [host for host in late if host not in told]
+    noticed = {finding.host for finding in findings if finding.severity is not Severity.OK}
+    return [] if _is_blocked(findings) else [host for host in late if host not in noticed]
 
 
-def _spared(found: Finding) -> Finding:
+def _is_bare_pass(finding: Finding, hosts: Sequence[str]) -> bool:
+    """Return True if it only says that all is well, on one of these hosts or with the whole plan."""
+    return finding.severity is Severity.OK and not finding.data and finding.host in ("", *hosts)
+
+
+def _downgrade_for_worker(finding: Finding) -> Finding:
     """Turn a worker's blocking finding into a warning: the control plane is restored without it."""
-    if found.severity is not Severity.BLOCKS:
-        return found
-    do = f"{found.do}; the run goes on in any case, and says whether you must restart this kubelet by hand"
-    return replace(found, severity=Severity.WARNS, do=do, data=UNFIT)
+    if finding.severity is not Severity.BLOCKS:
+        return finding
+    do = f"{finding.do}; the run goes on in any case, and says whether you must restart this kubelet by hand"
+    return replace(finding, severity=Severity.WARNS, do=do, data=UNFIT)
 
 
-def _blocked(findings: Sequence[Finding]) -> bool:
+def _is_blocked(findings: Sequence[Finding]) -> bool:
     return any(finding.is_blocking for finding in findings)
 
 
 @dataclass(frozen=True)
-class _Local:
+class _LocalAnswers:
     """What a check has found on the responder's machine: the results of its commands, and of its ``look``."""
 
     results: tuple[Result, ...] = ()
     looked: object = None
-
-    def add_to(self, answers: Seen) -> None:
-        answers[LOCAL] = self.results
-        answers.looked = self.looked
 
 
 @dataclass
@@ -157,125 +178,157 @@ class _Pass:
 
         The other run's outage would explain their findings, and queries to a dead cluster take time.
         """
-        found: dict[str, list[Finding]] = {c.id(): [] for c in checks}
-        for turn in sorted({c.round for c in checks}):
-            mine = [c for c in checks if c.round == turn]
-            self._tell(mine, STAGES.get(turn, ""))
-            found |= self._round(mine)
-            if any(f.severity is Severity.LOCKED_BY_OTHER_RUN for findings in found.values() for f in findings):
+        findings_by_check: dict[str, list[Finding]] = {check.id(): [] for check in checks}
+        for round_number in sorted({check.round for check in checks}):
+            in_round = [check for check in checks if check.round == round_number]
+            self._announce_round(in_round, STAGES.get(round_number, ""))
+            findings_by_check |= self._run_round(in_round)
+            if any(
+                finding.severity is Severity.LOCKED_BY_OTHER_RUN
+                for findings in findings_by_check.values()
+                for finding in findings
+            ):
                 break
-        return found
+        return findings_by_check
 
-    def _tell(self, checks: Sequence[Check], stage: str) -> None:
-        asked = _first([t.name for t in self.targets if t.name not in self.survey.silent]) or "no host"
-        but = f" (not {_first(list(self.survey.silent))}: no answer)" if self.survey.silent else ""
-        reading = "; reading the snapshot" if any(c.slow for c in checks) else ""
+    def _announce_round(self, checks: Sequence[Check], stage: str) -> None:
+        asked = (
+            _list_first_hosts([target.name for target in self.targets if target.name not in self.survey.silent])
+            or "no host"
+        )
+        except_silent = f" (not {_list_first_hosts(list(self.survey.silent))}: no answer)" if self.survey.silent else ""
+        reading = "; reading the snapshot" if any(map(is_slow, checks)) else ""
         count = plural(len(checks), "check")
         if not self.repeats:
-            note_awaited(f"{asked} to answer {count}: {listed(c.reference() for c in checks)}")
-        self.tell(f"asking {asked}{but}: {stage} ({count}){reading}")
+            note_awaited(f"{asked} to answer {count}: {listed(check.reference() for check in checks)}")
+        self.tell(f"asking {asked}{except_silent}: {stage} ({count}){reading}")
 
-    def _round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
+    def _run_round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         survey = self.survey
-        here = {c: self._here(c) for c in checks if not c.slow}
-        with _meanwhile([partial(self._look_slowly, c, here) for c in checks if c.slow]):
+        slow_checks = [check for check in checks if is_slow(check)]
+        local = {check: self._ask_this_machine(check) for check in checks if not is_slow(check)}
+        with _in_background([partial(self._look_slowly, check, local) for check in slow_checks]):
             survey.ask(checks)
+        survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
 
-        def after_look(c: Check, target: Target, answers: Seen) -> Sequence[Command]:
-            here[c].add_to(answers)
-            return c.commands_after_look(target, answers)
-
-        survey.follow(checks, after_look)
-        found = {c.id(): self._judge(c, here[c]) for c in checks}
-        late, lost = {c: survey.late(c) for c in checks}, {c: survey.lost(c) for c in checks}
-        blocking = [c for c in checks if _blocked(found[c.id()]) or _unnoticed(late[c], found[c.id()])]
-        if survey.again([c for c in blocking if not c.retry_seconds(self.plan)]):
+        findings = {check.id(): self._judge(check, local[check]) for check in checks}
+        late = {check: survey.late_hosts(check) for check in checks}
+        lost = {check: survey.lost_answers(check) for check in checks}
+        unsettled = [
+            check
+            for check in checks
+            if _is_blocked(findings[check.id()]) or _find_unnoticed_hosts(late[check], findings[check.id()])
+        ]
+        if survey.repeat_timeouts([check for check in unsettled if not check.retry_seconds(self.plan)]):
             survey.ask(checks)
-            survey.follow(checks, after_look)
-            for c in checks:
-                if c in blocking or late[c]:
-                    found[c.id()], late[c], lost[c] = self._judge(c, here[c]), survey.late(c), survey.lost(c)
-        for c in checks:
-            found[c.id()] += self._silence(c, lost[c], found[c.id()])
-            if c.round == 0:
-                refused = {f.host: f.saw for f in found[c.id()] if f.host and f.severity is not Severity.OK}
-                self.survey.silent |= {host: Result(None, err=saw) for host, saw in refused.items()}
-                self.reported |= set(refused)
-        return found | self._out_of_time(late, found)
+            survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
+            for check in checks:
+                if check in unsettled or late[check]:
+                    findings[check.id()] = self._judge(check, local[check])
+                    late[check] = survey.late_hosts(check)
+                    lost[check] = survey.lost_answers(check)
 
-    def _out_of_time(
-        self, late: Mapping[Check, list[str]], found: Mapping[str, list[Finding]]
+        for check in checks:
+            findings[check.id()] += self._report_lost_hosts(check, lost[check], findings[check.id()])
+            if check.round == 0:
+                self._leave_out_refused_hosts(findings[check.id()])
+        return findings | self._report_timeouts(late, findings)
+
+    def _leave_out_refused_hosts(self, findings: Sequence[Finding]) -> None:
+        for finding in findings:
+            if finding.host and finding.severity is not Severity.OK:
+                self.survey.silent[finding.host] = Result(None, err=finding.saw)
+                self.reported.add(finding.host)
+
+    def _answers(self, check: Check, local: _LocalAnswers) -> Seen:
+        answers = self.survey.answers(check)
+        answers[LOCAL] = local.results
+        answers.looked = local.looked
+        return answers
+
+    def _report_timeouts(
+        self, late: Mapping[Check, list[str]], findings: Mapping[str, list[Finding]]
     ) -> dict[str, list[Finding]]:
         """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
-        late = {c: hosts for c in late if (hosts := _unnoticed(late[c], found[c.id()]))}
-        changed = {
-            c.id(): [f for f in found[c.id()] if f.severity is not Severity.OK or f.data or f.host not in ("", *hosts)]
-            for c, hosts in late.items()
-        }
-        if late:
-            slow = listed(dict.fromkeys(host for hosts in late.values() for host in hosts))
-            saw = f"these checks ran out of time on {slow}, and have not passed: {listed(c.reference() for c in late)}"
-            first = next(iter(late))
+        unnoticed: dict[Check, list[str]] = {}
+        corrected: dict[str, list[Finding]] = {}
+        for check, late_hosts in late.items():
+            if hosts := _find_unnoticed_hosts(late_hosts, findings[check.id()]):
+                unnoticed[check] = hosts
+                corrected[check.id()] = [
+                    finding for finding in findings[check.id()] if not _is_bare_pass(finding, hosts)
+                ]
+        if unnoticed:
+            slow_hosts = listed(dict.fromkeys(host for hosts in unnoticed.values() for host in hosts))
+            references = listed(check.reference() for check in unnoticed)
+            saw = f"these checks ran out of time on {slow_hosts}, and have not passed: {references}"
+            first = next(iter(unnoticed))
             warning = first.warns("", saw, "find out why the answers are slow, and check again", {"late": True})
-            changed[first.id()].append(warning)
-        return changed
+            corrected[first.id()].append(warning)
+        return corrected
 
-    def _here(self, check: Check) -> _Local:
+    def _ask_this_machine(self, check: Check) -> _LocalAnswers:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
             run = run_here if check.retry_seconds(self.plan) else _run_here_patiently
-            commands = tuple(run(c) for c in check.local_commands(self.plan, self.inputs))
-            return _Local(commands, check.look(self.plan, self.inputs))
+            results = tuple(run(command) for command in check.local_commands(self.plan, self.inputs))
+            return _LocalAnswers(
+                results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None
+            )
         except Exception as error:  # a check that cannot look must not pass
             self.survey.failed[check] = error
-            return _Local()
+            return _LocalAnswers()
 
-    def _look_slowly(self, check: Check, here: dict[Check, _Local]) -> None:
+    def _look_slowly(self, check: Check, local: dict[Check, _LocalAnswers]) -> None:
         is_away = check.fetches_snapshot and self._is_away(self.plan.restore.snapshot.node or "")
-        here[check] = _Local() if is_away else self._here(check)
+        local[check] = _LocalAnswers() if is_away else self._ask_this_machine(check)
 
     def _is_away(self, host: str) -> bool:
         """Return True if this host is not queried. Another attempt would only take the same time again."""
-        if host and host not in {t.name for t in self.targets}:
+        if host and host not in {target.name for target in self.targets}:
             return True
         return host in self.survey.silent
 
-    def _judge(self, check: Check, here: _Local) -> list[Finding]:
+    def _judge(self, check: Check, local: _LocalAnswers) -> list[Finding]:
         if check in self.survey.failed:
-            return [_failed(check, self.survey.failed[check])]
-        most, answers = FINDINGS + len(self.plan.workers), self.survey.answers(check)
-        here.add_to(answers)
+            return [_report_check_failure(check, self.survey.failed[check])]
+        limit = FINDINGS + len(self.plan.workers)
+        answers = self._answers(check, local)
         try:
-            answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
-            found = list(itertools.islice(check.judge(self.plan, self.inputs, answers), most + 1))
+            if isinstance(check, ExaminingCheck):
+                answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
+            findings = list(itertools.islice(check.judge(self.plan, self.inputs, answers), limit + 1))
         except Exception as error:  # a check that cannot judge must not pass
-            return [_failed(check, error)]
-        if len(found) > most:  # no cluster has so many; the rest is unknown
-            found[most:] = [
-                check.blocks("", f"this check has more than {FINDINGS} findings", "fix the first ones, then try again")
-            ]
-        for place, why in self.survey.gaps(check).items():
-            if isinstance(check, Surveyed) and (unknown := check.unknown(self.plan, place, why)):
-                found = [*(f for f in found if f.host != place.name or f.severity is not Severity.OK), unknown]
-        return found
+            return [_report_check_failure(check, error)]
+        if len(findings) > limit:  # no cluster has so many; the rest is unknown
+            saw = f"this check has more than {FINDINGS} findings"
+            findings[limit:] = [check.blocks("", saw, "fix the first ones, then try again")]
+        for host, why in self.survey.gaps(check).items():
+            if isinstance(check, Surveyed) and (gap := check.unknown(self.plan, host, why)):
+                kept = (
+                    finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
+                )
+                findings = [*kept, gap]
+        return findings
 
-    def _silence(self, check: Check, unanswered: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
+    def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
         """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
 
         One that can be ignored does not count: the guards have not seen that host either.
         """
-        found, told = [], {f.host for f in known if not f.is_ignorable}
-        for host, lost in unanswered.items():
-            if host not in self.reported and host not in told:
-                saw = f"the host stopped answering: {lost.tail(1) or 'the connection was lost'}"
-                blocks = check.blocks(host, saw, "check the host and the network, then try again")
-                found.append(replace(blocks, silent=True))
+        findings = []
+        hosts_with_finding = {finding.host for finding in known if not finding.is_ignorable}
+        for host, result in lost.items():
+            if host not in self.reported and host not in hosts_with_finding:
+                saw = f"the host stopped answering: {result.tail(1) or 'the connection was lost'}"
+                finding = check.blocks(host, saw, "check the host and the network, then try again")
+                findings.append(replace(finding, silent=True))
             self.reported.add(host)
-        return found
+        return findings
 
 
 @contextlib.contextmanager
-def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
+def _in_background(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
     """Run the jobs in parallel with the block, then wait for them, unless the block was interrupted."""
     threads = [threading.Thread(target=job, daemon=True) for job in jobs]
     for thread in threads:
@@ -285,7 +338,7 @@ def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
         thread.join()
 
 
-def _failed(check: Check, error: Exception) -> Finding:
+def _report_check_failure(check: Check, error: Exception) -> Finding:
     saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
     do = "this is a bug in runbook; fix any other findings and try again"
     if check.guards or not check.if_ignored:

@@ -13,8 +13,10 @@ from runbook.base.lab_network import HOLDER, KNOWN_HOSTS, ROOT
 
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
-NETWORK, NETWORK_IPV6 = "10.0.1.", "2001:db8:1::"
-OPERATOR_IP, OPERATOR_IPV6 = f"{NETWORK}2", f"{NETWORK_IPV6}2"
+NETWORK = "10.0.1."
+NETWORK_IPV6 = "2001:db8:1::"
+OPERATOR_IP = f"{NETWORK}2"
+OPERATOR_IPV6 = f"{NETWORK_IPV6}2"
 DEFAULT_NAME = "default"
 MAX_NODES = 9
 MAX_WORKERS = 9
@@ -60,17 +62,18 @@ def make_hosts(
     With API hosts, the nodes run only etcd.
     """
     network = NETWORK_IPV6 if ipv6 else NETWORK
-    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{network}{10 + i}", api=not api_hosts) for i in range(nodes)]
-    control += [Host(f"a{i + 1}", f"api{i + 1}", f"{network}{30 + i}", etcd=False) for i in range(api_hosts)]
-    hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{network}{50 + i}", True) for i in range(workers)))
+    control_plane = [Host(f"m{i + 1}", f"cp{i + 1}", f"{network}{10 + i}", api=not api_hosts) for i in range(nodes)]
+    control_plane += [Host(f"a{i + 1}", f"api{i + 1}", f"{network}{30 + i}", etcd=False) for i in range(api_hosts)]
+    hosts = (*control_plane, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{network}{50 + i}", True) for i in range(workers)))
     if not names:
         return hosts
-    return tuple(replace(h, name=name, alias=name, port=h.name) for h, name in zip(hosts, names, strict=True))
+    return tuple(replace(host, name=name, alias=name, port=host.name) for host, name in zip(hosts, names, strict=True))
 
 
 def counts(hosts: Sequence[Host]) -> dict[str, int]:
     """Return the numbers from which `make_hosts` makes these hosts, by their keys in a lab's parameters."""
-    workers, api_hosts = sum(host.worker for host in hosts), sum(not host.etcd for host in hosts)
+    workers = sum(host.worker for host in hosts)
+    api_hosts = sum(not host.etcd for host in hosts)
     return {"nodes": len(hosts) - workers - api_hosts, "workers": workers, "api_hosts": api_hosts}
 
 
@@ -97,7 +100,7 @@ class Layout:
 
     @property
     def lock(self) -> Path:
-        """HostLocked while a lab of this name is built or removed."""
+        """Locked while a lab of this name is built or removed."""
         return ROOT / f".{self.name}.lock"
 
     @property

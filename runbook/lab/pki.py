@@ -18,7 +18,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.lab.layout import Host
 
-CLIENT, SERVER = ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.SERVER_AUTH
+CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
+SERVER = ExtendedKeyUsageOID.SERVER_AUTH
 SERVICE_IP = "10.96.0.1"
 ADMINS = "kubeadm:cluster-admins"
 DAY = datetime.timedelta(days=1)
@@ -69,7 +70,9 @@ class Authority:
         identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key())
         builder = builder.add_extension(identifier, critical=False)
         if sans:
-            builder = builder.add_extension(x509.SubjectAlternativeName([_san(s) for s in sans]), critical=False)
+            builder = builder.add_extension(
+                x509.SubjectAlternativeName([_parse_san(san) for san in sans]), critical=False
+            )
         signed = builder.sign(self.key, hashes.SHA256())
         return signed.public_bytes(serialization.Encoding.PEM), key_pem(key)
 
@@ -83,7 +86,7 @@ def _builder(
     return builder.not_valid_before(now + min(days, 0) * DAY - DAY).not_valid_after(now + days * DAY)
 
 
-def _san(text: str) -> x509.GeneralName:
+def _parse_san(text: str) -> x509.GeneralName:
     try:
         return x509.IPAddress(ipaddress.ip_address(text))
     except ValueError:
@@ -102,7 +105,8 @@ class ClusterPki:
     client_usage = (CLIENT,)
 
     def __init__(self) -> None:
-        self.ca, self.etcd_ca = Authority("kubernetes"), Authority("etcd-ca")
+        self.ca = Authority("kubernetes")
+        self.etcd_ca = Authority("etcd-ca")
         self.front_ca = Authority("front-proxy-ca")
         account = ec.generate_private_key(ec.SECP256R1())
         public = account.public_key().public_bytes(
@@ -140,7 +144,9 @@ class ClusterPki:
         if not host.api:
             return {path: content for path, content in files.items() if path.startswith("pki/etcd/")}
         if not host.etcd:
-            return {path: it for path, it in files.items() if path == "pki/etcd/ca.crt" or "/etcd/" not in path}
+            return {
+                path: content for path, content in files.items() if path == "pki/etcd/ca.crt" or "/etcd/" not in path
+            }
         return files
 
     def kubelet(self, host: Host, servers: Sequence[str]) -> tuple[bytes, bytes]:

@@ -28,7 +28,7 @@ LEVEL = 1
 """The level of zstd, of 22. Uploads must be fast, and a higher level saves little on protobuf."""
 _STOP_TIMEOUT = 2.0
 """Seconds for the worker thread to notice that its output is no longer read."""
-_DEPTH = 4
+_QUEUE_DEPTH = 4
 """Pieces that may wait between age and the reader."""
 
 
@@ -44,7 +44,8 @@ class Counted:
     """Pass on pieces, and calculate their SHA-256 and their size in bytes."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
-        self._source, self._hash = iter(source), hashlib.sha256()
+        self._source = iter(source)
+        self._hash = hashlib.sha256()
         self.size = 0
 
     def __iter__(self) -> Iterator[bytes]:
@@ -67,8 +68,8 @@ class Sealed:
         """Raises NoKey for an invalid recipient. A source that calculates its own hash is not hashed again."""
         keys = [recipient(text) for text in recipients]
         self.plain: Counted | Proven = source if isinstance(source, Proven) else Counted(source)
-        pieces: Iterable[bytes] = _compressed(self.plain) if compress else self.plain
-        self._worker = _encrypted(pieces, keys) if keys else None
+        pieces: Iterable[bytes] = _compress(self.plain) if compress else self.plain
+        self._worker = _encrypt(pieces, keys) if keys else None
         self.stored = Counted(self._worker or pieces)
 
     def __iter__(self) -> Iterator[bytes]:
@@ -92,8 +93,9 @@ class Opened:
         if sidecar.stored.recipients and not identities:
             keys = ", ".join(sidecar.stored.recipients)
             raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")
-        self.sidecar, self.stored = sidecar, Counted(stored)
-        self._worker = _decrypted(self.stored, identities) if sidecar.stored.recipients else None
+        self.sidecar = sidecar
+        self.stored = Counted(stored)
+        self._worker = _decrypt(self.stored, identities) if sidecar.stored.recipients else None
         pieces = self._worker or self.stored
         self.plain = Counted(_decompressed(pieces) if sidecar.stored.compressed else pieces)
 
@@ -104,13 +106,13 @@ class Opened:
             yield piece
         for _ in self.stored:
             pass  # data after the end is part of the stored file too, and of its hash
-        for kind, seen, expected in (
+        for kind, actual, expected in (
             ("stored", self.stored, self.sidecar.stored),
             ("unpacked", self.plain, self.sidecar),
         ):
-            if (seen.size, seen.sha256) != (expected.size, expected.sha256):
+            if (actual.size, actual.sha256) != (expected.size, expected.sha256):
                 raise Unsealable(
-                    f"the {kind} file has {seen.size} bytes and SHA-256 {seen.sha256}, "
+                    f"the {kind} file has {actual.size} bytes and SHA-256 {actual.sha256}, "
                     f"but its metadata file says {expected.size} and {expected.sha256}"
                 )
 
@@ -120,7 +122,7 @@ class Opened:
             self._worker.close()
 
 
-def _compressed(source: Iterable[bytes]) -> Iterator[bytes]:
+def _compress(source: Iterable[bytes]) -> Iterator[bytes]:
 
     chunker = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).chunker(chunk_size=PIECE)
     for piece in source:
@@ -139,12 +141,12 @@ def _decompressed(source: Iterable[bytes]) -> Iterator[bytes]:
         raise Unsealable(f"the compressed data is damaged: {error}") from None
 
 
-def _encrypted(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
+def _encrypt(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
 
-    return _through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
+    return _pipe_through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
 
 
-def _decrypted(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
+def _decrypt(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
 
     def decrypt(reader: _Reader, writer: _Writer) -> None:
         try:
@@ -156,10 +158,10 @@ def _decrypted(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[
                 raise
             raise Unsealable(f"the encrypted data is damaged or truncated: {error}") from None
 
-    return _through(decrypt, source)
+    return _pipe_through(decrypt, source)
 
 
-class _Left(Exception):
+class _ReaderGone(Exception):
     """The reader has stopped reading."""
 
 
@@ -167,7 +169,8 @@ class _Reader:
     """Pieces as a readable file. ``failed`` keeps an error of the source, because age replaces its text."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
-        self._pieces, self._rest = iter(source), memoryview(b"")
+        self._pieces = iter(source)
+        self._rest = memoryview(b"")
         self.failed: BaseException | None = None
 
     def read(self, size: int = -1) -> bytes:
@@ -182,7 +185,8 @@ class _Reader:
                 return b""
             self._rest = memoryview(piece)
         size = len(self._rest) if size < 0 else size
-        taken, self._rest = self._rest[:size], self._rest[size:]
+        taken = self._rest[:size]
+        self._rest = self._rest[size:]
         return bytes(taken)
 
 
@@ -190,25 +194,28 @@ class _Writer:
     """A writable file that passes the data to a queue. ``left``: the reader has stopped reading."""
 
     def __init__(self) -> None:
-        self.queue: queue.Queue[bytes | None] = queue.Queue(_DEPTH)
+        self.queue: queue.Queue[bytes | None] = queue.Queue(_QUEUE_DEPTH)
         self.left = False
-        self._waiting, self._size = list[bytes](), 0
+        self._waiting = list[bytes]()
+        self._size = 0
 
     def write(self, data: bytes) -> int:
         """Block while the queue is full. Writes of some 64 KiB are collected, to wake the other thread less often."""
         self._waiting.append(bytes(data))
         self._size += len(data)
         if self._size >= PIECE:
-            self._hand_on()
+            self._queue_waiting()
         return len(data)
 
     def end(self) -> None:
         """Pass on the rest, and mark the end."""
-        self._hand_on()
+        self._queue_waiting()
         self._put(None)
 
-    def _hand_on(self) -> None:
-        piece, self._waiting, self._size = b"".join(self._waiting), [], 0
+    def _queue_waiting(self) -> None:
+        piece = b"".join(self._waiting)
+        self._waiting = []
+        self._size = 0
         if piece:
             self._put(piece)
 
@@ -218,24 +225,25 @@ class _Writer:
                 return self.queue.put(item, timeout=0.2)
             except queue.Full:
                 continue
-        raise _Left
+        raise _ReaderGone
 
     def flush(self) -> None:
         """Do nothing: the rest is passed on at the end."""
 
 
-def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
+def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
     """Yield the output of ``work``, which reads ``source`` in a worker thread. The thread ends with the iteration."""
-    reader, writer = _Reader(source), _Writer()
-    wrong: list[BaseException] = []
+    reader = _Reader(source)
+    writer = _Writer()
+    errors: list[BaseException] = []
 
     def run() -> None:
         try:
             work(reader, writer)
         except BaseException as error:
-            wrong.append(reader.failed or error)
+            errors.append(reader.failed or error)
         finally:
-            with contextlib.suppress(_Left):
+            with contextlib.suppress(_ReaderGone):
                 writer.end()
 
     thread = threading.Thread(target=run, daemon=True)
@@ -243,8 +251,8 @@ def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) 
     try:
         while (piece := writer.queue.get()) is not None:
             yield piece
-        if wrong:
-            raise wrong[0]
+        if errors:
+            raise errors[0]
     finally:
         writer.left = True
         thread.join(_STOP_TIMEOUT)  # with a timeout, because the source may be a disk that does not respond

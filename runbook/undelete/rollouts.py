@@ -21,7 +21,7 @@ WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")
 LIMITED = ("limitranges", "pods", "persistentvolumeclaims")
 KINDS = (*WORKLOADS, *LIMITED, "controllerrevisions")
 _AFTER_ALL = "9999"
-_HASH = "controller-revision-hash"
+_HASH_LABEL = "controller-revision-hash"
 
 
 class _Pod(NamedTuple):
@@ -51,13 +51,17 @@ class Rollouts:
         self._revisions: dict[str, list[Json]] = defaultdict(list)
         self._limited: dict[str, str] = defaultdict(str)
         self._oldest: dict[str, str] = {}
-        workloads, limit_ranges = [], []
+        workloads = []
+        limit_ranges = []
         sizes: dict[str, dict[bytes, float]] = defaultdict(dict)
         for key, body in objects:
-            meta, kind = body["metadata"], kind_of(key)
-            owner, namespace = controller_of(meta.get("ownerReferences")).get("uid", ""), meta.get("namespace", "")
+            meta = body["metadata"]
+            kind = kind_of(key)
+            owner = controller_of(meta.get("ownerReferences")).get("uid", "")
+            namespace = meta.get("namespace", "")
             if kind == "pods" and not controlled.is_finished(key, body):
-                self._pods[owner].append(pod := _pod(key, body))
+                pod = _parse_pod(key, body)
+                self._pods[owner].append(pod)
                 self._oldest[namespace] = min(pod.created, self._oldest.get(namespace, pod.created))
             elif kind == "controllerrevisions":
                 self._revisions[owner].append(body)
@@ -65,24 +69,27 @@ class Rollouts:
                 self._limited[namespace] = max(self._limited[namespace], _limits_since(body))
                 limit_ranges.append((key, namespace, body))
             elif kind == "persistentvolumeclaims":
-                sizes[namespace][key] = _bytes(at(body, ("spec", "resources", "requests", "storage")))
+                sizes[namespace][key] = _parse_quantity(at(body, ("spec", "resources", "requests", "storage")))
             elif kind in WORKLOADS and meta.get("uid") and at(body, ("spec", "replicas")) != 0:
                 meta.pop("managedFields", None)
                 workloads.append((kind, body))
         for key, namespace, body in limit_ranges:
-            if refused := {claim for claim, size in sizes[namespace].items() if _refuses(body, size)}:
-                self.at_odds |= {key, *refused}
-                if _limits_since(body):  # it comes too late to give new pods their defaults
-                    self._limited[namespace] = _AFTER_ALL
+            self._note_refused_claims(key, namespace, body, sizes[namespace])
         for kind, body in workloads:
-            self._judge(kind, body)
+            self._hold_differing_pods(kind, body)
+
+    def _note_refused_claims(self, key: bytes, namespace: str, limit_range: Json, sizes: dict[bytes, float]) -> None:
+        if refused := {claim for claim, size in sizes.items() if _refuses(limit_range, size)}:
+            self.at_odds |= {key, *refused}
+            if _limits_since(limit_range):  # it comes too late to give new pods their defaults
+                self._limited[namespace] = _AFTER_ALL
 
     def is_later_than_a_pod(self, limit_range: Json) -> bool:
         """Return True for a LimitRange that a pod did not have to pass."""
         oldest = self._oldest.get(limit_range["metadata"].get("namespace", ""))
         return bool(oldest and oldest < _limits_since(limit_range))
 
-    def _judge(self, kind: str, body: Json) -> None:
+    def _hold_differing_pods(self, kind: str, body: Json) -> None:
         meta = body["metadata"]
         pods = [pod for pod in self._pods[meta["uid"]] if not pod.is_dying or _is_replaced(kind, body, pod)]
         differs = any(pod.created < self._limited[meta.get("namespace", "")] for pod in pods)
@@ -91,13 +98,14 @@ class Rollouts:
             differs |= bool(newest) and any(pod.version != newest for pod in pods)
             # It creates no pod before the earlier ones are ready.
             differs |= len({pod.is_ready for pod in pods if not pod.is_dying}) > 1
-            had = {pod.key for pod in pods}
-            self.built |= {key: pod for key, pod in self._below_partition(body) if key not in had}
+            existing = {pod.key for pod in pods}
+            self.built |= {key: pod for key, pod in self._below_partition(body) if key not in existing}
         elif kind == "daemonsets":
-            revision = max(self._revisions[meta["uid"]], key=lambda one: one.get("revision", 0), default={})
-            newest = at(revision, ("metadata", "labels", _HASH))
+            revision = max(self._revisions[meta["uid"]], key=lambda candidate: candidate.get("revision", 0), default={})
+            newest = at(revision, ("metadata", "labels", _HASH_LABEL))
             if newest and any(pod.version != newest for pod in pods):
-                differs, self.min_ready[meta["uid"]] = True, at(body, ("spec", "minReadySeconds")) or 0
+                differs = True
+                self.min_ready[meta["uid"]] = at(body, ("spec", "minReadySeconds")) or 0
                 # Its status counts only a node's oldest pod, by whole seconds. So it makes those of a surge itself.
                 behind = {pod.node for pod in pods if pod.node and pod.version != newest}
                 pods = [pod for pod in pods if pod.version != newest or pod.node not in behind]
@@ -109,24 +117,34 @@ class Rollouts:
 
     def _below_partition(self, body: Json) -> Iterator[tuple[bytes, Json]]:
         """Yield the held-back pods of a StatefulSet, as ``newVersionedStatefulSetPod`` builds them."""
-        meta, spec, current = body["metadata"], body.get("spec", {}), held_revision(body)
-        revision = next((one for one in self._revisions[meta["uid"]] if one["metadata"]["name"] == current), None)
-        if not (template := at(revision, ("data", "spec", "template"))):
+        meta = body["metadata"]
+        spec = body.get("spec", {})
+        current = held_revision(body)
+        revision = next(
+            (candidate for candidate in self._revisions[meta["uid"]] if candidate["metadata"]["name"] == current), None
+        )
+        template = at(revision, ("data", "spec", "template"))
+        if not template:
             return
         start = at(spec, ("ordinals", "start")) or 0
         count = min(spec.get("replicas", 1), at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
         owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": meta["name"], "uid": meta["uid"]}
-        claims = [one["metadata"]["name"] for one in spec.get("volumeClaimTemplates") or ()]
+        claims = [claim_template["metadata"]["name"] for claim_template in spec.get("volumeClaimTemplates") or ()]
         for ordinal in range(start, start + count):
-            name, own, pod = f"{meta['name']}-{ordinal}", *copy.deepcopy((template["metadata"], template["spec"]))
-            own |= {"name": name, "namespace": meta["namespace"], "ownerReferences": [{**owner, "controller": True}]}
+            name = f"{meta['name']}-{ordinal}"
+            pod_metadata, pod_spec = copy.deepcopy((template["metadata"], template["spec"]))
+            pod_metadata |= {
+                "name": name,
+                "namespace": meta["namespace"],
+                "ownerReferences": [{**owner, "controller": True}],
+            }
             identity = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
-            own["labels"] |= {_HASH: current, **identity}
-            volumes = [{"name": one, "persistentVolumeClaim": {"claimName": f"{one}-{name}"}} for one in claims]
-            volumes += [one for one in pod.get("volumes") or () if one["name"] not in claims]
-            pod |= {"hostname": name, "subdomain": spec.get("serviceName", ""), "volumes": volumes}
+            pod_metadata["labels"] |= {_HASH_LABEL: current, **identity}
+            volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}} for claim in claims]
+            volumes += [volume for volume in pod_spec.get("volumes") or () if volume["name"] not in claims]
+            pod_spec |= {"hostname": name, "subdomain": spec.get("serviceName", ""), "volumes": volumes}
             key = f"/registry/pods/{meta['namespace']}/{name}".encode()
-            yield key, {"apiVersion": "v1", "kind": "Pod", "metadata": own, "spec": pod}
+            yield key, {"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": pod_spec}
 
 
 def held_revision(stateful_set: Json) -> str:
@@ -137,16 +155,17 @@ def held_revision(stateful_set: Json) -> str:
 
 def _is_replaced(kind: str, workload: Json, pod: _Pod) -> bool:
     """Return True if a terminating pod would have come again under its name, and was not scaled away."""
-    spec, ordinal = workload.get("spec", {}), pod.key.rpartition(b"-")[2]
+    spec = workload.get("spec", {})
+    ordinal = pod.key.rpartition(b"-")[2]
     start = at(spec, ("ordinals", "start")) or 0
     return kind == "statefulsets" and ordinal.isdigit() and start <= int(ordinal) < start + spec.get("replicas", 1)
 
 
-def _pod(key: bytes, body: Json) -> _Pod:
+def _parse_pod(key: bytes, body: Json) -> _Pod:
     meta = body["metadata"]
     return _Pod(
         key,
-        version=at(meta, ("labels", _HASH)) or "",
+        version=at(meta, ("labels", _HASH_LABEL)) or "",
         node=at(body, ("spec", "nodeName")) or "",
         is_ready=bool(available("Pod", body)),
         is_dying=bool(meta.get("deletionTimestamp")),
@@ -157,33 +176,37 @@ def _pod(key: bytes, body: Json) -> _Pod:
 
 def _settings(spec: Json | None) -> frozenset[int]:
     """Return a hash of each thing that a pod runs with. Admission may add to those of its template."""
-    found = list(at(spec, ("volumes",)) or ())
-    for one in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
-        found += [[one.get(name) for name in ("name", "image", "command", "args")], *(one.get("env") or ())]
-    return frozenset(hash(repr(one)) for one in found)
+    settings = list(at(spec, ("volumes",)) or ())
+    for container in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
+        settings += [
+            [container.get(name) for name in ("name", "image", "command", "args")],
+            *(container.get("env") or ()),
+        ]
+    return frozenset(hash(repr(setting)) for setting in settings)
 
 
 def _limits_since(limit_range: Json) -> str:
     """Return the time of its last change; "" if it does not concern pods."""
-    if all(one.get("type") == "PersistentVolumeClaim" for one in at(limit_range, ("spec", "limits")) or ()):
+    if all(limit.get("type") == "PersistentVolumeClaim" for limit in at(limit_range, ("spec", "limits")) or ()):
         return ""
     meta = limit_range["metadata"]
-    times = [meta.get("creationTimestamp"), *(one.get("time") for one in meta.get("managedFields") or ())]
-    return max(str(one or "") for one in times)
+    times = [meta.get("creationTimestamp"), *(entry.get("time") for entry in meta.get("managedFields") or ())]
+    return max(str(time or "") for time in times)
 
 
 def _refuses(limit_range: Json, size: float) -> bool:
-    for one in at(limit_range, ("spec", "limits")) or ():
-        least, most = (_bytes(at(one, (bound, "storage"))) for bound in ("min", "max"))
-        if one.get("type") == "PersistentVolumeClaim" and (size < least or 0 < most < size):
+    for limit in at(limit_range, ("spec", "limits")) or ():
+        minimum, maximum = (_parse_quantity(at(limit, (side, "storage"))) for side in ("min", "max"))
+        if limit.get("type") == "PersistentVolumeClaim" and (size < minimum or 0 < maximum < size):
             return True
     return False
 
 
-def _bytes(quantity: object) -> float:
+def _parse_quantity(quantity: object) -> float:
     """Return the value of one of Kubernetes' quantities; 0 if it is none."""
-    if not (found := re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))):
+    match = re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))
+    if not match:
         return 0
-    number, prefix, binary = found.groups()
+    number, prefix, binary = match.groups()
     power = -1 if prefix == "m" else ["", *"KMGTPE"].index(prefix.upper())
     return float(number) * (1024.0 if binary else 1000.0) ** power

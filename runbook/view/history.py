@@ -41,8 +41,8 @@ class Selection:
     def concerns(self, event: Event) -> bool:
         """Return True if the event is about a wanted object."""
         if not self.name:
-            lasting = self.everything or not event.key.startswith(RESTLESS)
-            return lasting and (not self.namespace or in_namespace(self.namespace.encode(), event.key))
+            is_wanted_kind = self.everything or not event.key.startswith(RESTLESS)
+            return is_wanted_kind and (not self.namespace or in_namespace(self.namespace.encode(), event.key))
         key = self.name.key.encode()
         return matches(self.name, event.key) or (bool(key) and in_range(key, event.key, event.end))
 
@@ -51,20 +51,31 @@ class Search:
     """A selection that can say why it found nothing. ``left_out`` counts changes with another time or verb."""
 
     def __init__(self, wanted: Selection) -> None:
-        self._wanted, self._found = wanted, False
-        name = wanted.name or (ObjectName(namespace_option=wanted.namespace) if wanted.namespace else None)
+        self._wanted = wanted
+        self._found = False
+        name = wanted.name
+        if not name:
+            name = ObjectName(namespace_option=wanted.namespace) if wanted.namespace else None
         self._similar = Similar(name) if name else None
-        self._restless = wanted.everything or bool(name and name.built_in_kind in ("leases", "events"))
-        self.left_out = self._last = 0
+        self._includes_routine_keys = wanted.everything or bool(name and name.built_in_kind in ("leases", "events"))
+        self.left_out = 0
+        self._last_left_out_at = 0
 
     def __call__(self, event: Event) -> bool:
         """Return True if the event is wanted."""
-        concerns, passes = self._wanted.concerns(event), self._wanted.passes(event)
+        concerns = self._wanted.concerns(event)
+        passes = self._wanted.passes(event)
         if concerns and passes:
             self._found = True
         elif concerns:
-            self.left_out, self._last = self.left_out + 1, event.time
-        elif passes and self._similar and not self._found and (self._restless or not event.key.startswith(RESTLESS)):
+            self.left_out += 1
+            self._last_left_out_at = event.time
+        elif (
+            passes
+            and self._similar
+            and not self._found
+            and (self._includes_routine_keys or not event.key.startswith(RESTLESS))
+        ):
             self._similar.add(event.key)
         return concerns and passes
 
@@ -79,47 +90,51 @@ class Search:
         if self.left_out:
             given = (("--since", self._wanted.since), ("--deleted", self._wanted.deleted))
             options = " and ".join(option for option, value in given if value)
-            last = f", up to {rfc3339(self._last)}" if self._last else ""
+            last = f", up to {rfc3339(self._last_left_out_at)}" if self._last_left_out_at else ""
             yield f"Without {options}, the log has {plural(self.left_out, 'change')}{last}."
-        if near := self.nearest():
-            yield visible(f"The nearest names with such changes: {listed(near)}.")
+        if nearest := self.nearest():
+            yield visible(f"The nearest names with such changes: {listed(nearest)}.")
 
 
 def text(events: Iterable[Event], search: Search, *, folded: bool = False) -> Iterator[str]:
     """Yield a table. ``folded``: the objects that were deleted with their namespace share a line."""
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
     event = None
-    emptied: dict[bytes, Counter[str]] = {}
+    terminating: dict[bytes, Counter[str]] = {}
     for event in events:
         namespace = namespace_of(event.key)
-        if folded and namespace in emptied and event.verb in DELETIONS and not event.end:
-            emptied[namespace][kind_of(event.key)] += event.verb != "terminate"
+        if folded and namespace in terminating and event.verb in DELETIONS and not event.end:
+            terminating[namespace][kind_of(event.key)] += event.verb != "terminate"
             continue
-        own = name_of(event.key).removeprefix(b"namespaces/") if kind_of(event.key) == "namespaces" else b""
-        if own and event.verb == "terminate":
-            emptied.setdefault(own, Counter())
+        namespace_object = (
+            name_of(event.key).removeprefix(b"namespaces/") if kind_of(event.key) == "namespaces" else b""
+        )
+        if namespace_object and event.verb == "terminate":
+            terminating.setdefault(namespace_object, Counter())
         yield _row(event)
-        if own in emptied and event.verb == "delete":
-            yield from _contents(own, emptied.pop(own))
-    for namespace, kinds in emptied.items():
-        yield from _contents(namespace, kinds)
+        if namespace_object in terminating and event.verb == "delete":
+            yield from _format_namespace_contents(namespace_object, terminating.pop(namespace_object))
+    for namespace, kinds in terminating.items():
+        yield from _format_namespace_contents(namespace, kinds)
     if event is None:
         hints = list(search.hints()) or ["Without options, `runbook history` shows all names and times in the log."]
         yield from Screen.current().wrapped(" ".join(["No change matches.", *hints]))
 
 
 def _row(event: Event) -> str:
-    revision = f"{'' if event.exact else '~'}{event.revision}" if event.revision else "?"
+    estimate_mark = "" if event.exact else "~"
+    revision = f"{estimate_mark}{event.revision}" if event.revision else "?"
     name = f"{shown(event.key)} up to {shown(event.end)}" if event.end else shown(name_of(event.key))
     return _ROW.format(rfc3339(event.time) or "?", revision, event.verb, size(event.size) if event.size else "", name)
 
 
-def _contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
-    counts = listed(f"{kind} {count}" for kind, count in (+kinds).most_common())
-    said = (
-        f"deleted with the namespace {shown(namespace)}: {plural(kinds.total(), 'object')} ({counts}); --all lists them"
-    )
-    return Screen.current().wrapped(said, "  ") if kinds.total() else []
+def _format_namespace_contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
+    if not kinds.total():
+        return []
+    counts = listed(f"{kind} {count}" for kind, count in kinds.most_common() if count > 0)
+    objects = plural(kinds.total(), "object")
+    sentence = f"deleted with the namespace {shown(namespace)}: {objects} ({counts}); --all lists them"
+    return Screen.current().wrapped(sentence, "  ")
 
 
 def document(member: str, events: Iterable[Event], search: Search) -> Iterator[str]:

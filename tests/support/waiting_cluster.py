@@ -17,7 +17,7 @@ from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.runner import inspect
 from runbook.cluster import key_listing
 from runbook.model.step import Phase, Result, Target
-from runbook.operate.consent import last_look, prompt
+from runbook.operate.consent import prompt
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -28,7 +28,7 @@ from tests.support import healthy_cluster as healthy
 from tests.support.patching import everywhere
 
 TARGETS = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
-AGEING = (Bump, RestoreNeeded, DataInPlace, *last_look.WHAT_DATA_THERE_IS)
+AGEING = (Bump, RestoreNeeded, DataInPlace)
 REAL = SimpleNamespace(inspect=inspect)
 """A desk replaces that function in every module."""
 
@@ -125,7 +125,7 @@ class WaitingCluster:
         if not (plan.snapshot.node or self.source.exists() or inputs.without_snapshot):
             return []
         hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
-        ageing = checks.only(lambda check: isinstance(check, AGEING))
+        ageing = checks.only(lambda check: check.reads_data or isinstance(check, AGEING))
         self.passes.append({check.id() for check in checks})
         bound = replace(healthy.BOUND, run=inputs.run)  # its own journal is not that of an earlier run
         findings = REAL.inspect(ageing, healthy.bumped(healthy.PLAN, 10**6), bound, hosts, TARGETS, healthy.FakeClock())

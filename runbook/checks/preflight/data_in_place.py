@@ -1,4 +1,4 @@
-"""See which data each member has, without reading it. The last look before an outage asks this; no list has it."""
+"""See which data each member has, without reading it. The last look compares that with what was seen earlier."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ from runbook.model.step import Command, RunInputs, Target
 class DataInPlace(Surveyed, id="DataInPlace"):
     """Which data each member has, and whether etcd serves it."""
 
+    advice = "Nothing is needed. Before the first change, runbook reads the data again if this has changed."
     severity = Severity.WARNS
+    skip_on_catch_up = True
     collectors = (STATUS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:

@@ -11,7 +11,12 @@ from runbook.base.text import listed, printable
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed, looked, on_members
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+    on_members,
+)
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
@@ -63,20 +68,24 @@ MISSING = shell("missing_tools", "tools.MISSING")
 OPTIONS = shell("missing_options", "tools.OPTIONS")
 _IMAGE_TAG = "3.5.21-0"
 """One that kubeadm uses, so its registry has it."""
-_REPLACE = '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
+_REPLACE_PROGRAMS = (
+    '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
+)
+
+
+def system_program_questions(target: Target) -> list[Command]:
+    """Return the questions for the programs that a host lacks, and for the options that its programs lack."""
+    if not is_node(target):
+        return [read_only_script(MISSING, *COMMON), read_only_script(OPTIONS, "worker")]
+    is_needed = {"kubectl": is_api_host(target), "crictl": has_pods(target)}
+    programs = [name for name in NODES if is_needed.get(name, True)]
+    return [read_only_script(MISSING, *COMMON, *programs), read_only_script(OPTIONS, "node")]
 
 
 def inventory(target: Target) -> list[Command]:
     """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
-    if not is_node(target):
-        return [read_only_script(MISSING, *COMMON), read_only_script(OPTIONS, "worker")]
-    needed = {"kubectl": is_api_host(target), "crictl": has_pods(target)}
-    programs = [name for name in NODES if needed.get(name, True)]
-    return [
-        read_only_script(MISSING, *COMMON, *programs),
-        read_only_script(OPTIONS, "node"),
-        *([tools.where(target)] if is_member(target) else []),
-    ]
+    questions = system_program_questions(target)
+    return [*questions, tools.where(target)] if is_member(target) else questions
 
 
 @dataclass(frozen=True)
@@ -102,21 +111,29 @@ def lacks(
 
     ``uploads`` are brought along. With etcd's ``version`` and the ``machine``, the advice has the exact download.
     """
-    missing, options, *where = answers
-    gone = [name for name in missing.out.split() if name not in uploads] + list(filter(None, options.out.splitlines()))
-    etcd = [name for r in where if r.ok for name in tools.ETCD_TOOLS if name not in (*tools.found(r), *uploads)]
-    todo = []
-    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in gone):
-        todo.append(f"install the package{'s' * (len(packages) > 1)} {listed(packages)} on the host")
-    if "crictl" in gone:
-        todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
-    if etcd:
+    programs, options, *searches = answers
+    missing = [name for name in programs.out.split() if name not in uploads]
+    missing += [line for line in options.out.splitlines() if line]
+    missing_of_etcd: list[str] = []
+    for search in searches:
+        if search.ok:
+            available = {*tools.found(search), *uploads}
+            missing_of_etcd += [name for name in tools.ETCD_TOOLS if name not in available]
+    remedies = []
+    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in missing):
+        noun = "packages" if len(packages) > 1 else "package"
+        remedies.append(f"install the {noun} {listed(packages)} on the host")
+    if "crictl" in missing:
+        remedies.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
+    if missing_of_etcd:
         why = "etcd's image does not provide" if has_image else "etcd is a systemd service, and the host has no"
-        todo.append(f"{why} {listed(etcd)}: {_upload(version, machine)}")
-    return Lack(tuple(printable(name[:200]) for name in (*gone, *etcd)), "; ".join(todo)) if todo else None
+        remedies.append(f"{why} {listed(missing_of_etcd)}: {_advise_on_upload(version, machine)}")
+    if not remedies:
+        return None
+    return Lack(tuple(printable(name[:200]) for name in (*missing, *missing_of_etcd)), "; ".join(remedies))
 
 
-def _upload(version: Version | None, machine: str) -> str:
+def _advise_on_upload(version: Version | None, machine: str) -> str:
     """Return how to let runbook upload etcdctl and etcdutl, with the exact download command if possible."""
     command, directory = release(version, machine) if version else ("", "")
     if command:
@@ -133,14 +150,16 @@ class Programs:
 
     of_etcd: Mapping[str, tools.Found]
     machine: str
+    search: Result
+    """The answer that shows the tools."""
 
 
-def _programs(visit: Visit) -> Collecting[Programs]:
-    said = yield {"where": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
-    return Programs(tools.found(said["where"]), said["machine"].out.strip())
+def _collect_programs(visit: Visit) -> Collecting[Programs]:
+    answers = yield {"search": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
+    return Programs(tools.found(answers["search"]), answers["machine"].out.strip(), answers["search"])
 
 
-PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _programs, on_members)
+PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _collect_programs, on_members)
 
 
 class Tools(Surveyed, id="Tools"):
@@ -152,119 +171,156 @@ class Tools(Surveyed, id="Tools"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Which programs and options are missing for the host's part in the plan."""
-        return inventory(target)
+        return system_program_questions(target)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         has_image = not plan.runs_as.etcd_unit
-        for place, results in hosts_that_answered(answers, plan_hosts(plan)):
-            asked, version, machine = results, None, ""
-            if isinstance(place, Node) and place.is_member:
-                version, machine = _etcd_version(answers, place), PROGRAMS.of(answers)[place].machine
-            if version and version < OLDEST and not plan.repair:
-                asked = asked[:2]  # the check of the versions says how etcd and its tools are replaced
-            if failed := next((r for r in asked if not r.ok), None):
-                saw = f"cannot find out which tools the host has: {failed.tail()}"
-                yield self.blocks(
-                    place.name, saw, f"check the host's PATH: {ssh_command(place, 'sh', '-c', 'echo $PATH')}"
-                )
-            elif lack := lacks(asked, tools.uploaded(plan, inputs), version, machine, has_image=has_image):
-                yield self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do)
+        for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
+            results = [missing_programs, missing_options]
+            version = None
+            machine = ""
+            etcd_tools: Mapping[str, tools.Found] = {}
+            if isinstance(host, Node) and host.is_member:
+                version = _find_etcd_version(answers, host)
+                programs = PROGRAMS.of(answers)[host]
+                machine = programs.machine
+                # For an etcd that is too old, the check of the versions says how it is replaced, with its tools.
+                is_too_old = version and version < OLDEST and not plan.repair
+                if not is_too_old:
+                    results.append(programs.search)
+                    etcd_tools = programs.of_etcd
+            if failure := next((result for result in results if not result.ok), None):
+                saw = f"cannot find out which tools the host has: {failure.tail()}"
+                do = f"check the host's PATH: {ssh_command(host, 'sh', '-c', 'echo $PATH')}"
+                yield self.blocks(host.name, saw, do)
+            elif lack := lacks(results, tools.uploaded(plan, inputs), version, machine, has_image=has_image):
+                yield self.blocks(host.name, f"missing on the host: {listed(lack.programs)}", lack.do)
             else:
-                found = {name: it for r in asked[2:] for name, it in tools.found(r).items() if it.origin != "host"}
-                taken = listed(name for name in tools.of_hosts(plan, inputs) if name in found)
-                yield self.ok(place.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
+                in_image = {name for name, tool in etcd_tools.items() if tool.origin != "host"}
+                taken = listed(name for name in tools.of_hosts(plan, inputs) if name in in_image)
+                yield self.ok(host.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
 
 
 RESTORE_HELP = ("snapshot", "restore", "--help")
-OPTION_QUESTIONS = (
-    ("etcdctl", "endpoint", "hashkv", "--help"),
-    ("etcdctl", "version"),
-    ("etcdutl", *RESTORE_HELP),
-)
+HASHKV_HELP = ("endpoint", "hashkv", "--help")
+OPTION_QUESTIONS = {
+    "hashkv": ("etcdctl", *HASHKV_HELP),
+    "version": ("etcdctl", "version"),
+    "restore": ("etcdutl", *RESTORE_HELP),
+}
+"""By their fields in :class:`ToolHelp`."""
 
 
-def _own_tools(target: Target) -> tuple[str, ...]:
+@dataclass(frozen=True)
+class ToolHelp:
+    """What etcdctl and etcdutl print about themselves; None for a tool that was not asked."""
+
+    hashkv: Result | None = None
+    version: Result | None = None
+    restore: Result | None = None
+
+
+def _hosts_tools(target: Target) -> tuple[str, ...]:
+    """Return the tools that are not uploaded."""
     return tools.of_hosts(target.plan, target.inputs) if is_member(target) else ()
 
 
-class EtcdTools(Surveyed, id=check_ids.ETCD_TOOLS):
+def _uses_hosts_tools(visit: Visit) -> bool:
+    return any(name in tools.ETCD_TOOLS for name in _hosts_tools(visit.target))
+
+
+def _restore_help_question(target: Target, known_path: str = "") -> Command:
+    return read_only_command(*tools.early(target, "etcdutl", known_path=known_path), *RESTORE_HELP)
+
+
+def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
+    """Etcdctl gets all flags that the steps use. Etcdutl waits for its path: a second search starts many programs."""
+    target = visit.target
+    answers: dict[str, Result] = {}
+    if "etcdctl" in _hosts_tools(target):
+        answers |= yield {
+            "hashkv": clients.etcdctl(target, *HASHKV_HELP, early=True),
+            "version": clients.etcdctl(target, "version", early=True),
+        }
+    if "etcdutl" in _hosts_tools(target):
+        programs = yield from PROGRAMS.collect(visit)
+        etcdutl = programs.of_etcd.get("etcdutl")
+        answers |= yield {"restore": _restore_help_question(target, etcdutl.path if etcdutl else "")}
+    return ToolHelp(**answers)
+
+
+TOOL_HELP = Fact(
+    "tool_help",
+    "the options of etcd's tools",
+    Cost.LOCAL,
+    _ask_for_help,
+    _uses_hosts_tools,
+    lambda target: [_restore_help_question(target)] if "etcdutl" in _hosts_tools(target) else [],
+    keeps_failures=True,
+)
+
+
+def _upload_questions(plan: Plan, inputs: RunInputs) -> dict[str, Command]:
+    uploads = tools.uploaded(plan, inputs)
+    return {
+        name: read_only_command(f"{plan.tools.upload}/{tool}", *words)
+        for name, (tool, *words) in OPTION_QUESTIONS.items()
+        if tool in uploads
+    }
+
+
+class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
     """Etcdctl and etcdutl have all options that the steps need."""
 
     advice = "Set `spec.tools.upload` to a directory with newer tools."
     if_ignored = "the preparation fails, or the run cannot verify the restored etcd and halts with the cluster down"
-    collectors = (PROGRAMS,)
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """Etcdctl's help text. It is called with all flags that the steps use."""
-        if "etcdctl" not in _own_tools(target):
-            return ()
-        return [clients.etcdctl(target, *words, early=True) for name, *words in OPTION_QUESTIONS if name == "etcdctl"]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Etcdutl's help text. It waits for the tool's path, because a second search would start several programs."""
-        if "etcdutl" not in _own_tools(target):
-            return ()
-        programs = PROGRAMS.of(answers).get(target.node)
-        etcdutl = programs and programs.of_etcd.get("etcdutl")
-        path = etcdutl.path if etcdutl else ""
-        return [read_only_command(*tools.early(target, "etcdutl", known_path=path), *RESTORE_HELP)]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Etcdutl's help text."""
-        if "etcdutl" not in _own_tools(target):
-            return ()
-        return [read_only_command(*tools.early(target, "etcdutl"), *RESTORE_HELP)]
+    collectors = (PROGRAMS, TOOL_HELP)
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The same for tools that will be uploaded, if they run on this machine."""
-        uploads = tools.uploaded(plan, inputs)
-        return [
-            read_only_command(f"{plan.tools.upload}/{name}", *words)
-            for name, *words in OPTION_QUESTIONS
-            if name in uploads
-        ]
+        """The help texts of the tools that will be uploaded, if they run on this machine."""
+        return list(_upload_questions(plan, inputs).values())
 
     def look(self, plan: Plan, inputs: RunInputs) -> Sequence[str]:
         """Tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
         files = [plan.tools.upload / name for name in tools.uploaded(plan, inputs)]
-        return [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
+        return [str(file) for file in files if not (file.is_file() and os.access(file, os.X_OK))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
-        uploads, own = tools.uploaded(plan, inputs), tools.of_hosts(plan, inputs)
-        if uploads:
-            asked = answers[""]
-            if unusable := looked(self.look, answers):
-                do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
-                yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
-            elif any(r.code in (126, 127) for r in asked):
-                saw = (
-                    f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
-                )
-                do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
-                yield self.warns("", saw, do)
-            elif asked:
-                yield self._one(plan, "", uploads, asked)
-        questions = [name for name, *_ in OPTION_QUESTIONS if name in own]
-        for node, results in hosts_that_answered(answers, plan.members):
-            found = PROGRAMS.of(answers)[node].of_etcd
+        if tools.uploaded(plan, inputs):
+            yield from self._judge_uploads(plan, inputs, answers)
+        not_uploaded = tools.of_hosts(plan, inputs)
+        for node, help_texts in TOOL_HELP.of(answers).items():
+            installed = PROGRAMS.of(answers)[node].of_etcd
             # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
-            usable = [name for name, it in found.items() if name in own and it.origin != "unopened"]
+            usable = [name for name, tool in installed.items() if name in not_uploaded and tool.origin != "unopened"]
             if usable:
-                said = [result for name, result in zip(questions, results, strict=True) if name in usable]
-                yield self._one(plan, node.name, usable, said)
+                yield self._judge_options(plan, node.name, usable, help_texts)
 
-    def _one(self, plan: Plan, host: str, names: Collection[str], results: Sequence[Result]) -> Finding:
-        """Judge the answers of these tools to :data:`OPTION_QUESTIONS`."""
-        given = iter(results)
-        hashkv, version, restore = (next(given) if name in names else None for name, *_ in OPTION_QUESTIONS)
+    def _judge_uploads(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        results = dict(zip(_upload_questions(plan, inputs), answers[""], strict=True))
+        if unusable := self.look_result(answers):
+            do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
+            yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
+        elif any(result.code in (126, 127) for result in results.values()):
+            saw = f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
+            do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
+            yield self.warns("", saw, do)
+        elif results:
+            yield self._judge_options(plan, "", tools.uploaded(plan, inputs), ToolHelp(**results))
+
+    def _judge_options(self, plan: Plan, host: str, names: Collection[str], help_texts: ToolHelp) -> Finding:
+        """Judge only the tools with these names."""
+        hashkv = help_texts.hashkv if "etcdctl" in names else None
+        version = help_texts.version if "etcdctl" in names else None
+        restore = help_texts.restore if "etcdutl" in names else None
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
         if plan.restore.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]
-        absent = [w for w in wanted if restore and w not in restore.out + restore.err]
+        absent = [option for option in wanted if restore and option not in restore.out + restore.err]
         do = (
             "set spec.tools.upload to a directory on this machine with newer tools: etcdctl and etcdutl from the "
             "latest patch release of the cluster's etcd version"
@@ -273,13 +329,13 @@ class EtcdTools(Surveyed, id=check_ids.ETCD_TOOLS):
             saw = f"`etcdutl snapshot restore --help` shows none of the options that runbook needs: {restore.tail()}"
             return self.blocks(host, saw, do)
         if absent:
-            old = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
-            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{old}", do)
+            since = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
+            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{since}", do)
         if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
         if version and not version.ok:
             return self.blocks(host, f"etcdctl fails: {version.tail()}", f"try `etcdctl version` on the host; or {do}")
-        return self.ok(host, f"all options are there in {listed(n for n in tools.ETCD_TOOLS if n in names)}")
+        return self.ok(host, f"all options are there in {listed(name for name in tools.ETCD_TOOLS if name in names)}")
 
 
 class EtcdVersion(Surveyed, id="EtcdVersion"):
@@ -298,54 +354,63 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
-        brought = [_tool_version(r.out) for r in answers[""]]
+        upload_versions = [_parse_tool_version(result.out) for result in answers[""]]
+        not_uploaded = tools.of_hosts(plan, inputs)
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
-        for node, reply in STATUS.of(answers).items():
-            programs, server = PROGRAMS.of(answers)[node], _etcd_version(answers, node)
-            asked = reply.status and version_of(reply.status.version)
-            own = (it.version for name, it in programs.of_etcd.items() if name in tools.of_hosts(plan, inputs))
-            used = [v for v in (*brought, *map(version_of, own)) if v]
-            if server is None and plan.runs_as.etcd_unit:
-                continue  # the check of the units reports that etcd's program is not there
+        for node, state in STATUS.of(answers).items():
+            programs = PROGRAMS.of(answers)[node]
+            server = _find_etcd_version(answers, node)
             if server is None:
-                look = ssh_command(node, plan.tools.etcdutl, "version")
-                look = f"{runtime_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
-                do = f"compare the version in the etcd container's image with that of etcdutl: {look}"
-                saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
-                yield self.warns(node.name, saw, do)
+                if not plan.runs_as.etcd_unit:  # the check of the units reports that etcd's program is not there
+                    yield self._warn_of_unknown_version(plan, node)
                 continue
             if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
-                steps = upgrade(node, member, programs.machine)
+                commands = upgrade(node, member, programs.machine)
                 do = "upgrade etcd, one member at a time"
-                do = TriageAdvice(f"{do}: {' && '.join(steps)}", do, steps)
-                yield self.blocks(node.name, too_old(dots(server)), do)
+                advice = TriageAdvice(f"{do}: {' && '.join(commands)}", do, commands)
+                yield self.blocks(node.name, too_old(dots(server)), advice)
                 continue
-            source = "program" if plan.runs_as.etcd_unit else "image"
-            (reported if asked else guessed)[node.name] = server
-            yield self._one(node, server, used, "" if asked else f" according to its {source}")
+            if state.status and version_of(state.status.version):
+                reported[node.name] = server
+                evidence = ""
+            else:
+                guessed[node.name] = server
+                evidence = f" according to its {'program' if plan.runs_as.etcd_unit else 'image'}"
+            host_versions = [
+                version_of(tool.version) for name, tool in programs.of_etcd.items() if name in not_uploaded
+            ]
+            tool_versions = [version for version in (*upload_versions, *host_versions) if version]
+            yield self._judge_versions(node, server, tool_versions, evidence)
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
-            shown = listed(f"{host} {dots(v)}" for host, v in running.items())
+            versions = listed(f"{host} {dots(version)}" for host, version in running.items())
             do = "after this run, finish the etcd upgrade"
-            yield self.warns("", f"the hosts run different versions of etcd: {shown}", do, ADVICE_FOR_LATER)
+            yield self.warns("", f"the hosts run different versions of etcd: {versions}", do, ADVICE_FOR_LATER)
 
-    def _one(self, node: Node, server: Version, used: Sequence[Version], how: str) -> Finding:
-        other = [t for t in used if t[:2] != server[:2]]
-        if other:
-            saw = f"etcdctl or etcdutl is {listed(sorted(set(map(dots, other))))}, but etcd is {dots(server)}{how}"
-            do = (
-                f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {server[0]}.{server[1]}"
-            )
+    def _warn_of_unknown_version(self, plan: Plan, node: Node) -> Finding:
+        show_container = runtime_command(node, "crictl", "ps", "--name", "etcd")
+        show_tool = ssh_command(node, plan.tools.etcdutl, "version")
+        saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
+        do = (
+            f"compare the version in the etcd container's image with that of etcdutl: {show_container}, and {show_tool}"
+        )
+        return self.warns(node.name, saw, do)
+
+    def _judge_versions(self, node: Node, server: Version, tool_versions: Sequence[Version], evidence: str) -> Finding:
+        series = f"{server[0]}.{server[1]}"
+        if mismatched := {dots(version) for version in tool_versions if version[:2] != server[:2]}:
+            saw = f"etcdctl or etcdutl is {listed(sorted(mismatched))}, but etcd is {dots(server)}{evidence}"
+            do = f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {series}"
             return self.blocks(node.name, saw, do)
-        if bad := faults(server, *used):
-            saw = f"etcd is {dots(server)}{how}; etcd or its tools have known bugs: {'; '.join(bad)}"
+        if bugs := faults(server, *tool_versions):
+            saw = f"etcd is {dots(server)}{evidence}; etcd or its tools have known bugs: {'; '.join(bugs)}"
             do = f"after this run, upgrade etcd and its tools to {dots(better(server))} or later"
             return self.warns(node.name, saw, do, ADVICE_FOR_LATER)
-        return self.ok(node.name, f"etcd and its tools are {server[0]}.{server[1]} (etcd {dots(server)}{how})")
+        return self.ok(node.name, f"etcd and its tools are {series} (etcd {dots(server)}{evidence})")
 
 
-def _tool_version(text: str) -> Version | None:
+def _parse_tool_version(text: str) -> Version | None:
     try:
         return parse.version(text)
     except untrusted.ParseError:
@@ -354,13 +419,15 @@ def _tool_version(text: str) -> Version | None:
 
 def version_of(number: str) -> Version | None:
     """Parse a version of etcd; None if it is none."""
-    return _tool_version(f"etcd version: {number}")
+    return _parse_tool_version(f"etcd version: {number}")
 
 
-def _etcd_version(answers: Answers, node: Node) -> Version | None:
+def _find_etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
-    sources = (answering(answers).get(node), member_configs(answers).get(node))
-    return next((version for one in sources if one and (version := version_of(one.version))), None)
+    for source in (answering(answers).get(node), member_configs(answers).get(node)):
+        if source and (version := version_of(source.version)):
+            return version
+    return None
 
 
 def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
@@ -369,7 +436,7 @@ def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
         retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
         return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
     download, directory = release(OLDEST, machine)
-    receive = ssh_command(node, "sh", "-c", _REPLACE, member.program, member.unit)
+    receive = ssh_command(node, "sh", "-c", _REPLACE_PROGRAMS, member.program, member.unit)
     send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"
     return (download, send) if download else (send,)
 
@@ -381,15 +448,17 @@ class NewerVersions(Surveyed, id="NewerVersions"):
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """New machines get the bundle's images."""
         return not plan.fresh_hosts
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One line for the whole cluster."""
-        kubernetes, etcd = [], []
+        kubernetes = []
+        etcd = []
         if plan.fresh_hosts and (plane := plane_of(plan)):
-            kubernetes, etcd = [plane.api.version], [plane.member.version]
+            kubernetes.append(plane.api.version)
+            etcd.append(plane.member.version)
         for config in CONFIG.of(answers).values():
             if config.api:
                 kubernetes.append(config.api.version)

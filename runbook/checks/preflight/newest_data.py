@@ -10,9 +10,10 @@ from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.restore_needed import identity_questions
+from runbook.checks.preflight.running_keys import ask_identity
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
@@ -22,6 +23,7 @@ from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
+from runbook.survey.collecting import Cost
 
 WRITTEN = shell("log_written", "newest_data.WRITTEN")
 BEHIND = 60
@@ -51,6 +53,7 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
 class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     """End of the shipped log, compared with the members' logs."""
 
+    reads_data = True
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
@@ -58,8 +61,8 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""
-        how = plan.restore.snapshot.recovery
-        return bool(how and how.from_store and not how.until)
+        recovery = plan.restore.snapshot.recovery
+        return bool(recovery and recovery.from_store and not recovery.until)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """When the member last wrote to its log."""
@@ -69,27 +72,38 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
-        account = plan.restore.snapshot.recovery_report or RecoveryReport()
-        ends = [note["data"]["end"] for note in account.notes if note["id"] == "followed"]
+        report = plan.restore.snapshot.recovery_report or RecoveryReport()
+        ends = [note["data"]["end"] for note in report.notes if note["id"] == "followed"]
         if not ends:
             return
-        end, later = datetime.fromisoformat(ends[0]), {}
-        for node, (written,) in hosts_that_answered(answers, plan.members):
+        end = datetime.fromisoformat(ends[0])
+        lag_by_host = {}
+        for node, (last_write,) in hosts_that_answered(answers, plan.members):
             status = answering(answers).get(node)
-            behind = (whole(written.out.strip()) or 0) - end.timestamp()
-            if behind > BEHIND and (not status or status.revision > account.revision):
-                later[node.name] = behind
-        if not later:
+            lag = (whole(last_write.out.strip()) or 0) - end.timestamp()
+            if lag > BEHIND and (not status or status.revision > report.revision):
+                lag_by_host[node.name] = lag
+        if not lag_by_host:
             yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")
             return
         saw = (
-            f"the shipped log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
-            f"{duration(max(later.values()))}: log shipping had stopped, or the last segments were removed"
+            f"the shipped log ends at {utc(end)}, but etcd on {', '.join(lag_by_host)} wrote for another "
+            f"{duration(max(lag_by_host.values()))}: log shipping had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
         if plan.restore.was_compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
-        yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})
+        yield self.warns("", saw, do, {"end": ends[0], "hosts": list(lag_by_host)})
+
+
+CLUSTER_AT_ANY_PREFIX = Fact(
+    "cluster_at_any_prefix",
+    "the cluster in etcd",
+    Cost.REQUEST,
+    lambda visit: ask_identity(identity_questions(visit.target)),
+    on_members,
+    keeps_failures=True,
+)
 
 
 class BackupsCluster(OfContent, id="BackupsCluster"):
@@ -98,24 +112,24 @@ class BackupsCluster(OfContent, id="BackupsCluster"):
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
     guards = "the data of another cluster could replace this one's"
     why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."
+    collectors = (CLUSTER_AT_ANY_PREFIX,)
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""
         return bool(plan.restore.snapshot.by_date)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The cluster's CA, and which cluster a running etcd holds."""
-        if not is_node(target):
-            return ()
-        return [ca_question(target), *(identity_questions(target) if is_member(target) else ())]
+        """The cluster's CA."""
+        return [ca_question(target)] if is_node(target) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count."""
-        cas, uids = [], set()
-        for _, (ca, *of_etcd) in hosts_that_answered(answers, plan.nodes):
-            cas.append(ca.out)
-            if (held := identity_keys.answered(of_etcd)) and held.kubeadm_config and held.uid:
-                uids.add(held.uid)
+        cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
+        uids = set()
+        for results in CLUSTER_AT_ANY_PREFIX.of(answers).values():
+            running = identity_keys.answered(results)
+            if running and running.kubeadm_config and running.uid:
+                uids.add(running.uid)
         source = plan.restore.snapshot
         if why := objection(content, plan.members, cas, uids):
             do = "name one file in spec.snapshot.from: a backup of this cluster, or this one if you do mean it"

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base.text import duration
 from runbook.base.untrusted import whole
+from runbook.checks.surveyed import Fact, on_members
 from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
@@ -21,6 +22,7 @@ from runbook.etcd_files.format.object_names import kind_of
 from runbook.hosts.commands import read_only_script
 from runbook.model.stakes import Stakes
 from runbook.model.step import Command, Result, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 SECONDS = 900
 """Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
@@ -45,31 +47,36 @@ def living(result: Result, identifying: Sequence[Result] = ()) -> Living | None:
     rows, why = key_listing.lines(result)
     if why:
         return Living(why=why)
-    found = Living(keys={key: Stamp(mod, create) for key, create, mod in key_listing.keys(rows)})
-    found.prefix = key_listing.prefix(rows)
-    found.has_leader, found.identity = "leaderless" not in rows[:2], identity_keys.answered(identifying)
-    for line in (line for line in rows if line.startswith(("page ", "late", "failed"))):
+    member_keys = Living(
+        keys={key: Stamp(changed, created) for key, created, changed in key_listing.keys(rows)},
+        prefix=key_listing.prefix(rows),
+        has_leader="leaderless" not in rows[:2],
+        identity=identity_keys.answered(identifying),
+    )
+    for line in (row for row in rows if row.startswith(("page ", "late", "failed"))):
         match line.split():
             case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
-                found.revision = found.revision or int(revision)
-                found.member = f"{int(member):x}"
-                found.whole = more == "end"
+                member_keys.revision = member_keys.revision or int(revision)
+                member_keys.member = f"{int(member):x}"
+                member_keys.whole = more == "end"
             case ["late"]:
-                found.whole, found.why = False, f"too many objects to list within {duration(SECONDS)}"
-            case ["failed", *said]:
-                found.whole, found.why = False, " ".join(said)[:200] or "etcd does not answer"
-    return found if found.revision or found.why else None
+                member_keys.whole = False
+                member_keys.why = f"too many objects to list within {duration(SECONDS)}"
+            case ["failed", *words]:
+                member_keys.whole = False
+                member_keys.why = " ".join(words)[:200] or "etcd does not answer"
+    return member_keys if member_keys.revision or member_keys.why else None
 
 
 def listing(target: Target) -> Command:
     """Return the command that lists a member's keys, unless an earlier member has them all. It needs no quorum."""
     earlier = target.plan.members[: target.plan.members.index(target.node)]
-    before = " ".join(url for node in earlier for url in node.client_urls[:1])
-    words = ("".join(target.node.client_urls[:1]), before, str(SECONDS), "0", key_listing.RESTLESS)
-    ask = read_only_script(
+    earlier_urls = " ".join(url for node in earlier for url in node.client_urls[:1])
+    words = ("".join(target.node.client_urls[:1]), earlier_urls, str(SECONDS), "0", key_listing.RESTLESS)
+    question = read_only_script(
         key_listing.LIST, *words, *clients.etcdctl_words(target, 6), timeout=SECONDS + 6 * len(target.plan.members) + 10
     )
-    return replace(ask, large_output=True, parallel=True)
+    return replace(question, large_output=True, parallel=True)
 
 
 def which_cluster(target: Target, prefix: str) -> list[Command]:
@@ -77,13 +84,48 @@ def which_cluster(target: Target, prefix: str) -> list[Command]:
     return [clients.etcdctl(target, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]
 
 
-def mismatch(now: Living, content: Content) -> str:
+def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
+    """Put the questions of :func:`which_cluster`, and return the results for ``identity_keys.answered``."""
+    namespace, config = questions
+    answers = yield {"namespace": namespace, "config": config}
+    return answers["namespace"], answers["config"]
+
+
+@dataclass(frozen=True)
+class KeyListing:
+    """A member's answers to :func:`listing` and, if it has listed keys, to :func:`which_cluster`."""
+
+    keys: Result
+    identity: Sequence[Result] = ()
+
+
+def _list_keys(visit: Visit) -> Collecting[KeyListing]:
+    """Of members with the same data, only the first lists the keys. Only that list has their prefix."""
+    keys = (yield {"keys": listing(visit.target)})["keys"]
+    rows, _ = key_listing.lines(keys)
+    if not any(row.startswith("page ") for row in rows):
+        return KeyListing(keys)
+    return KeyListing(keys, (yield from ask_identity(which_cluster(visit.target, key_listing.prefix(rows)))))
+
+
+KEY_LISTING = Fact(
+    "key_listing",
+    "etcd's keys",
+    Cost.EXPENSIVE,
+    _list_keys,
+    on_members,
+    lambda target: which_cluster(target, "$PREFIX"),
+    keeps_failures=True,
+)
+
+
+def mismatch(live: Living, content: Content) -> str:
     """Return why this etcd is not of the snapshot's cluster, as ``identity.mismatch`` does; or ""."""
-    known = Profile(content.identity, content.kinds)
-    if not now.whole or now.prefix != content.prefix:
-        return identity.mismatch(Profile(now.identity), known)
-    own = now.identity or identity_keys.identity_of(dict.fromkeys(now.keys, b""))
-    return identity.mismatch(Profile(own, Counter(map(kind_of, now.keys))), known)
+    snapshot = Profile(content.identity, content.kinds)
+    if not live.whole or live.prefix != content.prefix:
+        return identity.mismatch(Profile(live.identity), snapshot)
+    running = live.identity or identity_keys.identity_of(dict.fromkeys(live.keys, b""))
+    return identity.mismatch(Profile(running, Counter(map(kind_of, live.keys))), snapshot)
 
 
 def revisions_at_stake(members: Sequence[Living]) -> Stakes:
@@ -101,8 +143,8 @@ def _checksum(member: Living) -> str:
     return checksum.hexdigest()[:32]
 
 
-def written(now: Living, since: int) -> Changes:
+def written(live: Living, since: int) -> Changes:
     """Return the writes to the running cluster after a revision, without deletions."""
-    new = {key: stamp for key, stamp in now.keys.items() if stamp.changed > since and changes.counts(key, now.keys)}
-    created = [key for key, stamp in new.items() if stamp.created > since]
-    return Changes(created, [key for key, stamp in new.items() if stamp.created <= since])
+    newer = {key: stamp for key, stamp in live.keys.items() if stamp.changed > since and changes.counts(key, live.keys)}
+    created = [key for key, stamp in newer.items() if stamp.created > since]
+    return Changes(created, [key for key, stamp in newer.items() if stamp.created <= since])

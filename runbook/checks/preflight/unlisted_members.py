@@ -16,7 +16,12 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
-from runbook.checks.surveyed import Fact, Surveyed, looked
+from runbook.checks.surveyed import (
+    Fact,
+    LookingCheck,
+    Surveyed,
+    on_members,
+)
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import (
     LIMIT,
@@ -30,14 +35,15 @@ from runbook.cluster.outside_members import (
 )
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import members_named_in
-from runbook.hosts.commands import is_member, read_only_command, read_only_script
+from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, data_directories
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.earlier_look import NAMED_MEMBERS
 from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 READING = 15
 """Seconds to read the members in a host's data."""
@@ -62,15 +68,37 @@ LOGIN_CHECKS = (
 
 def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
     """Return True if a check of the login is ignored, and no etcd has listed its members."""
-    return ignores_any(plan, inputs, *LOGIN_CHECKS) and not any(
-        listing.members for listing in MEMBER_LIST.of(answers).values()
-    )
+    if not ignores_any(plan, inputs, *LOGIN_CHECKS):
+        return False
+    return not any(listing.members for listing in MEMBER_LIST.of(answers).values())
 
 
-def _search(target: Target, answers: Answers) -> Search:
-    """Return a host's search, from its answer to :meth:`Peers.host_commands`, the snapshot, and the earlier looks."""
+def _read_member_names(visit: Visit) -> Collecting[Result]:
+    database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
+    question = read_only_script(member_database.NAMED, database, str(READING), timeout=READING + 5)
+    return (yield {"names": question})["names"]
+
+
+def _has_unread_data(visit: Visit) -> bool:
+    earlier_look = visit.target.inputs.earlier_look
+    return on_members(visit) and not (earlier_look and earlier_look.is_data_unchanged)
+
+
+MEMBERS_IN_DATA = Fact(
+    "members_in_data",
+    "the members in etcd's data",
+    Cost.LOCAL,
+    _read_member_names,
+    _has_unread_data,
+    keeps_failures=True,
+)
+_NOT_READ_AGAIN = Result(0)
+
+
+def _build_search(target: Target, answers: Answers) -> Search:
+    """Return a host's search, from its facts and from the snapshot."""
     config = CONFIG.of(answers)[target.node]
-    data = answers[target.name][0]
+    data = MEMBERS_IN_DATA.of(answers).get(target.node, _NOT_READ_AGAIN)
     content = snapshot_content.content_in(answers)
     stored = members_named_in(content, target.node) if content else []
     listing = (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node]
@@ -85,31 +113,23 @@ def _remembers_peers(search: Search) -> bool:
     return len({known.peer_urls for known in search.known if known.source in (Source.LISTING, Source.DATA)}) > 1
 
 
-class Peers(Surveyed, id=check_ids.PEERS):
+class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
-    collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST)
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The members that the host's data names."""
-        if not is_member(target):
-            return ()
-        if target.inputs.earlier_look and target.inputs.earlier_look.is_data_unchanged:
-            return [read_only_command("true")]
-        db = f"{data_directories.data_dir_before_swap(target)}/member/snap/db"
-        return [read_only_script(member_database.NAMED, db, str(READING), timeout=READING + 5)]
+    slow = True
+    fetches_snapshot = True
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST, MEMBERS_IN_DATA)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.look(plan, inputs)
 
-    def commands_after_look(self, target: Target, answers: Answers) -> Sequence[Command]:
+    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
-        return _search(target, answers).questions() if is_member(target) else ()
+        return _build_search(target, answers).questions() if is_member(target) else ()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return these questions, for members that only the answers name."""
@@ -119,60 +139,64 @@ class Peers(Surveyed, id=check_ids.PEERS):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
-        searches, own_ids = [], {one.member_id for one in answering(answers).values()}
-        for node, (data, *replies) in hosts_that_answered(answers, plan.members):
-            search = _search(Target(plan, inputs, node), answers)
+        searches = []
+        planned_ids = {status.member_id for status in answering(answers).values()}
+        for node in STATUS.of(answers):
+            data = MEMBERS_IN_DATA.of(answers).get(node, _NOT_READ_AGAIN)
+            replies = answers.get(node.name, ())
+            search = _build_search(Target(plan, inputs, node), answers)
             searches.append((search, replies))
-            yield from self._unfinished(search, data, replies)
-        found = outsiders(plan, searches, own_ids)
-        said = [f for one in found if one.shares_cluster for f in self._of_this_cluster(plan, inputs, answers, one)]
-        originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
+            yield from self._report_search_gaps(search, data, replies)
+        outside = outsiders(plan, searches, planned_ids)
+        findings: list[Finding] = []
+        for outsider in outside:
+            if outsider.shares_cluster:
+                findings += self._judge_outsider(plan, inputs, answers, outsider)
+        originals = [outsider.known.shown for outsider in outside if outsider.may_run and not outsider.shares_cluster]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
-            said.append(self.warns("", saw, KEEP_APART, COPY))
-        content = looked(self.look, answers)
-        unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
-        if (
-            unread
-            and searches
-            and not inputs.earlier_look
-            and not any(_remembers_peers(search) for search, _ in searches)
-        ):
+            findings.append(self.warns("", saw, KEEP_APART, COPY))
+        content = self.look_result(answers)
+        is_unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
+        are_peers_known = inputs.earlier_look or any(_remembers_peers(search) for search, _ in searches)
+        if is_unread and searches and not are_peers_known:
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
-            said.append(self.blocks("", saw, READ_IT))
-        first, *others = said or [self.ok("", "no member of this cluster is known outside the plan")]
+            findings.append(self.blocks("", saw, READ_IT))
+        first, *others = findings or [self.ok("", "no member of this cluster is known outside the plan")]
         named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
         yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
         yield from others
 
-    def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
+    def _report_search_gaps(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""
-        host, by_hand = search.target.name, COMPARE_MEMBERS
+        host = search.target.name
         if "late" in data.out.splitlines() or not data.ok:
             saw = f"could not search all of etcd's data within {READING} s, so runbook may have missed some members"
-            yield self.warns(host, saw, by_hand)
+            yield self.warns(host, saw, COMPARE_MEMBERS)
         if failed := next((reply for reply in replies if not reply.ok), None):
-            yield self.warns(host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", by_hand)
+            yield self.warns(
+                host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", COMPARE_MEMBERS
+            )
         if rest := search.unplanned[LIMIT:]:
             saw = f"this host's files name more than {LIMIT} etcd members outside the plan; not all were checked"
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
-        who = f"{one.known.shown} (named in {listed(one.by)})"
-        has_moved = one.known.name in {node.name for node in plan.members}
+    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
+        subject = f"{outsider.known.shown} (named in {listed(outsider.by)})"
+        has_moved = outsider.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
         in_doubt = self.warns if inputs.generation.is_rollback else self.blocks
-        if plan.fresh_hosts and one.may_run:
-            saw = f"{who} still answers, and a new machine has the address of a member of its cluster"
+        if plan.fresh_hosts and outsider.may_run:
+            saw = f"{subject} still answers, and a new machine has the address of a member of its cluster"
             yield self.blocks("", saw, f"{TRIAGE}; or turn all old hosts off for good")
-        elif one.answers:
-            lists = f"; its member list has {listed(one.lists)}" if one.lists else ""
-            do = f"{TRIAGE}; or {ADD_MEMBER}" if one.known.is_in_snapshot else ADD_MEMBER
+        elif outsider.answers:
+            member_list = f"; its member list has {listed(outsider.lists)}" if outsider.lists else ""
+            do = f"{TRIAGE}; or {ADD_MEMBER}" if outsider.known.is_in_snapshot else ADD_MEMBER
             do = TriageAdvice(do, "name its host with --host too")
-            yield self.blocks("", f"{who} is running, but not in the plan{lists}", take_in(plan, inputs, do))
-        elif one.listens:
-            saw = f"{who} is not in the plan, but its peer port is open, so it may be running"
+            yield self.blocks("", f"{subject} is running, but not in the plan{member_list}", take_in(plan, inputs, do))
+        elif outsider.listens:
+            saw = f"{subject} is not in the plan, but its peer port is open, so it may be running"
             do = (
                 "add the member to spec.nodes; if it does not belong to this cluster, stop the process on that "
                 "port, or block the port for the hosts in the plan"
@@ -180,15 +204,18 @@ class Peers(Surveyed, id=check_ids.PEERS):
             if inputs.generation.is_rollback:
                 stop = take_in(plan, inputs, do)
                 do = f"if it is of another cluster, block the port for the hosts in the plan; otherwise, {stop}"
-            say = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
-            yield say("", saw, do)
-        elif one.known.unread and not has_moved:
-            saw = f"{who} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
+            report = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
+            yield report("", saw, do)
+        elif outsider.known.unread and not has_moved:
+            saw = f"{subject} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
             do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
             yield in_doubt("", saw, take_in(plan, inputs, do))
-        elif not has_moved and one.sources - {Source.LISTING, Source.KUBERNETES}:  # the members check has the listed
-            do = NEVER_START if one.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
-            yield self.warns("", f"{who} does not answer and is not in the plan", do)
+        elif not has_moved and outsider.sources - {
+            Source.LISTING,
+            Source.KUBERNETES,
+        }:  # the members check has the listed
+            do = NEVER_START if outsider.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
+            yield self.warns("", f"{subject} does not answer and is not in the plan", do)
 
 
 class MovesAlone(Peers, id="MovesAlone"):
@@ -196,8 +223,9 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     advice = "Add the other members to `spec.nodes`."
     guards = "a member could move away from peers that still count on its vote"
-    slow = fetches_snapshot = False
-    collectors = (CONFIG, STATUS, CLUSTER_VIEW)
+    slow = False
+    fetches_snapshot = False
+    collectors = (CONFIG, STATUS, CLUSTER_VIEW, MEMBERS_IN_DATA)
 
     def applies(self, plan: Plan) -> bool:
         """With other members in the plan, one of them shows the member list."""
@@ -206,13 +234,13 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
+    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
-        who = f"{one.known.shown} is not in the plan"
+        subject = f"{outsider.known.shown} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
-        if plan.find_move(one.known.name):
+        if plan.find_move(outsider.known.name):
             return
-        if one.may_run:
-            yield self.blocks("", f"{who}, but it runs", do)
+        if outsider.may_run:
+            yield self.blocks("", f"{subject}, but it runs", do)
         else:
-            yield self.warns("", f"{who}, and does not answer", f"unless it was removed, {do}")
+            yield self.warns("", f"{subject}, and does not answer", f"unless it was removed, {do}")

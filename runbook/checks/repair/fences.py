@@ -2,49 +2,96 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, ClusterView, answering, view_of, view_questions
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
 from runbook.cluster import below_prefix, clients, etcd, membership, repair_files
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS
-from runbook.hosts.commands import is_member, read_only_command, ssh_command
+from runbook.hosts.commands import read_only_command, ssh_command
 from runbook.model import repair_order
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.network_address import host_and_port, is_self_url
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors import fence
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 NAME_THE_OTHERS = TriageAdvice(f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}")
 LIFTED_BY = "only a rollback, `replace`, `add` or a restore starts it again"
+_NOT_ASKED = Result(1)
 
 
-def _targets(plan: Plan) -> list[str]:
+def _hosts_to_fence(plan: Plan) -> list[str]:
     return [repair.target for repair in plan.repair if repair.fences_host]
 
 
-class _Answers(NamedTuple):
-    """One host's answers to :class:`FenceSafe`. Only a member that may answer is asked the last four questions."""
+@dataclass(frozen=True)
+class _FenceAnswers:
+    """One host's answers for :class:`FenceSafe`. Only a member that may answer is asked the last four questions."""
 
     log: Result
     port: Result
     api: Result
-    listing: Result = Result(1)
-    everyone: Result = Result(1)
-    kubeadm_config: Result = Result(1)
-    workloads: Result = Result(1)
+    listing: Result = _NOT_ASKED
+    everyone: Result = _NOT_ASKED
+    kubeadm_config: Result = _NOT_ASKED
+    workloads: Result = _NOT_ASKED
+
+
+def _cluster_questions(target: Target, prefix: str) -> dict[str, Command]:
+    """Return the questions for the member list, all statuses, and the signs of a real cluster."""
+    listing, everyone = view_questions(target)
+    return {
+        "listing": listing,
+        "everyone": everyone,
+        "kubeadm_config": below_prefix.setup_question(target, BY_KUBEADM, prefix),
+        "workloads": below_prefix.setup_question(target, BY_WORKLOADS, prefix),
+    }
+
+
+def _look_at_data(visit: Visit) -> Collecting[_FenceAnswers]:
+    """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
+    target = visit.target
+    readyz = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
+    asks_api = target.plan.is_stacked and target.name in _hosts_to_fence(target.plan)
+    host_answers = yield {
+        "log": repair_files.list_log(target),
+        "port": read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}"),
+        "api": readyz if asks_api else read_only_command("false"),
+    }
+    api = (yield from CONFIG.collect(visit)).api
+    member = yield from STATUS.collect(visit)
+    client = None
+    if member.status:
+        client = target
+    elif host_answers["api"].ok and api:
+        client = _as_api_server(target, api)
+    if client is None:
+        return _FenceAnswers(**host_answers)
+    cluster_answers = yield _cluster_questions(client, below_prefix.prefix_of(api))
+    return _FenceAnswers(**host_answers, **cluster_answers)
+
+
+FENCE_ANSWERS = Fact(
+    "fence_answers",
+    "etcd's data",
+    Cost.REQUEST,
+    _look_at_data,
+    on_members,
+    lambda target: list(_cluster_questions(target, "$PREFIX").values()),
+    keeps_failures=True,
+)
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Copy(ClusterView):
+class _DataCopy(ClusterView):
     """What a host shows of its data. ``empty``: its etcd has answered, and has neither sign of a real cluster."""
 
     has_log: bool
@@ -54,14 +101,15 @@ class _Copy(ClusterView):
     empty: bool
 
     @classmethod
-    def of(cls, own: etcd.EndpointStatus | None, said: _Answers) -> _Copy:
+    def from_answers(cls, status: etcd.EndpointStatus | None, answers: _FenceAnswers) -> _DataCopy:
+        signs = (answers.kubeadm_config, answers.workloads)
         return cls(
-            **vars(view_of(own, said.listing, said.everyone)),
-            has_log=bool(said.log.out.strip()),
-            listens=bool(said.port.out.strip()),
-            api_ready=said.api.ok,
-            by_kubeadm=bool(said.kubeadm_config.out.strip()),
-            empty=all(one.ok and not below_prefix.shows(one) for one in (said.kubeadm_config, said.workloads)),
+            **vars(view_of(status, answers.listing, answers.everyone)),
+            has_log=bool(answers.log.out.strip()),
+            listens=bool(answers.port.out.strip()),
+            api_ready=answers.api.ok,
+            by_kubeadm=bool(answers.kubeadm_config.out.strip()),
+            empty=all(sign.ok and not below_prefix.shows(sign) for sign in signs),
         )
 
 
@@ -74,62 +122,36 @@ class FenceSafe(Surveyed, id="FenceSafe"):
 
     advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
     guards = "the fence could stop the real cluster, or the only copy of its data"
-    collectors = (CONFIG, STATUS)
+    collectors = (CONFIG, STATUS, FENCE_ANSWERS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan fences a host."""
-        return bool(_targets(plan))
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The write-ahead log, the member's port, and the API's state."""
-        if not is_member(target):
-            return ()
-        port = read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}")
-        api = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
-        asks_api = target.plan.is_stacked and target.name in _targets(target.plan)
-        return [repair_files.list_log(target), port, api if asks_api else read_only_command("false")]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
-        if not is_member(target):
-            return ()
-        said, api = _Answers(*answers[target.name]), CONFIG.of(answers)[target.node].api
-        if target.node in answering(answers):
-            return self._of_cluster(target, below_prefix.prefix_of(api))
-        if said.api.ok and api and (client := _as_api_server(target, api)):
-            return self._of_cluster(client, below_prefix.prefix_of(api))
-        return ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The member list, all statuses, and the signs of a real cluster."""
-        return self._of_cluster(target, "$PREFIX") if is_member(target) else ()
-
-    def _of_cluster(self, target: Target, prefix: str) -> Sequence[Command]:
-        signs = (below_prefix.setup_question(target, s, prefix) for s in (BY_KUBEADM, BY_WORKLOADS))
-        return [*view_questions(target), *signs]
+        return bool(_hosts_to_fence(plan))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host is judged as if all of the plan's fences stood."""
-        asked = [(node, _Answers(*results)) for node, results in hosts_that_answered(answers, plan.members)]
         fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
         copies = {
-            node.name: _Copy.of(answering(answers).get(node), said) for node, said in asked if node.name not in fenced
+            node.name: _DataCopy.from_answers(answering(answers).get(node), host_answers)
+            for node, host_answers in FENCE_ANSWERS.of(answers).items()
+            if node.name not in fenced
         }
-        others = {name: c for name, c in copies.items() if name not in _targets(plan) and c.has_log and not c.empty}
-        for name in _targets(plan):
+        with_data = {name: copy for name, copy in copies.items() if copy.has_log and not copy.empty}
+        others = {name: copy for name, copy in with_data.items() if name not in _hosts_to_fence(plan)}
+        for name in _hosts_to_fence(plan):
             if not plan.node(name).is_member:
                 saw = "this host has no member, so neither `replace` nor `add` can lift its fence"
                 yield self.warns(name, saw, "to lift it without a restore, type `runbook rollback` before `finish`")
             elif name in fenced:
                 yield self.ok(name, "this host is fenced already")
             elif copy := copies.get(name):
-                yield self._one(plan, name, copy, others)
+                yield self._judge_fence(plan, name, copy, others)
 
-    def _one(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
+    def _judge_fence(self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]) -> Finding:
         if copy.empty:
             return self.ok(name, "etcd here has an empty cluster")
         if copy.own and copy.own.leader:
-            return self._serving(plan, name, copy, others)
+            return self._judge_fence_of_serving_member(plan, name, copy, others)
         if not (copy.has_log or copy.listens):
             return self.ok(name, "etcd here has no data")
         if not others:
@@ -141,15 +163,19 @@ class FenceSafe(Surveyed, id="FenceSafe"):
             return self.warns(name, saw, f"{LIFTED_BY}; if in doubt, {TRIAGE}")
         return self.ok(name, f"etcd here does not serve, and there is data on {listed(others)}")
 
-    def _serving(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
-        stopped = {one.id for target in _targets(plan) for one in membership.matching(copy.members, plan, target)}
+    def _judge_fence_of_serving_member(
+        self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]
+    ) -> Finding:
+        stopped = {
+            member.id for target in _hosts_to_fence(plan) for member in membership.matching(copy.members, plan, target)
+        }
         voters = {member.id for member in copy.members if not member.is_learner}
-        left = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
-        if 2 * len(left) > len(voters):
+        remaining = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
+        if 2 * len(remaining) > len(voters):
             return self.warns(
-                name, f"etcd here is one of {len(voters)} voters, and {len(left)} keep serving", LIFTED_BY
+                name, f"etcd here is one of {len(voters)} voters, and {len(remaining)} keep serving", LIFTED_BY
             )
-        rivals = [other for other, its in others.items() if _is_rival(plan, copy, other, its)]
+        rivals = [other for other, other_copy in others.items() if _is_rival(plan, copy, other, other_copy)]
         saw = "etcd here serves a cluster that is not empty, and the fence takes its quorum"
         if rivals:
             return self.warns(name, saw, f"go on only if the right data is on {listed(rivals)}")
@@ -159,15 +185,15 @@ class FenceSafe(Surveyed, id="FenceSafe"):
 def _as_api_server(target: Target, api: ApiServerConfig) -> Target | None:
     """Return the host with its API server's way to its own member. Any member's certificate is valid for loopback."""
     port = clients.client_port(target.node)
-    own = [url for url in api.urls("etcd-servers") if is_self_url(url) and url.endswith(f":{port}")]
+    local_urls = [url for url in api.urls("etcd-servers") if is_self_url(url) and url.endswith(f":{port}")]
     ca, certificate, key = (api.file(f"etcd-{name}file") for name in ("ca", "cert", "key"))
-    if not (own and ca and certificate and key):
+    if not (local_urls and ca and certificate and key):
         return None
     paths = replace(target.node.paths, etcd_ca=ca, etcd_cert=certificate, etcd_key=key)
-    return replace(target, host=replace(target.node, client_urls=(own[0],), paths=paths))
+    return replace(target, host=replace(target.node, client_urls=(local_urls[0],), paths=paths))
 
 
-def _is_rival(plan: Plan, fenced: _Copy, name: str, other: _Copy) -> bool:
+def _is_rival(plan: Plan, fenced: _DataCopy, name: str, other: _DataCopy) -> bool:
     """Return True if the other host has another history. Against kubeadm's ConfigMap, an unread disk proves nothing."""
     if other.by_kubeadm != fenced.by_kubeadm:
         return other.by_kubeadm
@@ -175,16 +201,16 @@ def _is_rival(plan: Plan, fenced: _Copy, name: str, other: _Copy) -> bool:
         return False
     is_foreign = bool(other.own and fenced.own and other.own.cluster_id != fenced.own.cluster_id)
     # A first node that was restored alone keeps the cluster's ID and its own, but knows no other member.
-    known = {one.id for one in other.members if other.own and other.own.leader}
+    known = {member.id for member in other.members if other.own and other.own.leader}
     has_left = bool(known and fenced.own and fenced.own.member_id not in known)
     return is_foreign or has_left or not membership.matching(fenced.members, plan, name)
 
 
-def _started(plan: Plan) -> set[str]:
+def _nodes_started_on_their_data(plan: Plan) -> set[str]:
     """Return the nodes whose services the plan would start on the data that they have."""
-    named = {r.target for r in plan.repair if r.concerns_whole_host and r.may_start_etcd}
+    named = {repair.target for repair in plan.repair if repair.concerns_whole_host and repair.may_start_etcd}
     named |= {name for repair in plan.repair for name in repair.then_start}
-    return named - {*repair_order.newcomers(plan.repair), *_targets(plan)}
+    return named - {*repair_order.newcomers(plan.repair), *_hosts_to_fence(plan)}
 
 
 class StaysFenced(Surveyed, id="StaysFenced"):
@@ -196,11 +222,11 @@ class StaysFenced(Surveyed, id="StaysFenced"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan starts a host on its own data."""
-        return bool(_started(plan))
+        return bool(_nodes_started_on_their_data(plan))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts that are started."""
-        return place.name in _started(plan)
+        return host.name in _nodes_started_on_their_data(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps would leave the fence, and wait in vain."""
@@ -212,33 +238,43 @@ class StaysFenced(Surveyed, id="StaysFenced"):
                 yield self.ok(node.name, "this host is not fenced")
 
 
+def _list_held_addresses(visit: Visit) -> Collecting[Result]:
+    """Ask which of the API's addresses the host has, and which of kube-vip's and keepalived's."""
+    urls = yield from API_URLS.collect(visit)
+    addresses = filter(None, (host_and_port(url, 0) for url in urls))
+    endpoints = dict.fromkeys(host for host, _ in addresses)
+    return (yield {"held": fence.held_addresses(visit.target, *endpoints)})["held"]
+
+
+HELD_ADDRESSES = Fact(
+    "held_addresses",
+    "the virtual IPs",
+    Cost.LOCAL,
+    _list_held_addresses,
+    on_api_hosts,
+    lambda target: [fence.held_addresses(target, "$ENDPOINT")],
+    keeps_failures=True,
+)
+
+
 class FencedAddress(Surveyed, id="FencedAddress"):
     """A fenced host has given up its virtual IP."""
 
     advice = "Stop what holds the address on that host, and remove the address."
     severity = Severity.WARNS
-    collectors = (API_URLS,)
+    collectors = (API_URLS, HELD_ADDRESSES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan leaves a host fenced."""
         return bool(repair_order.fenced_nodes(plan.repair))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The fenced hosts."""
-        return place.name in repair_order.fenced_nodes(plan.repair)
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Which of the API's addresses the host has, and which of kube-vip's and keepalived's."""
-        called = (host_and_port(url, 0) for url in API_URLS.of(answers)[target.node])
-        return [fence.held_addresses(target, *dict.fromkeys(one[0] for one in called if one))]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        return [fence.held_addresses(target, "$ENDPOINT")] if self.collectors_on(target) else ()
+        return host.name in repair_order.fenced_nodes(plan.repair)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Clients of an address that stays here reach no API server."""
-        for node, (result,) in hosts_that_answered(answers, plan.nodes):
+        for node, result in HELD_ADDRESSES.of(answers).items():
             if not result.ok:
                 saw = f"it is unknown whether this host still has a virtual IP: {result.tail(1)}"
                 yield self.warns(node.name, saw, f"look at its addresses: {ssh_command(node, 'ip', 'address')}")

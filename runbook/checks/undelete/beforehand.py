@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
-from runbook.checks.surveyed import examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Fact,
+    Surveyed,
+)
 from runbook.cluster import admission, clients
 from runbook.etcd_files.objects.order import Wave
 from runbook.hosts.commands import read_only_command
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import TASK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.undelete import account, parcel, sight, volumes, work
 from runbook.undelete.item import ACCOUNT, JOB, NAMESPACE, POD, SERVICE, Id, Item, addresses, some
 from runbook.undelete.scopes import WEBHOOKS
@@ -55,12 +61,47 @@ OLD_ONE = (
 )
 JOURNALLED = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
-_NAMES = 2000
+_MAX_NAMES_PER_NOTE = 2000
 """Of each note, in the journal."""
 _PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan"
 
 
-class Undeletable(Check, id=check_ids.UNDELETABLE):
+@dataclass(frozen=True)
+class LiveObjects:
+    """The objects that exist, and by Service, whether each pod of a webhook is ready."""
+
+    listing: Result
+    webhook_pods: Mapping[str, Result]
+
+
+def _is_asked(target: Target) -> bool:
+    return target.name == sight.host_of(target.plan, target.inputs).name
+
+
+def _list_live_objects(visit: Visit) -> Collecting[LiveObjects]:
+    target = visit.target
+    listing = (yield {"listing": sight.look_first(target, parcel.items(target.plan.deleted_objects))})["listing"]
+    services: list[str] = []
+    if listing.ok:
+        with contextlib.suppress(ParseError):  # the check reports that
+            services = list(_group_webhooks(sight.parsed(listing.out)))
+    if not services:
+        return LiveObjects(listing, {})
+    return LiveObjects(listing, (yield {service: _ready_pods_question(target, service) for service in services}))
+
+
+LIVE_OBJECTS = Fact(
+    "live_objects",
+    "the objects",
+    Cost.CLUSTER,
+    _list_live_objects,
+    lambda visit: _is_asked(visit.target),
+    lambda target: [_ready_pods_question(target, "$NAMESPACE/$SERVICE")],
+    keeps_failures=True,
+)
+
+
+class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None], id=check_ids.UNDELETABLE):
     """The API server can take the deleted objects. What cannot come back is named."""
 
     needs_download = True
@@ -68,116 +109,123 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
     if_ignored = "the API server refuses those objects, and the run stops before all are back"
     guards = "objects could be created without knowing what the cluster has in their place"
     why_unchanging = "Each step of an undelete lists the objects itself, before it creates one."
+    collectors = (LIVE_OBJECTS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The objects that exist, the versions that are served, and the scripts' programs."""
-        if target.name != sight.host_of(target.plan, target.inputs).name:
+        """The scripts' programs, and the versions that are served."""
+        if not _is_asked(target):
             return ()
-        look = sight.look_first(target, parcel.items(target.plan.deleted_objects))
         return [
             read_only_command("sh", "-c", "command -v gzip && command -v awk"),
             clients.kubectl(target, "api-versions", timeout=target.plan.timeouts.command),
-            look,
         ]
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Whether the Service of each webhook has a pod."""
-        listing = answers[target.name][2]
-        services = _webhooks(sight.parsed(listing.out)) if listing.ok else {}
-        return [_ready_pods(target, service) for service in services]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same for the preview."""
-        return [_ready_pods(target, "$NAMESPACE/$SERVICE")] if self.host_commands(target) else ()
 
     def examine(
         self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts
     ) -> account.Account | ParseError | None:
         """Compare the objects that exist with the deleted ones."""
         target = sight.host_of(plan, inputs)
-        for _, (_, _, listing, *_) in hosts_that_answered(answers, plan.nodes):
+        for live in LIVE_OBJECTS.of(answers).values():
             try:
-                seen = sight.parsed(sight.answer(listing))
-                existing = (item for item in parcel.items(plan.deleted_objects) if seen.lasting(item.id))
-                return account.compared(seen, existing, sight.through(hosts, target), target)
+                cluster = sight.parsed(sight.answer(live.listing))
+                existing = (item for item in parcel.items(plan.deleted_objects) if cluster.lasting(item.id))
+                return account.compared(cluster, existing, sight.through(hosts, target), target)
             except ParseError as error:
                 return error
         return None
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only an object that cannot be created at all blocks."""
-        for node, (programs, versions, listing, *pods) in hosts_that_answered(answers, plan.nodes):
+        for node, (programs, versions) in hosts_that_answered(answers, plan.nodes):
+            live = LIVE_OBJECTS.of(answers)[node]
             if not programs.ok:
                 yield self.blocks(node.name, f"{'awk' if programs.out else 'gzip'} is missing", "install it")
                 return
             try:
-                seen = replace(sight.parsed(sight.answer(listing)), items=parcel.items(plan.deleted_objects))
+                cluster = replace(sight.parsed(sight.answer(live.listing)), items=parcel.items(plan.deleted_objects))
             except ParseError as error:
                 do = "use a host whose API server works; `runbook triage` shows why this one does not"
                 yield self.blocks(node.name, f"cannot list the objects: {error}", do)
                 return
-            new = work.to_create(seen)
-            yield from self._summary(plan, seen, new)
-            if compared := examined(self.examine, answers):
-                yield from self._existing(seen, compared)
-            for saw, do in _impossible(seen, new, versions.out.split()):
+            to_create = work.to_create(cluster)
+            yield from self._summarize(plan, cluster, to_create)
+            if compared := self.examine_result(answers):
+                yield from self._judge_existing(cluster, compared)
+            for saw, do in _find_impossible(cluster, to_create, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.predicts("", saw, f"{do}; {_PARTIAL}")
-            rolling = some(item.id for item in new if item.outdated or item.current_revision)
+            rolling = some(item.id for item in to_create if item.outdated or item.current_revision)
             if rolling and sight.is_partial(plan):
                 saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
                 yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
             kubeconfig = node.paths.kubeconfig
-            warnings = (*_losses(seen, new), *_hindrances(seen, new, pods, kubeconfig), *_of_volumes(seen, kubeconfig))
-            yield from (self.warns("", saw, do, {"about": about}) for about, saw, do in warnings)
+            warnings = (
+                *_warn_of_losses(cluster, to_create),
+                *_warn_of_hindrances(cluster, to_create, live.webhook_pods, kubeconfig),
+                *_warn_of_volumes(cluster, kubeconfig),
+            )
+            yield from (self.warns("", saw, do, {"about": topic}) for topic, saw, do in warnings)
 
-    def _summary(self, plan: Plan, seen: Sight, new: Sequence[Item]) -> Iterator[Finding]:
-        counts = Counter(item.id.kind.partition(".")[0] for item in new)
-        if new:
+    def _summarize(self, plan: Plan, cluster: Sight, to_create: Sequence[Item]) -> Iterator[Finding]:
+        counts = Counter(item.id.kind.partition(".")[0] for item in to_create)
+        if to_create:
             kinds = some((f"{kind} {count}" for kind, count in counts.items()), 30)
             yield self.ok(
-                "", f"{plural(len(new), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
+                "", f"{plural(len(to_create), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
             )
         else:
-            patches = [*work.retaining(seen), *work.freeing(seen), *work.completing(seen), *work.linking(seen)]
+            patches = [
+                *work.retaining(cluster),
+                *work.freeing(cluster),
+                *work.completing(cluster),
+                *work.linking(cluster),
+            ]
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
         for note in parcel.notes(plan.deleted_objects):
-            data = {"about": note.id, "names": note.names[:_NAMES], **({"copies": note.copies} if note.copies else {})}
+            data: dict[str, object] = {"about": note.id, "names": note.names[:_MAX_NAMES_PER_NOTE]}
+            if note.copies:
+                data["copies"] = note.copies
             do = note.do
             if note.command:
                 data[TASK] = [f"{note.saw}; {note.do}", note.command]
                 do += f": {note.command}"
             yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
 
-    def _existing(self, seen: Sight, found: account.Account | ParseError) -> Iterator[Finding]:
-        if isinstance(found, ParseError):
-            saw = f"the objects that exist cannot be compared with the deleted ones: {found}"
+    def _judge_existing(self, cluster: Sight, comparison: account.Account | ParseError) -> Iterator[Finding]:
+        if isinstance(comparison, ParseError):
+            saw = f"the objects that exist cannot be compared with the deleted ones: {comparison}"
             yield self.warns("", saw, "check the API server; they are not overwritten")
             return
-        if found.back:
-            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(seen) if fate is Fate.FINE]
-            data = {"about": EXISTING, "names": [*disks, *found.back][:JOURNALLED]}
-            yield self.ok("", f"these exist as they were: {some(found.back)}", data)
-        for item in (item for item in seen.items if item.additions):  # the run completes it
-            found.differing.pop(str(item.id), None)
-        if found.differing:
-            saw = f"these exist, differ from the deleted ones, and are not overwritten: {found.differences()}"
-            yield self.warns("", saw, OLD_ONE, {"about": "differing", "names": list(found.differing)[:_NAMES]})
+        if comparison.back:
+            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is Fate.FINE]
+            data = {"about": EXISTING, "names": [*disks, *comparison.back][:JOURNALLED]}
+            yield self.ok("", f"these exist as they were: {some(comparison.back)}", data)
+        for item in (item for item in cluster.items if item.additions):  # the run completes it
+            comparison.differing.pop(str(item.id), None)
+        if comparison.differing:
+            saw = f"these exist, differ from the deleted ones, and are not overwritten: {comparison.differences()}"
+            yield self.warns(
+                "", saw, OLD_ONE, {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]}
+            )
 
 
 Warnings = Iterator[tuple[str, str, str]]
 """What each is about, what was seen, and what to do."""
 
 
-def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
-    coming, defined = {item.id for item in new}, {item.defines for item in new}
-    spaces = (Id(NAMESPACE, "", item.id.namespace) for item in new if item.id.namespace)
-    if gone := some(one for one in spaces if one not in coming and not seen.lasting(one)):
+def _find_impossible(cluster: Sight, to_create: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
+    coming = {item.id for item in to_create}
+    defined = {item.defines for item in to_create}
+    namespaces = (Id(NAMESPACE, "", item.id.namespace) for item in to_create if item.id.namespace)
+    if gone := some(
+        namespace for namespace in namespaces if namespace not in coming and not cluster.lasting(namespace)
+    ):
         yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
-    unknown, retired = [], []
-    for item in (item for item in new if item.id.kind not in defined):
+    unknown = []
+    retired = []
+    for item in (item for item in to_create if item.id.kind not in defined):
         kind = f"{item.id.kind.partition('.')[0]} of {item.api_version}"
-        if item.id.kind not in seen.served:
+        if item.id.kind not in cluster.served:
             unknown.append(kind)
         elif versions and item.api_version not in versions:
             retired.append(kind)
@@ -191,75 +239,95 @@ def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> It
         yield f"the API server no longer serves {some(retired)}, and could not convert the deleted objects", do
 
 
-def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
-    accounts = [f"all ServiceAccounts in {item.id}" for item in new if item.id.kind == NAMESPACE]
-    if accounts := accounts or [str(item.id) for item in new if item.id.kind == ACCOUNT]:
+def _find_orphans(cluster: Sight, to_create: Sequence[Item]) -> Iterator[Id]:
+    """Yield an object for each of its owners that neither exists nor comes back."""
+    coming = {item.id for item in to_create}
+    for item in to_create:
+        for owner in item.owners:
+            if not any(owner_id in coming or cluster.lasting(owner_id) for owner_id in work.owner_ids(item, owner)):
+                yield item.id
+
+
+def _warn_of_losses(cluster: Sight, to_create: Sequence[Item]) -> Warnings:
+    accounts = [f"all ServiceAccounts in {item.id}" for item in to_create if item.id.kind == NAMESPACE]
+    accounts = accounts or [str(item.id) for item in to_create if item.id.kind == ACCOUNT]
+    if accounts:
         yield (
             "tokens",
             f"the old tokens of {some(accounts)} stay invalid",
             "give new ones to clients outside the cluster",
         )
-    others = (one for one in seen.of_kind(SERVICE) if seen.lasting(one.id))
-    taken = {address for one in others for address in addresses(one.body)}
-    if moved := some(f"{one} of {item.id}" for item in new for one in item.addresses if one in taken):
+    services = (service for service in cluster.of_kind(SERVICE) if cluster.lasting(service.id))
+    taken = {address for service in services for address in addresses(service.body)}
+    if moved := some(f"{address} of {item.id}" for item in to_create for address in item.addresses if address in taken):
         yield "addresses", f"other Services have taken {moved}", "give the new address to clients that do not use DNS"
-    if balancers := some(item.id for item in new if item.balanced):
+    if balancers := some(item.id for item in to_create if item.balanced):
         yield "balancers", f"a load balancer may give {balancers} another address", "check the DNS records afterwards"
-    coming = {item.id for item in new}
-    references = ((item, work.owner_ids(item, owner)) for item in new for owner in item.owners)
-    if orphans := some(
-        item.id for item, ids in references if not any(one in coming or seen.lasting(one) for one in ids)
-    ):
+    if orphans := some(_find_orphans(cluster, to_create)):
         yield (
             "owners",
             f"an owner of these does not come back: {orphans}",
             "undelete it too, or remove them yourself in time",
         )
-    if jobs := some((item.id for item in new if item.id.kind in (JOB, POD) and not item.part), 40):
+    if jobs := some((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
         do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
         yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
-    anew = (item for item in seen.items if item.outdated and (live := seen.lasting(item.id)) and live.uid != item.uid)
+    anew = (
+        item for item in cluster.items if item.outdated and (live := cluster.lasting(item.id)) and live.uid != item.uid
+    )
     if lost := some(item.id for item in anew):
         yield (
             "rollouts-lost",
             f"these were in a rollout and exist anew, so the run brings no former version back: {lost}",
             OLD_ONE,
         )
-    if rolling := some(item.id for item in new if item.outdated):
+    if rolling := some(item.id for item in to_create if item.outdated):
         saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
-def _hindrances(seen: Sight, new: Sequence[Item], pods: Sequence[Result], kubeconfig: str) -> Warnings:
-    if saw := work.still_deleting(seen):
+def _warn_of_hindrances(
+    cluster: Sight, to_create: Sequence[Item], webhook_pods: Mapping[str, Result], kubeconfig: str
+) -> Warnings:
+    if saw := work.still_deleting(cluster):
         do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
-        yield "finalizers", saw, work.setting_aside(seen, kubeconfig) or do
-    groups = [item.api_version.partition("/")[0] for item in new if item.wave == Wave.CUSTOM]
+        yield "finalizers", saw, work.setting_aside(cluster, kubeconfig) or do
+    groups = [item.api_version.partition("/")[0] for item in to_create if item.wave == Wave.CUSTOM]
     if groups:
         saw = f"the operators of {some(groups)} see their resources for a moment without status and owners"
         yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
-    resources = {seen.served[item.id.kind].name for item in new if item.id.kind in seen.served}
-    resources |= {item.id.name for item in new if item.defines}
-    if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in new):
+    patterns = _list_resource_patterns(cluster, to_create)
+    for service, hooks in _group_webhooks(cluster).items():
+        if "true" in webhook_pods[service].out.split():
+            continue
+        for hook in hooks:
+            if patterns.intersection(hook.resources):
+                saw = f"the webhook {hook.name} may refuse the objects, because its Service {service} has no ready pod"
+                suspend = admission.suspend_command(kubeconfig, hook.configuration, [hook.name])
+                yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
+
+
+def _list_resource_patterns(cluster: Sight, to_create: Sequence[Item]) -> set[str]:
+    """Return each way in which a webhook's rule can name a resource that the run or a controller creates."""
+    resources = {cluster.served[item.id.kind].name for item in to_create if item.id.kind in cluster.served}
+    resources |= {item.id.name for item in to_create if item.defines}
+    if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in to_create):
         resources |= {"pods", "replicasets.apps"}
-    patterns = {
-        one for name in resources for one in (name, name.partition(".")[0], f"*.{name.partition('.')[2]}", "*", "*/*")
-    }
-    for (service, hooks), ready in zip(_webhooks(seen).items(), pods, strict=True):
-        for hook in (hook for hook in hooks if patterns & {*hook.resources} and "true" not in ready.out.split()):
-            saw = f"the webhook {hook.name} may refuse the objects, because its Service {service} has no ready pod"
-            suspend = admission.suspend_command(kubeconfig, hook.configuration, [hook.name])
-            yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
+    patterns: set[str] = set()
+    for resource in resources:
+        plural_name, _, group = resource.partition(".")
+        patterns |= {resource, plural_name, f"*.{group}", "*", "*/*"}
+    return patterns
 
 
-def _of_volumes(seen: Sight, kubeconfig: str) -> Warnings:
+def _warn_of_volumes(cluster: Sight, kubeconfig: str) -> Warnings:
     for wanted, (saw, do) in VOLUMES.items():
-        if names := some(f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(seen) if fate is wanted):
+        if names := some(f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(cluster) if fate is wanted):
             yield f"volumes-{wanted.name.lower().replace('_', '-')}", f"{saw}: {names}", do
-    if emptied := some(volumes.emptied(seen)):
+    if emptied := some(volumes.emptied(cluster)):
         saw = f"these had the policy Delete, so they may come back without their data: {emptied}"
         yield "volumes-emptied", saw, "check your storage; if the data is gone, undelete only the claims"
-    if doomed := [one.id.name for one in volumes.endangered(seen)]:
+    if doomed := [volume.id.name for volume in volumes.endangered(cluster)]:
         patch = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
         command = shlex.join(
             ("kubectl", "patch", "pv", *doomed, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig)
@@ -268,18 +336,20 @@ def _of_volumes(seen: Sight, kubeconfig: str) -> Warnings:
         yield "retain", saw, f"the run first sets them to Retain, and leaves them so; to do that at once: {command}"
 
 
-def _webhooks(seen: Sight) -> dict[str, list[admission.Webhook]]:
+def _group_webhooks(cluster: Sight) -> dict[str, list[admission.Webhook]]:
     """Return the webhooks that refuse requests while they do not answer, by their Service."""
-    found = defaultdict(list)
-    for one in seen.of_kind(*WEBHOOKS):
-        for hook in (hook for hook in admission.fail_closed(Untrusted(one.body, str(one.id))) if hook.service):
-            found[hook.service].append(hook)
-    return found
+    hooks_by_service = defaultdict(list)
+    for configuration in cluster.of_kind(*WEBHOOKS):
+        for hook in (
+            hook for hook in admission.fail_closed(Untrusted(configuration.body, str(configuration.id))) if hook.service
+        ):
+            hooks_by_service[hook.service].append(hook)
+    return hooks_by_service
 
 
-def _ready_pods(target: Target, service: str) -> Command:
+def _ready_pods_question(target: Target, service: str) -> Command:
     namespace, _, name = service.partition("/")
-    which = (f"--namespace={namespace}", f"--selector=kubernetes.io/service-name={name}")
+    selectors = (f"--namespace={namespace}", f"--selector=kubernetes.io/service-name={name}")
     return clients.kubectl(
-        target, "get", "endpointslices", *which, "-o", "jsonpath={.items[*].endpoints[*].conditions.ready}"
+        target, "get", "endpointslices", *selectors, "-o", "jsonpath={.items[*].endpoints[*].conditions.ready}"
     )

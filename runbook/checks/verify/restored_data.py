@@ -13,7 +13,7 @@ from runbook.cluster import clients, etcd
 from runbook.hosts.commands import is_member, read_only_command
 from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
 from runbook.model.finding import Finding
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
@@ -81,7 +81,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         """A read goes through Raft, so its revision is the cluster's newest."""
         return [clients.etcdctl(target, "get", "runbook", "--keys-only", "-w", "json")] if is_member(target) else ()
 
-    def unknown(self, plan: Plan, place: object, why: str) -> None:
+    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """:meth:`judge` reports a question that has failed."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.checks.preflight.unlisted_members import Peers
-from runbook.hosts.commands import is_member, read_only_command
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs
 
 STOP_ONE = (
     "that cluster may have newer data: type `runbook triage` with all hosts; to keep the restored one, stop etcd and "
@@ -23,14 +22,11 @@ class NoSecondCluster(Peers, id="NoSecondCluster"):
 
     advice = "Ask `runbook triage` with all hosts, which shows what each cluster has. Stop one, then resume the run."
     guards = UNVERIFIED_RESULT
-    slow = fetches_snapshot = False
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The old data is gone, but the journal has the members that it named."""
-        return [read_only_command("true")] if is_member(target) else ()
+    slow = False
+    fetches_snapshot = False
 
     def look(self, plan: Plan, inputs: RunInputs) -> None:
-        """The journal also has those of the snapshot."""
+        """The journal has the members that the snapshot and the old data have named."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block where ``Peers`` would. Its warnings, of silent hosts and of a copy's original, were given before."""

@@ -29,7 +29,8 @@ from runbook.lab.guest.wire import KUBERNETES
 
 START_LIMIT = 20.0  # seconds within which etcd must answer; then it gives up, like the real one
 RBAC_LOADS = 1.0  # seconds after its start in which it forbids everything that needs a right; the real one: 0.5 to 2
-LEASE_EVERY, LEASE_TTL = 5.0, 15
+LEASE_EVERY = 5.0
+LEASE_TTL = 15
 NO_CERTIFICATE_NEEDED = ("/healthz", "/livez", "/readyz", "/version")
 Json = dict[str, Any]
 
@@ -74,40 +75,46 @@ class ApiServer:
             return self.health(request)
         try:
             self.admit(request)
-            target, as_table = kubeobjects.parse_path(request.path), "as=Table" in request.headers.get("accept", "")
+            target = kubeobjects.parse_path(request.path)
+            as_table = "as=Table" in request.headers.get("accept", "")
             if target and request.method == "GET" and request.flag("watch"):
                 return 200, "application/json", watch(self.etcd, target, request, as_table)
             code, body = self.route(request, target, as_table)
         except kubeobjects.Refusal as refusal:
-            code, body = refusal.code, refusal.body
+            code = refusal.code
+            body = refusal.body
         except OSError as error:
-            code, body = 500, kubeobjects.status_object(500, "InternalError", f"etcdserver: {error}")
+            code = 500
+            body = kubeobjects.status_object(500, "InternalError", f"etcdserver: {error}")
         return code, "application/json", json.dumps(body).encode() + b"\n"
 
     def health(self, request: Request) -> Answer:
         """Answer /livez, /readyz and /healthz, with ?verbose."""
-        which = request.path.split("/")[1]
-        good = self.etcd_answers()
-        if not good and request.path.startswith(f"/{which}/etcd"):
+        endpoint = request.path.split("/")[1]
+        is_healthy = self.etcd_answers()
+        if not is_healthy and request.path.startswith(f"/{endpoint}/etcd"):
             reason = b"internal server error: error getting data from etcd: context deadline exceeded\n"
             return 500, "text/plain; charset=utf-8", reason
-        mark = "[+]etcd ok" if good else "[-]etcd failed: reason withheld"
+        mark = "[+]etcd ok" if is_healthy else "[-]etcd failed: reason withheld"
         lines = ["[+]ping ok", "[+]log ok", mark]
-        if which == "readyz":
+        if endpoint == "readyz":
             lines += [
-                "[+]etcd-readiness ok" if good else "[-]etcd-readiness failed: reason withheld",
+                "[+]etcd-readiness ok" if is_healthy else "[-]etcd-readiness failed: reason withheld",
                 "[+]informer-sync ok",
             ]
             lines += ["[+]shutdown ok"]
-        lines += ["[+]poststarthook/rbac/bootstrap-roles ok", f"{which} check {'passed' if good else 'failed'}"]
-        verbose = "verbose" in request.query or not good
+        lines += [
+            "[+]poststarthook/rbac/bootstrap-roles ok",
+            f"{endpoint} check {'passed' if is_healthy else 'failed'}",
+        ]
+        verbose = "verbose" in request.query or not is_healthy
         text = "\n".join(lines) + "\n" if verbose else "ok"
-        return (200 if good else 500), "text/plain; charset=utf-8", text.encode()
+        return (200 if is_healthy else 500), "text/plain; charset=utf-8", text.encode()
 
     def admit(self, request: Request) -> None:
         """Refuse clients without a certificate of the cluster, and all clients while RBAC caches would still load."""
-        young = time.monotonic() < self.serving_since + RBAC_LOADS
-        if (request.user is None or young) and request.path not in NO_CERTIFICATE_NEEDED:
+        is_loading_rbac = time.monotonic() < self.serving_since + RBAC_LOADS
+        if (request.user is None or is_loading_rbac) and request.path not in NO_CERTIFICATE_NEEDED:
             user = request.user or "system:anonymous"
             message = f'forbidden: User "{user}" cannot {request.method.lower()} path "{request.path}"'
             raise kubeobjects.Refusal(403, kubeobjects.status_object(403, "Forbidden", message))
@@ -121,8 +128,9 @@ class ApiServer:
                 "gitVersion": f"{KUBERNETES}+runbook-lab",
                 "platform": "linux/amd64",
             }
-        if (found := kubeobjects.discovery(request.path)) is not None:
-            return 200, found
+        document = kubeobjects.discovery(request.path)
+        if document is not None:
+            return 200, document
         if target is None:
             raise kubeobjects.Refusal(404, kubeobjects.not_found(None))
         if request.method == "GET":
@@ -160,7 +168,8 @@ class ApiServer:
         """
         resource = target.resource
         pairs, revision = self.etcd.range(resource.key(target.namespace, ""), prefix=True)
-        items = [item for pair in pairs if selector.takes(item := kubeobjects.decode(*pair))]
+        objects = (kubeobjects.decode(*pair) for pair in pairs)
+        items = [item for item in objects if selector.takes(item)]
         if as_table:
             return kubeobjects.table(resource, items, revision)
         head = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version}
@@ -172,8 +181,11 @@ class ApiServer:
             marked = self.get(target, as_table=False)
             marked["metadata"]["deletionTimestamp"] = rfc3339()
             self.etcd.put(target.resource.key("", target.name), json.dumps(marked).encode())
-            for resource in (resource for resource in kubeobjects.RESOURCES if resource.namespaced):
-                for key, *_ in self.etcd.range(resource.key(target.name, ""), prefix=True, keys_only=True)[0]:
+            for resource in kubeobjects.RESOURCES:
+                if not resource.namespaced:
+                    continue
+                pairs, _ = self.etcd.range(resource.key(target.name, ""), prefix=True, keys_only=True)
+                for key, _value, _revision in pairs:
                     self.etcd.delete(key)
         if not self.etcd.delete(target.resource.key(target.namespace, target.name)):
             raise kubeobjects.Refusal(404, kubeobjects.not_found(target))
@@ -197,24 +209,28 @@ class ApiServer:
             message = f'{resource.plural} "{name}" already exists'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "AlreadyExists", message))
         expected = meta.pop("resourceVersion", None)
-        known = old["metadata"] if old else {}
-        known.pop("resourceVersion", None)
+        old_meta = old["metadata"] if old else {}
+        old_meta.pop("resourceVersion", None)
         if target.subresource == "status" and old:
             body = {**old, "status": body.get("status", {})}
-            meta = body["metadata"] = {**known, "labels": {**meta.get("labels", {}), **known.get("labels", {})}}
-        if meta.get("uid") and meta["uid"] != known.get("uid"):
+            meta = {**old_meta, "labels": {**meta.get("labels", {}), **old_meta.get("labels", {})}}
+            body["metadata"] = meta
+        if meta.get("uid") and meta["uid"] != old_meta.get("uid"):
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": Precondition failed: UID'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "Conflict", message))
         meta.update(
-            name=name, uid=known.get("uid") or _uid(), creationTimestamp=known.get("creationTimestamp") or rfc3339()
+            name=name,
+            uid=old_meta.get("uid") or _new_uid(),
+            creationTimestamp=old_meta.get("creationTimestamp") or rfc3339(),
         )
         if resource.namespaced:
             meta["namespace"] = target.namespace
         body.update(apiVersion=resource.api_version, kind=resource.kind)
         if "dryRun" in request.options:
             return (200 if old else 201), body
-        at = int(expected) if expected else (pairs[0][2] if pairs else 0)
-        revision = self.etcd.put_if(key, json.dumps(body).encode(), at)
+        stored_revision = pairs[0][2] if pairs else 0
+        expected_revision = int(expected) if expected else stored_revision
+        revision = self.etcd.put_if(key, json.dumps(body).encode(), expected_revision)
         if revision is None:
             message = f'Operation cannot be fulfilled on {resource.plural} "{name}": the object has been modified'
             raise kubeobjects.Refusal(409, kubeobjects.status_object(409, "Conflict", message))
@@ -246,18 +262,19 @@ class ApiServer:
         return True
 
 
-def _page(whole: Json, request: Request) -> Json:
+def _page(listing: Json, request: Request) -> Json:
     """Return the part of a NodeList that `limit` and `continue` ask for. Other lists come whole."""
-    start, limit = (int(request.options.get(name) or 0) for name in ("continue", "limit"))
-    if whole["kind"] != "NodeList" or not limit:
-        return whole
-    more = {"continue": str(start + limit)} if whole["items"][start + limit :] else {}
-    return {**whole, "metadata": whole["metadata"] | more, "items": whole["items"][start : start + limit]}
+    start = int(request.options.get("continue") or 0)
+    limit = int(request.options.get("limit") or 0)
+    if listing["kind"] != "NodeList" or not limit:
+        return listing
+    continuation = {"continue": str(start + limit)} if listing["items"][start + limit :] else {}
+    return {**listing, "metadata": listing["metadata"] | continuation, "items": listing["items"][start : start + limit]}
 
 
-def _uid() -> str:
-    h = secrets.token_hex(16)
-    return f"{h[:8]}-{h[8:12]}-{h[12:16]}-{h[16:20]}-{h[20:]}"
+def _new_uid() -> str:
+    digits = secrets.token_hex(16)
+    return f"{digits[:8]}-{digits[8:12]}-{digits[12:16]}-{digits[16:20]}-{digits[20:]}"
 
 
 def server_context(flags: dict[str, str]) -> ssl.SSLContext:

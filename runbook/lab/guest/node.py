@@ -23,7 +23,8 @@ class NodeStatus(threading.Thread):
 
     def __init__(self, node: str, describe: Describe) -> None:
         super().__init__(daemon=True, name="node-status")
-        self.node, self.describe = node, describe
+        self.node = node
+        self.describe = describe
         self.started = rfc3339()
         self.posted: dict[str, str] = {}
         self.written: dict[str, tuple[str, Json]] = {}  # uid → the last seen version of the pod, and the status
@@ -58,8 +59,8 @@ class NodeStatus(threading.Thread):
         path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{self.node}"
         api.put(path, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": lease})
         pods = self.describe()
-        self.post_mirrors(api, [pair for pair in pods if pair[0]["metadata"]["annotations"][SOURCE] == "file"])
-        self.post_statuses(api, [pair for pair in pods if pair[0]["metadata"]["annotations"][SOURCE] == "api"])
+        self.post_mirrors(api, _from_source(pods, "file"))
+        self.post_statuses(api, _from_source(pods, "api"))
 
     def post_mirrors(self, api: Api, pods: list[tuple[Json, list[Json]]]) -> None:
         """Post the static pods' mirrors, and delete those of removed pods."""
@@ -80,8 +81,10 @@ class NodeStatus(threading.Thread):
         """
         written = {}
         for pod, containers in pods:
-            meta, status = pod["metadata"], {**pod_status(pod, containers), "hostIP": own_address()}
-            entry = written[meta["uid"]] = (meta["resourceVersion"], status)
+            meta = pod["metadata"]
+            status = {**pod_status(pod, containers), "hostIP": own_address()}
+            entry = (meta["resourceVersion"], status)
+            written[meta["uid"]] = entry
             if pod.get("status") != status and self.written.get(meta["uid"]) != entry:
                 body = {"metadata": {"uid": meta["uid"]}, "status": status}
                 api.request("PUT", f"/api/v1/namespaces/{meta['namespace']}/pods/{meta['name']}/status", body)
@@ -97,9 +100,9 @@ class NodeStatus(threading.Thread):
             "reason": "KubeletReady",
             "message": "kubelet is posting ready status",
         }
-        control = os.path.exists(f"{ROOT}/etc/kubernetes/admin.conf")
+        is_control_plane = os.path.exists(f"{ROOT}/etc/kubernetes/admin.conf")
         labels = {"kubernetes.io/hostname": self.node, "kubernetes.io/os": "linux"}
-        if control:
+        if is_control_plane:
             labels["node-role.kubernetes.io/control-plane"] = ""
         system = {"kubeletVersion": "v0.0.0-runbook-lab", "operatingSystem": "linux", "osImage": "runbook lab"}
         return {
@@ -116,6 +119,10 @@ class NodeStatus(threading.Thread):
                 "nodeInfo": system,
             },
         }
+
+
+def _from_source(pods: list[tuple[Json, list[Json]]], source: str) -> list[tuple[Json, list[Json]]]:
+    return [(pod, containers) for pod, containers in pods if pod["metadata"]["annotations"][SOURCE] == source]
 
 
 def own_address() -> str:
@@ -135,7 +142,8 @@ def mirror_pod(pod: Json, containers: list[Json], node: str) -> Json:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {k: meta[k] for k in ("name", "namespace", "labels") if k in meta} | {"annotations": annotations},
+        "metadata": {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
+        | {"annotations": annotations},
         "spec": {**pod["spec"], "nodeName": node},
         "status": pod_status(pod, containers),
     }
@@ -145,13 +153,18 @@ def pod_status(pod: Json, containers: list[Json]) -> Json:
     """Return a pod's status, based on the runtime's containers."""
     statuses = []
     for container in pod["spec"]["containers"]:
-        mine = [c for c in containers if c["metadata"]["name"] == container["name"]]
-        runs = bool(mine) and mine[0]["state"] == RUNNING
-        restarts = mine[0]["metadata"]["attempt"] if mine else 0
+        instances = [instance for instance in containers if instance["metadata"]["name"] == container["name"]]
+        is_running = bool(instances) and instances[0]["state"] == RUNNING
+        restarts = instances[0]["metadata"]["attempt"] if instances else 0
         statuses.append(
-            {"name": container["name"], "ready": runs, "restartCount": restarts, "image": container.get("image", "")}
+            {
+                "name": container["name"],
+                "ready": is_running,
+                "restartCount": restarts,
+                "image": container.get("image", ""),
+            }
         )
-    ready = bool(statuses) and all(s["ready"] for s in statuses)
+    ready = bool(statuses) and all(status["ready"] for status in statuses)
     return {
         "phase": "Running" if ready else "Pending",
         "conditions": [{"type": "Ready", "status": str(ready)}],

@@ -27,7 +27,8 @@ OWN = {
 ALIASES = {"sshd": "ssh"}
 RESTART_SEC = 1.0
 EXIT_CHDIR = 200
-EXIT_GROUP, EXIT_USER = 216, 217  # see systemd.exec(5)
+EXIT_GROUP = 216
+EXIT_USER = 217  # see systemd.exec(5)
 Json = dict[str, Any]
 
 
@@ -36,19 +37,19 @@ def _read(path: str) -> str:
         return file.read()
 
 
-def _texts(name: str) -> dict[str, str]:
+def _read_unit_files(name: str) -> dict[str, str]:
     """Return the unit's file and its drop-ins, by path."""
     paths = [*glob.glob(f"{UNITS}/{name}.service"), *sorted(glob.glob(f"{UNITS}/{name}.service.d/*.conf"))]
     return {path: _read(path) for path in paths}
 
 
-def _pairs(text: str) -> list[tuple[str, str]]:
+def _parse_assignments(text: str) -> list[tuple[str, str]]:
     lines = (line.strip() for line in text.replace("\\\n", " ").splitlines())
-    found = (line.partition("=") for line in lines if not line.startswith(("#", ";")))
-    return [(key.strip(), value.strip()) for key, equals, value in found if equals]
+    parts = (line.partition("=") for line in lines if not line.startswith(("#", ";")))
+    return [(key.strip(), value.strip()) for key, equals, value in parts if equals]
 
 
-def _arguments(line: str, env: dict[str, str]) -> list[str]:
+def _expand_arguments(line: str, env: dict[str, str]) -> list[str]:
     """``$NAME`` as a whole word becomes several words, and ``${NAME}`` a part of one."""
     arguments = []
     for word in shlex.split(line):
@@ -63,9 +64,13 @@ class Service:
     """A program that runs until it is stopped, and is restarted if it ends on its own."""
 
     def __init__(self, name: str, wanted: bool) -> None:
-        self.name, self.wanted, self.log = name, wanted, f"{ROOT}/var/log/{name}.log"
+        self.name = name
+        self.wanted = wanted
+        self.log = f"{ROOT}/var/log/{name}.log"
         self.texts: dict[str, str] = {}
-        self.pid = self.last_pid = self.last_status = 0
+        self.pid = 0
+        self.last_pid = 0
+        self.last_status = 0
         self.starts: list[tuple[int, int]] = []  # the last processes, each with the place of its first line in the log
         self.stopping = False
         self.since = time.time()
@@ -73,12 +78,14 @@ class Service:
 
     def setting(self, key: str) -> list[str]:
         """Return the loaded values of a key. An empty value drops those before it."""
-        found = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
-        for value in (value for text in self.texts.values() for its, value in _pairs(text) if its == key):
-            found = [*found, self._specified(value)] if value else []
-        return found
+        values = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
+        for text in self.texts.values():
+            for name, value in _parse_assignments(text):
+                if name == key:
+                    values = [*values, self._resolve_specifiers(value)] if value else []
+        return values
 
-    def _specified(self, value: str) -> str:
+    def _resolve_specifiers(self, value: str) -> str:
         if "%m" in value:
             value = value.replace("%m", _read("/etc/machine-id").strip())
         return value.replace("%p", self.name).replace("%H", os.uname().nodename)
@@ -89,17 +96,19 @@ class Service:
         self.wanted = all(os.path.exists(path.lstrip("!")) != path.startswith("!") for path in conditions)
         if self.pid or not self.wanted:
             return
-        self.since, self.last_status = time.time(), 0
+        self.since = time.time()
+        self.last_status = 0
         logged = os.path.getsize(self.log) if os.path.exists(self.log) else 0
-        self.pid = self.last_pid = os.fork()
+        self.pid = os.fork()
+        self.last_pid = self.pid
         self.starts = [*self.starts[-50:], (self.pid, logged)]
         if self.pid == 0:
             try:
-                self._become()
+                self._exec_program()
             finally:
                 os._exit(203)
 
-    def _become(self) -> None:
+    def _exec_program(self) -> None:
         os.setsid()
         signal.set_wakeup_fd(-1)
         log = os.open(self.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
@@ -109,8 +118,8 @@ class Service:
         env |= dict(word.split("=", 1) for value in self.setting("Environment") for word in shlex.split(value))
         for path in self.setting("EnvironmentFile"):
             if not path.startswith("-") or os.path.exists(path[1:]):
-                env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
-        argv = _arguments(self.setting("ExecStart")[0], env)
+                env |= {key: value.strip("\"'") for key, value in _parse_assignments(_read(path.lstrip("-")))}
+        argv = _expand_arguments(self.setting("ExecStart")[0], env)
         if not ROOT:
             self._give_up_root()  # after the files above: systemd reads them as root
         self._enter_directory()
@@ -136,7 +145,8 @@ class Service:
 
     def _give_up_root(self) -> None:
         """Become the unit's user and group, or end the process as systemd does if one is unknown."""
-        user, group = self.last("User") or "root", self.last("Group")
+        user = self.last("User") or "root"
+        group = self.last("Group")
         try:
             account = pwd.getpwuid(int(user)) if user.isdigit() else pwd.getpwnam(user)
         except KeyError:
@@ -161,23 +171,32 @@ class Service:
         """Ask it to end."""
         if not self.stopping:
             self.send(signal.SIGTERM)
-        self.wanted, self.stopping = False, bool(self.pid)
+        self.wanted = False
+        self.stopping = bool(self.pid)
 
     def ended(self, status: int) -> None:
         """Record that it has ended. Unless that was asked for, its restart waits a little."""
-        self.start_at = time.monotonic() + RESTART_SEC * (not self.stopping)
-        self.pid, self.since, self.last_status, self.stopping = 0, time.time(), status, False
+        delay = 0.0 if self.stopping else RESTART_SEC
+        self.start_at = time.monotonic() + delay
+        self.pid = 0
+        self.since = time.time()
+        self.last_status = status
+        self.stopping = False
+
+    def _active_state(self) -> str:
+        if self.pid:
+            return "deactivating" if self.stopping else "active"
+        return "activating" if self.wanted else "inactive"
 
     def state(self) -> Json:
         """Return what `systemctl` and `journalctl` show."""
-        running = "deactivating" if self.stopping else "active"
         kept = ("name", "pid", "since", "last_pid", "last_status", "log", "starts", "texts")
         return {
             **{key: getattr(self, key) for key in kept},
             **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
             **{key: self.last(key) for key in ("User", "Group")},
-            "active": running if self.pid else "activating" if self.wanted else "inactive",
-            "outdated": self.name not in OWN and self.texts != _texts(self.name),
+            "active": self._active_state(),
+            "outdated": self.name not in OWN and self.texts != _read_unit_files(self.name),
         }
 
 
@@ -186,13 +205,13 @@ def reload(services: dict[str, Service], *, boots: bool = False) -> None:
     for path in glob.glob(f"{UNITS}/*.service"):
         name = os.path.basename(path).removesuffix(".service")
         if name not in OWN:
-            services.setdefault(name, Service(name, boots)).texts = _texts(name)
+            services.setdefault(name, Service(name, boots)).texts = _read_unit_files(name)
 
 
 def at_boot() -> dict[str, Service]:
     """Return all services, due to start."""
-    found = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
-    reload(found, boots=True)
-    if found.keys() - OWN.keys():
+    services = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
+    reload(services, boots=True)
+    if services.keys() - OWN.keys():
         os.makedirs(f"{ROOT}/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
-    return found
+    return services

@@ -126,8 +126,10 @@ class RunChecks:
         history = active_run.history
         inputs = add_journalled_inputs(active_run.inputs, history)
         if step.phase is Phase.VERIFY:
-            inputs = replace(inputs, workers=replace(inputs.workers, required=True))
-        if step is not active_run.procedure.steps[0]:
+            # The run has put this data in place itself.
+            earlier_look = replace(recall_earlier_look(history), is_data_unchanged=True)
+            inputs = replace(inputs, workers=replace(inputs.workers, required=True), earlier_look=earlier_look)
+        elif step is not active_run.procedure.steps[0]:
             inputs = replace(inputs, earlier_look=recall_earlier_look(history))
         return inspect(checks, active_run.plan, inputs, active_run.hosts, on, active_run.clock)
 

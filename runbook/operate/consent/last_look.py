@@ -15,16 +15,14 @@ from functools import partial
 from runbook.base.clock import Clock
 from runbook.checks.preflight.api_servers import ApiServersListed
 from runbook.checks.preflight.data_in_place import DataInPlace
-from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.host_locks import OtherJobs
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
-from runbook.checks.preflight.newest_data import FollowedLogEnd
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.listeners import Listeners
+from runbook.checks.surveyed import is_slow
 from runbook.guidance import stakes
 from runbook.model import check_ids
 from runbook.model.check import Check, CheckList
@@ -40,9 +38,7 @@ from runbook.operate.snapshots import approved_data
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview import consent as consent_view
 
-WHAT_SERVES = (RestoreNeeded, Listeners)
-WHAT_DATA_THERE_IS = (WayBack, WhatIsLost, FollowedLogEnd)
-"""These read the members' databases, or the snapshot."""
+WHAT_SERVES = (RestoreNeeded, Listeners, DataInPlace)
 WHO_ELSE_ACTS = (Members, Peers, ControlPlaneNodes, ApiServersListed, OtherJobs)
 _SOURCE_LOST = {**SETTLED_BY_RESTORE, "source_lost": True}
 
@@ -59,8 +55,8 @@ class LastLook:
 
     def without_wait(self, earlier: Assessment) -> Assessment:
         """Return the earlier assessment of this command, brought up to date."""
-        checks = self._select(_is_guard_or_sees_service)
-        if self._replaces_data:
+        checks = self._select(lambda check: _is_guard_or_sees_stakes(check) and not check.reads_data)
+        if self._replaces_data:  # a repair has this check in its list
             checks = replace(checks, checks=(*checks.checks, DataInPlace()))
         findings = self._repeat(checks, self.plan, is_data_unchanged=True)
         if self._shows_change(findings, earlier.stakes):
@@ -83,8 +79,8 @@ class LastLook:
 
     def after_revival(self) -> Assessment:
         """The same within an outage that somebody else has ended. The other guards would mind the run's own stops."""
-        wanted = (*WHO_ELSE_ACTS, Bump, RestoreNeeded, *WHAT_DATA_THERE_IS)
-        return self._look_closely(lambda check: isinstance(check, wanted))
+        wanted = (*WHO_ELSE_ACTS, Bump, RestoreNeeded)
+        return self._look_closely(lambda check: check.reads_data or isinstance(check, wanted))
 
     @property
     def _replaces_data(self) -> bool:
@@ -164,7 +160,7 @@ class LastLook:
     def _merge(self, earlier: Sequence[Finding], checks: CheckList, renewed: Sequence[Finding]) -> list[Finding]:
         """A check that could not read the snapshot keeps its findings, and so do the workers, which are not asked."""
         renewed = [finding for finding in renewed if not self._counts_own_files(finding)]
-        repeated = {finding.check for finding in renewed} | {check.id() for check in checks if not check.slow}
+        repeated = {finding.check for finding in renewed} | {check.id() for check in checks if not is_slow(check)}
         workers = {worker.name for worker in self.plan.workers}
         kept = [
             finding
@@ -179,9 +175,5 @@ class LastLook:
         return is_about_room and not finding.silent and checking.has_own_files(self.history)
 
 
-def _is_guard_or_sees_service(check: Check) -> bool:
-    return bool(check.guards) or isinstance(check, WHAT_SERVES)
-
-
 def _is_guard_or_sees_stakes(check: Check) -> bool:
-    return _is_guard_or_sees_service(check) or isinstance(check, WHAT_DATA_THERE_IS)
+    return bool(check.guards) or check.reads_data or isinstance(check, WHAT_SERVES)

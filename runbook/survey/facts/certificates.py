@@ -6,13 +6,25 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 # The roles of the files.
-ETCD_CA, PEER_CA, ETCD_SERVER, ETCD_PEER = "etcd-ca", "etcd-peer-ca", "etcd-server", "etcd-peer"
-CA, API_ETCD_CA, FRONT_PROXY_CA, TOKEN_KEY = "ca", "apiserver-etcd-ca", "front-proxy-ca", "sa"
-API_SERVING, API_ETCD_CLIENT = "apiserver", "apiserver-etcd-client"
-API_KUBELET_CLIENT, FRONT_PROXY_CLIENT = "apiserver-kubelet-client", "front-proxy-client"
-KUBELET_CONFIG, KUBELET_CLIENT = "kubelet.conf", "kubelet-client"
-ADMIN, ETCD_CLIENT, ETCD_CLIENT_CA = "admin", "etcd-client", "etcd-client-ca"
-"""The plan's own files for kubectl and etcdctl."""
+ETCD_CA = "etcd-ca"
+PEER_CA = "etcd-peer-ca"
+ETCD_SERVER = "etcd-server"
+ETCD_PEER = "etcd-peer"
+CA = "ca"
+API_ETCD_CA = "apiserver-etcd-ca"
+FRONT_PROXY_CA = "front-proxy-ca"
+TOKEN_KEY = "sa"  # noqa: S105
+API_SERVING = "apiserver"
+API_ETCD_CLIENT = "apiserver-etcd-client"
+API_KUBELET_CLIENT = "apiserver-kubelet-client"
+FRONT_PROXY_CLIENT = "front-proxy-client"
+KUBELET_CONFIG = "kubelet.conf"
+KUBELET_CLIENT = "kubelet-client"
+ADMIN = "admin"
+"""The plan's own file for kubectl."""
+ETCD_CLIENT = "etcd-client"
+ETCD_CLIENT_CA = "etcd-client-ca"
+"""The plan's own files for etcdctl."""
 PERSONAL = "personal"
 """A ``~/.kube/config``. The login's comes first."""
 
@@ -89,24 +101,24 @@ class Certificates:
 
     def of(self, role: str) -> Credential | None:
         """Return the file that has this role."""
-        return next((one for one in self.files if one.role == role), None)
+        return next((file for file in self.files if file.role == role), None)
 
     @property
     def node_name(self) -> str:
         """The Node for which the kubelet's certificate is."""
-        own = (one.subject for one in self.files if one.role in (KUBELET_CONFIG, KUBELET_CLIENT))
-        return next((name.removeprefix("system:node:") for name in own if name.startswith("system:node:")), "")
+        subjects = (file.subject for file in self.files if file.role in (KUBELET_CONFIG, KUBELET_CLIENT))
+        return next((name.removeprefix("system:node:") for name in subjects if name.startswith("system:node:")), "")
 
     @property
-    def _dated(self) -> list[Credential]:
-        return [one for one in self.files if one.not_after and one.role != PERSONAL]
+    def _files_with_expiry(self) -> list[Credential]:
+        return [file for file in self.files if file.not_after and file.role != PERSONAL]
 
     @property
     def expired(self) -> tuple[str, ...]:
         """The paths of the cluster's certificates that have expired."""
-        return tuple(dict.fromkeys(one.path for one in self._dated if one.not_after <= self.now))
+        return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_after <= self.now))
 
     @property
     def premature(self) -> tuple[str, ...]:
         """The paths of those that are not valid yet."""
-        return tuple(dict.fromkeys(one.path for one in self._dated if one.not_before > self.now))
+        return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_before > self.now))

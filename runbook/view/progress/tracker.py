@@ -42,9 +42,10 @@ from runbook.view.notify.undelivered import describe_undelivered
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
 from runbook.view.progress.sentences import of_controllers_back, of_findings, of_outage, of_own_step, of_step, patience
 
-_SLOW = 10.0
+_SLOW_SECONDS = 10.0
 """Seconds from which on a single command gets a message."""
-PHRASE, ANSWER = 80, 60
+PHRASE = 80
+ANSWER = 60
 """Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
 SENTENCES: Mapping[str, str] = {
     Event.RUN: "run {run}, started by {holder}",
@@ -78,11 +79,14 @@ class Tracker:
         brief: bool = False,
     ) -> None:
         self.brief = brief
-        self.plan, self.inputs, self.procedure = plan, inputs or RunInputs(), procedure
-        self.hosts = (
-            [node.name for node in plan.nodes] + [w.name for w in plan.workers[:MAX_PARALLEL_WORKERS]] if plan else []
-        )
-        self.rows = self._rows(FIRST_GENERATION)
+        self.plan = plan
+        self.inputs = inputs or RunInputs()
+        self.procedure = procedure
+        self.hosts: list[str] = []
+        if plan:
+            self.hosts += [node.name for node in plan.nodes]
+            self.hosts += [worker.name for worker in plan.workers[:MAX_PARALLEL_WORKERS]]
+        self.rows = self._make_rows(FIRST_GENERATION)
         self.lines: list[Line] = []
         self.open: dict[str, HostCommand] = {}
         """The ``begin`` lines of running commands, by host."""
@@ -111,14 +115,14 @@ class Tracker:
         is_rollback_pending = self.command == "rollback" and not self.has_moved
         return is_rollback_pending or 0 < len(self.lines) == self._earlier_line_count
 
-    def _rows(self, generation: Generation) -> dict[str, Row]:
+    def _make_rows(self, generation: Generation) -> dict[str, Row]:
         """Return a row for each step of a generation, with the hosts of the step."""
         run = self.inputs.run
         plan = generation.adapt_plan(self.plan, run) if self.plan else None
         sha256 = generation.sha256 or (RunInputs.sha256 if generation.is_rollback else self.inputs.sha256)
         inputs = replace(self.inputs, generation=generation, sha256=sha256)
         nodes = tuple(Target(plan, inputs, node) for node in plan.nodes) if plan else ()
-        workers = tuple(Target(plan, inputs, w) for w in plan.workers[:MAX_PARALLEL_WORKERS]) if plan else ()
+        workers = tuple(Target(plan, inputs, worker) for worker in plan.workers[:MAX_PARALLEL_WORKERS]) if plan else ()
         nodes = tuple(target for target in nodes if not (target.plan.repair and target.name in inputs.absent))
         rows = {}
         for number, step in enumerate(self.procedure.steps_of(generation), start=1):
@@ -128,14 +132,14 @@ class Tracker:
 
     def _take_up(self) -> None:
         """Rebuild the rows when a generation begins or is undone, with the current state of its steps."""
-        self.rows = self._rows(self.history.generation)
+        self.rows = self._make_rows(self.history.generation)
         for name, row in self.rows.items():
             row.state = self.history.steps.get(name, StepState.PENDING)
             row.marks = dict.fromkeys(row.marks, EVERYWHERE.get(row.state, Mark.WAITING))
 
-    def _learned(self) -> None:
+    def _refresh_targets(self) -> None:
         """Update the steps' questions, because more is known about the generation."""
-        for name, row in self._rows(self.history.generation).items():
+        for name, row in self._make_rows(self.history.generation).items():
             self.rows[name].targets = row.targets
 
     def take(self, line: Line) -> list[str]:
@@ -169,10 +173,10 @@ class Tracker:
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Record a host's answer. If it is not yes, it is the reason why the current step waits."""
         row = self.current() or self.upcoming()
-        target = (
-            next((other_target for other_target in row.targets if other_target.name == host), None) if row else None
-        )
-        if row is None or target is None:
+        if row is None:
+            return
+        target = next((target for target in row.targets if target.name == host), None)
+        if target is None:
             return
         for question in row.asks(target).questions:
             if question.command == command:
@@ -189,26 +193,25 @@ class Tracker:
         """Return the reason for the wait in one short phrase: a command, a check, or the first unmet condition."""
         row = self.current()
         if row and self.open:
-            return _first({host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()})
+            return _describe_first_reason(
+                {host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()}
+            )
         if awaited() or (row and isinstance(row.step, CheckStep)):  # under the lock, checks run between two steps
             return clipped(awaited() or "the results of the checks", PHRASE)
         if self.lacking:
-            return _first(
-                {
-                    host: f": {saw}" if 0 < len(saw) <= ANSWER else f" until: {says}"
-                    for host, (says, saw) in self.lacking.items()
-                }
-            )
-        if row is None:
-            return ""
-        open_ = [
-            target for target in row.targets if row.marks.get(target.name) not in (Mark.DONE, Mark.ABSENT)
-        ] or list(row.targets)
-        unmet = {
-            target.name: [q.claim for q in row.asks(target).questions if (target.name, q.claim) not in self.met]
-            for target in open_
-        }
-        return _first({host: f" until: {says[0]}" for host, says in unmet.items() if says})
+            reasons = {}
+            for host, (claim, answer) in self.lacking.items():
+                reasons[host] = f": {answer}" if 0 < len(answer) <= ANSWER else f" until: {claim}"
+            return _describe_first_reason(reasons)
+        return self._describe_unmet_condition(row) if row else ""
+
+    def _describe_unmet_condition(self, row: Row) -> str:
+        unfinished = [target for target in row.targets if row.marks.get(target.name) not in (Mark.DONE, Mark.ABSENT)]
+        unmet = {}
+        for target in unfinished or row.targets:
+            claims = [question.claim for question in row.asks(target).questions]
+            unmet[target.name] = [claim for claim in claims if (target.name, claim) not in self.met]
+        return _describe_first_reason({host: f" until: {claims[0]}" for host, claims in unmet.items() if claims})
 
     def label(self, row: Row) -> str:
         """Return the step's number and the number of steps."""
@@ -217,7 +220,9 @@ class Tracker:
     # One method for each event that is not in `SENTENCES`; each returns messages.
 
     def _engine(self, entry: EngineStart) -> list[str]:
-        self.open, self.lost, self.command = {}, {}, entry.command
+        self.open = {}
+        self.lost = {}
+        self.command = entry.command
         self.has_moved = False
         who = f", started by {entry.holder}" if entry.holder else ""
         return [f"`runbook {entry.command}`{who}" if entry.command else f"a runbook process{who}"]
@@ -228,20 +233,20 @@ class Tracker:
     def _adopted(self, entry: Entry) -> list[str]:
         source = f", with the journal from {entry.line['from']}" if entry.line.get("from") else ""
         differs = entry.line.get("differs")
-        amiss = [f"  {said}" for said in differs] if isinstance(differs, list) else []
-        return [f"taken over by {entry.line.get('holder') or 'an unknown user'}{source}", *amiss]
+        differences = [f"  {difference}" for difference in differs] if isinstance(differs, list) else []
+        return [f"taken over by {entry.line.get('holder') or 'an unknown user'}{source}", *differences]
 
     def _source(self, entry: Entry) -> list[str]:
-        self._learned()
-        said = [f"the {self.history.generation.incoming_data} data comes from {entry.line['source']}"]
+        self._refresh_targets()
+        messages = [f"the {self.history.generation.incoming_data} data comes from {entry.line['source']}"]
         if why := entry.line.get("unverified"):
-            said.append(f"  ! its database was not compared with the log or another member: {why}")
+            messages.append(f"  ! its database was not compared with the log or another member: {why}")
         if self.history.hosts_with_only_copy:
-            said.append(
+            messages.append(
                 f"  ! {', '.join(self.history.hosts_with_only_copy)}: "
                 "the old data there may have writes that are not restored"
             )
-        return said
+        return messages
 
     def _election(self, entry: Entry) -> list[str]:
         return [
@@ -250,7 +255,7 @@ class Tracker:
         ]
 
     def _generation(self, entry: Entry) -> list[str]:
-        self._learned()
+        self._refresh_targets()
         generation = self.history.generation
         lifted = (
             f"its revision, {generation.revision}, is raised by {generation.bump}, "
@@ -276,7 +281,7 @@ class Tracker:
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
-        return [f"── {entry.to}{f': {why}' if why else ''} ──"]
+        return [f"── {entry.to}: {why} ──" if why else f"── {entry.to} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:
         self.open[entry.host] = entry
@@ -286,7 +291,8 @@ class Tracker:
         return []
 
     def _end(self, entry: HostCommand) -> list[str]:
-        host, code = entry.host, entry.code
+        host = entry.host
+        code = entry.code
         begun = self.open.pop(host, None)
         self.lost.pop(host, None)
         row = self.rows.get(entry.step)
@@ -296,21 +302,13 @@ class Tracker:
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
         if entry.step in self.history.own_steps:  # the step's next line reports a failure
             return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
-        action = _short(begun.action) if begun else "a command"
-        why = entry.cause or entry.said
-        said = f": {why}" if why else ""
+        action = _shorten(begun.action) if begun else "a command"
         if code != 0 and row:
-            row.said[host] = why
-        if entry.cause:
-            return [f"  {'!' if entry.optional else '?' if code is None else '✗'} {host}{said}"]
-        if code is None:
-            return [f"  ? {host}: result unknown{said} ({action})"]
-        if entry.optional:
-            return [f"  ! {host}: a command that the step does not need failed{said or f': exit code {code}'}"]
-        if code != 0:
-            return [f"  ✗ {host}: exit code {code}{said} ({action})"]
+            row.said[host] = entry.cause or entry.said
+        if failure := _describe_failed_command(entry, action):
+            return [failure]
         took = between(begun.time, entry.time) if begun else 0.0
-        return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW else []
+        return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW_SECONDS else []
 
     def _step(self, entry: StepChange) -> list[str]:
         row = self.rows.get(entry.step)
@@ -319,10 +317,17 @@ class Tracker:
             return of_own_step(record, entry, "")
         if row is None:
             return [f"{self.procedure.name_of_step(entry.step)}: {entry.from_} → {entry.to}"]
-        row.state, self.lacking, self.met, self.joining = entry.to, {}, set(), entry.joining
-        self._mark(row, entry.saw, entry.joining)
+        row.state = entry.to
+        self.lacking = {}
+        self.met = set()
+        self.joining = entry.joining
+        self._update_marks(row, entry.saw, entry.joining)
         if row.state in (StepState.ACTING, StepState.UNDOING):
-            row.began, row.ended, row.finished, row.said, self.open = entry.time, None, {}, {}, {}
+            row.began = entry.time
+            row.ended = None
+            row.finished = {}
+            row.said = {}
+            self.open = {}
         else:
             row.ended = entry.time
         if record:
@@ -333,10 +338,11 @@ class Tracker:
             elif record.step.is_pause and row.state not in EVERYWHERE:
                 row.marks = dict.fromkeys(row.marks, Mark.WAITING)
             return of_own_step(record, entry, f"{self.label(row)} ")
-        label, title = self.label(row), row.step.name() if self.brief else row.step.title()
+        label = self.label(row)
+        title = row.step.name() if self.brief else row.step.title()
         return of_step(row, entry, label, title, with_absent=bool(self.history.absent))
 
-    def _mark(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
+    def _update_marks(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
         """Update the marks of the hosts that take part: all but the absent, or only the one that catches up."""
         if row.state in (StepState.UNDOING, StepState.UNDONE) and not row.changes():
             return  # there is nothing to undo, so the marks still show how the step ended
@@ -361,47 +367,49 @@ class Tracker:
         """Return the findings, with equal ones merged."""
         if not self.found:  # for almost every line
             return []
-        found, self.found = self.found, []
-        return of_findings(found, self.history.findings, brief=self.brief)
+        findings = self.found
+        self.found = []
+        return of_findings(findings, self.history.findings, brief=self.brief)
 
     def _finishing(self, _: Entry) -> list[str]:
         return ["removing this run's files from the hosts"] if self.history.has_effect_begun(Effect.LOCKS) else []
 
     def _serving(self, entry: Serving) -> list[str]:
-        bad = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
-        if not bad:
+        failures = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
+        if not failures:
             return [f"the cluster serves on {', '.join(entry.saw)}"]
         accepted = " (accepted)" if entry.accepted else ""
         return [
             "the cluster does not serve on every host:",
-            *(f"  ✗ {said}{accepted}" for said in group_hosts_by_message(bad)),
+            *(f"  ✗ {message}{accepted}" for message in group_hosts_by_message(failures)),
         ]
 
     def _bound(self, entry: Entry) -> list[str]:
         """Update the steps' questions: from here on, the run knows the snapshot's SHA-256."""
         self.inputs = replace(self.inputs, sha256=entry.line["snapshot_sha256"])
-        self._learned()
+        self._refresh_targets()
         return [f"the snapshot has the sha256 {entry.line['snapshot_sha256']}"]
 
     def _settings(self, entry: Entry) -> list[str]:
         file = str(entry.line.get("file", "another file"))
-        return [f"now using the settings {'that `runbook adopt` found' if file == 'adopt' else f'in {file}'}"]
+        origin = "that `runbook adopt` found" if file == "adopt" else f"in {file}"
+        return [f"now using the settings {origin}"]
 
     def _closed(self, _: Entry) -> list[str]:
         return [] if self.brief and self.history.was_refused else [explanation.describe_closed(self.history)]
 
     def _lost(self, entry: Entry) -> list[str]:
-        said = str(entry.line.get("said", ""))
+        error = str(entry.line.get("said", ""))
         host = entry.host
         self.lost[host] = entry.time
         nodes = [node.name for node in self.plan.members] if self.plan else []
-        needed = self.history.repairs or self.history.is_on_fresh_hosts
-        few = host in nodes and not needed and len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
-        again = (
-            f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}" if few else ""
-        )
+        needs_all_hosts = self.history.repairs or self.history.is_on_fresh_hosts
+        is_minority = len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
+        hint = ""
+        if host in nodes and not needs_all_hosts and is_minority:
+            hint = f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}"
         later = "" if self.brief else f"; {patience()}; Ctrl-C is safe"  # the view itself says so
-        return [f"  ? {host}: connection lost ({said}){later}{again}"]
+        return [f"  ? {host}: connection lost ({error}){later}{hint}"]
 
     def _absent(self, entry: Absence) -> list[str]:
         return [f"continuing without {', '.join(entry.hosts)}; the steps there stay pending"]
@@ -425,40 +433,66 @@ class Tracker:
     _discarded = _loss
 
     def _evidence(self, entry: Entry) -> list[str]:
-        step, hosts = self.procedure.name_of_step(entry.step), ", ".join(entry.line["hosts"])
+        step = self.procedure.name_of_step(entry.step)
+        hosts = ", ".join(entry.line["hosts"])
         return [f"  ! {hosts}: the step `{step}` may have been started there; no other host confirms it"]
 
     def _undelivered(self, entry: Entry) -> list[str]:
         return [f"  ! {sentence}" for sentence in describe_undelivered([entry.line])]
 
     def _other(self, entry: Entry) -> list[str]:
-        if (sentence := SENTENCES.get(entry.event)) is not None:
+        sentence = SENTENCES.get(entry.event)
+        if sentence is not None:
             return [sentence.format_map(defaultdict(lambda: "?", entry.line))] if sentence else []
-        plain = ("seq", "at", "epoch", "event", *INTEGRITY_FIELDS)
-        said = entry.line.get("text") or ", ".join(f"{k}: {v}" for k, v in entry.line.items() if k not in plain)
-        return [f"{entry.event}: {said}"]
+        common_keys = ("seq", "at", "epoch", "event", *INTEGRITY_FIELDS)
+        text = entry.line.get("text") or ", ".join(
+            f"{key}: {value}" for key, value in entry.line.items() if key not in common_keys
+        )
+        return [f"{entry.event}: {text}"]
 
 
-def _first(reasons: Mapping[str, str]) -> str:
+def _describe_failed_command(entry: HostCommand, action: str) -> str:
+    """Return the message for the end of a command; "" if it has succeeded."""
+    host = entry.host
+    code = entry.code
+    why = entry.cause or entry.said
+    detail = f": {why}" if why else ""
+    if entry.cause:
+        failure_sign = "?" if code is None else "✗"
+        sign = "!" if entry.optional else failure_sign
+        return f"  {sign} {host}{detail}"
+    if code is None:
+        return f"  ? {host}: result unknown{detail} ({action})"
+    if entry.optional:
+        detail = detail or f": exit code {code}"
+        return f"  ! {host}: a command that the step does not need failed{detail}"
+    if code != 0:
+        return f"  ✗ {host}: exit code {code}{detail} ({action})"
+    return ""
+
+
+def _describe_first_reason(reasons: Mapping[str, str]) -> str:
     """Return the first host's reason for a wait, after the hosts that share it. Other hosts are only named."""
     if not reasons:
         return ""
     first = next(iter(reasons.values()))
-    same, others = ([host for host, reason in reasons.items() if (reason == first) is kind] for kind in (True, False))
-    also = f"; also for {_some(others)}" if others else ""
-    return clipped(printable(_some(same) + first), PHRASE - len(also)) + also
+    same = [host for host, reason in reasons.items() if reason == first]
+    others = [host for host, reason in reasons.items() if reason != first]
+    also = f"; also for {_abbreviate_hosts(others)}" if others else ""
+    return clipped(printable(_abbreviate_hosts(same) + first), PHRASE - len(also)) + also
 
 
-def _some(hosts: Sequence[str]) -> str:
+def _abbreviate_hosts(hosts: Sequence[str]) -> str:
     """A long host name loses its domain, so that there is room for the reason."""
     hosts = [host.partition(".")[0] if len(host) > PHRASE // 4 else host for host in hosts]
-    many = hosts[1:] and len(listed(hosts)) > PHRASE // 3
+    many = len(hosts) > 1 and len(listed(hosts)) > PHRASE // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
 def _indented(sentence: str) -> str:
-    return "  " * sentence.startswith("  ") + printable(sentence)
+    indent = "  " if sentence.startswith("  ") else ""
+    return indent + printable(sentence)
 
 
-def _short(action: str, limit: int = 90) -> str:
+def _shorten(action: str, limit: int = 90) -> str:
     return action if len(action) <= limit else f"{action[: limit - 1]}…"

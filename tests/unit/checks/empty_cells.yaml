@@ -193,6 +193,11 @@ NewMachines MachinePrograms OldClusterGone BundleFits:
 EndpointServed:
   restore rollback repairs: No step waits for the endpoint. If the plan changes it, Moved tries it at the end.
 
+DataInPlace:
+  restore: WayBack identifies the data that it reads, and the last look adds this check.
+  rollback: It replaces only data that the run has put in place, and the last look adds this check.
+  newMachines: They have no data.
+
 # Addresses and new pairs
 NewAddresses Signing:
   rollback: The hosts keep the addresses and the certificates that they have.

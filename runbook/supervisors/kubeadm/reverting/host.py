@@ -73,35 +73,33 @@ def files_in(answer: Result, count: int) -> list[Read | None]:
 def questions(target: Target) -> list[Command]:
     """Return what :class:`Host` may ask for a check, for a preview."""
     return [
-        *(
-            read_files([("$FROM", "$COMPONENT")]),
-            read_only_script(IDENTITY),
-            observer.image_question("$IMAGE"),
-            _ready(target),
-        ),
-        *(read_only_script(observing.FILE_KINDS, "$FILES"), _compare("$KEYS", "$FORMER_KEYS"), _encrypted("$DATA")),
-        *(
-            read_only_script(NEWER_DATABASES, "$DATA"),
-            _logs("$LOG"),
-            remote_reader.command(remote_database.PAGES, "$DATABASE"),
-        ),
+        read_files([("$FROM", "$COMPONENT")]),
+        read_only_script(IDENTITY),
+        observer.image_question("$IMAGE"),
+        _readiness_question(target),
+        read_only_script(observing.FILE_KINDS, "$FILES"),
+        _compare_question("$KEYS", "$FORMER_KEYS"),
+        _encryption_question("$DATA"),
+        read_only_script(NEWER_DATABASES, "$DATA"),
+        _wal_question("$LOG"),
+        remote_reader.command(remote_database.PAGES, "$DATABASE"),
         remote_database.piece_command("$DATABASE", 0, remote_database.LENGTH),
     ]
 
 
-def _ready(target: Target) -> Command:
+def _readiness_question(target: Target) -> Command:
     return clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)
 
 
-def _compare(one: str, other: str) -> Command:
-    return read_only_command("cmp", "-s", "--", one, other)
+def _compare_question(path: str, other: str) -> Command:
+    return read_only_command("cmp", "-s", "--", path, other)
 
 
-def _encrypted(data_dir: str) -> Command:
+def _encryption_question(data_dir: str) -> Command:
     return read_only_script(IS_ENCRYPTED, f"{data_dir}/member/snap/db", timeout=120)
 
 
-def _logs(directory: str) -> Command:
+def _wal_question(directory: str) -> Command:
     return read_only_command("find", "-H", directory, "-maxdepth", "1", "-name", "*.wal")
 
 
@@ -112,9 +110,11 @@ class Host:
     """
 
     def __init__(
-        self, target: Target, asked: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
+        self, target: Target, send: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
     ) -> None:
-        self.target, self._asked, self.statuses = target, cache(asked), statuses
+        self.target = target
+        self._asked = cache(send)
+        self.statuses = statuses
 
     @classmethod
     def among(cls, hosts: Hosts, target: Target, statuses: Sequence[EndpointStatus]) -> Host:
@@ -122,12 +122,14 @@ class Host:
         return cls(target, lambda command: hosts.ask({target.name: [command]})[target.name][0], statuses)
 
     def _ask(self, command: Command) -> Result:
-        if (answer := ask_one(self._asked, command)).unknown:
+        answer = ask_one(self._asked, command)
+        if answer.unknown:
             raise ParseError(f"the host stopped answering: {answer.tail(1)}")
         return answer
 
     def _output(self, command: Command) -> str:
-        if not (answer := self._ask(command)).ok:
+        answer = self._ask(command)
+        if not answer.ok:
             raise ParseError(replace(answer, out="").tail(1) or "no answer in time")
         return answer.out
 
@@ -135,13 +137,14 @@ class Host:
     def present(self) -> Mapping[str, Manifest]:
         """The manifests in place, by component."""
         answer = self._ask(manifest_files.read_all(self.target))
-        if (files := manifest_files.readable(answer)) is None:
+        files = manifest_files.readable(answer)
+        if files is None:
             raise ParseError(f"cannot read the directory {self.target.node.paths.manifests}")
-        found = dict.fromkeys(COMPONENTS, Manifest())
+        manifests = dict.fromkeys(COMPONENTS, Manifest())
         for name in COMPONENTS:
             if file := manifest_files.manifest_of(files, name):
-                found[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
-        return found
+                manifests[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
+        return manifests
 
     def read(self, pairs: Sequence[tuple[str, str]]) -> list[Read | None]:
         """Return the files; see :func:`read_files`."""
@@ -153,10 +156,11 @@ class Host:
 
     def manifest(self, name: str, text: str) -> Manifest:
         """Return a former manifest with its configuration file, and with the variables of the present pod."""
-        found = Manifest(text, replace(self.present[name].elsewhere, config=None))
-        if found.pod and (path := found.pod.config_file) and (config := self.read([(path, name)])[0]):
-            return Manifest(text, replace(found.elsewhere, config=config.text))
-        return found
+        former = Manifest(text, replace(self.present[name].elsewhere, config=None))
+        if not (former.pod and former.pod.config_file):
+            return former
+        (config,) = self.read([(former.pod.config_file, name)])
+        return Manifest(text, replace(former.elsewhere, config=config.text)) if config else former
 
     def copies(self, workspaces: Sequence[str]) -> list[Copy]:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
@@ -164,7 +168,8 @@ class Host:
         first, _, rest = answer.out.partition("\n")
         lines = (line.split(" ", 2) for line in rest.splitlines())
         rows = [row for row in lines if len(row) == 3 and not check_host_path(row[2].replace(" ", "_"))]
-        now, files = whole(first) or 0, self.read([(path, "") for _, _, path in rows])
+        now = whole(first) or 0
+        files = self.read([(path, "") for _, _, path in rows])
         return [
             Copy(path, file.text, now - (whole(current) or 0), now - (whole(saved) or 0))
             for (current, saved, path), file in zip(rows, files, strict=True)
@@ -178,43 +183,49 @@ class Host:
     def has_address(self, word: str) -> bool | None:
         """Return whether this IP address is the host's; None for a name, and for an address that all hosts have."""
         try:
-            address, own = ipaddress.ip_address(word), list(map(ipaddress.ip_address, self.says("address")))
+            address = ipaddress.ip_address(word)
+            host_addresses = list(map(ipaddress.ip_address, self.says("address")))
         except ValueError:
             return None
-        return None if address.is_loopback or address.is_unspecified or not own else address in own
+        if address.is_loopback or address.is_unspecified or not host_addresses:
+            return None
+        return address in host_addresses
 
     def has_image(self, image: str) -> bool | None:
         """Return None if the container runtime does not say."""
-        if not image[:1].isalnum() or observer.lacks_image(answer := self._ask(observer.image_question(image))):
+        if not image[:1].isalnum():
+            return False
+        answer = self._ask(observer.image_question(image))
+        if observer.lacks_image(answer):
             return False
         return True if answer.ok else None
 
     def missing_files(self, name: str, pod: StaticPod) -> list[MissingFile]:
         """Return the volumes and the files that the pod would not find."""
         files = needed_files(pod, host_config.of_pod(pod, self.target.node.paths.manifests, name))
-        return list(observing.missing(files, observing.kinds(files, self._ask(observing.files_question(files)))))
+        answer = self._ask(observing.files_question(files))
+        return list(observing.missing(files, observing.kinds(files, answer)))
 
-    def differ(self, one: str, other: str) -> bool:
+    def differ(self, path: str, other: str) -> bool:
         """Return True if both files exist, with other content."""
-        return self._ask(_compare(one, other)).code == 1
+        return self._ask(_compare_question(path, other)).code == 1
 
     def api_is_ready(self) -> bool:
         """Return True if the host's API server serves."""
-        return self._ask(_ready(self.target)).ok
+        return self._ask(_readiness_question(self.target)).ok
 
     def may_be_encrypted(self, data_dir: str) -> bool:
         """Return False if neither the API server's process nor the database shows encryption at rest."""
-        return self._ask(_encrypted(data_dir)).code != 1
+        return self._ask(_encryption_question(data_dir)).code != 1
 
     def has_log(self, directory: str) -> bool:
         """Return True if the directory has a write-ahead log."""
-        return directory.startswith("/") and bool(self._ask(_logs(directory)).out.strip())
+        return directory.startswith("/") and bool(self._ask(_wal_question(directory)).out.strip())
 
     def newer_databases(self, data_dir: str, others: Sequence[str]) -> list[str]:
         """Return the directories with a database that was written later than this one."""
-        return self._output(
-            read_only_script(NEWER_DATABASES, data_dir, *(one for one in others if not check_host_path(one)))
-        ).split()
+        valid_paths = (path for path in others if not check_host_path(path))
+        return self._output(read_only_script(NEWER_DATABASES, data_dir, *valid_paths)).split()
 
     def database_size(self, data_dir: str) -> int:
         """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""
