@@ -146,6 +146,7 @@ class _FactCollector:
         self.is_undoing = False
         self.is_verifying_again = False
         self.has_old_data = True
+        self.swapped_generation: int | None = None
         self.own_step_ids = {step.id() for step in procedure.steps if step.is_own}
         self.earlier_generations: list[tuple[Generation, dict[str, HostFact]]] = []
 
@@ -193,6 +194,12 @@ class _FactCollector:
 
     def _apply_step_change(self, entry: StepChange) -> None:
         step_id = entry.step
+        swap_id = self.procedure.effects.get(Effect.REPLACES_DATA, "")
+        if step_id == swap_id and not entry.joining:
+            self.swapped_generation = entry.generation if entry.to in FINISHED else None
+        is_repeated_stop = step_id == self.procedure.effects.get(Effect.BEGINS_OUTAGE) and not entry.joining
+        if is_repeated_stop and entry.generation == self.swapped_generation and entry.to in FINISHED:
+            step_id = swap_id  # after a revival; the hosts are as the swap had left them
         for host, answer in entry.saw.items():
             if not host:
                 continue

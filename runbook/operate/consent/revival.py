@@ -199,7 +199,11 @@ def _find_started(run: RunHandle, targets: Sequence[Target], service: str) -> li
     """An enabled service may be between two crashes, and a running one may have another manifest."""
     enabled = _find_confirming(run, targets, lambda target: supervisor(target).enabled(service))
     others = [target for target in targets if target.name not in enabled]
-    return [*enabled, *_find_confirming(run, others, lambda target: supervisor(target).running(service))]
+    return [*enabled, *_find_running(run, others, service)]
+
+
+def _find_running(run: RunHandle, targets: Sequence[Target], service: str) -> list[str]:
+    return _find_confirming(run, targets, lambda target: supervisor(target).running(service))
 
 
 def _probe_written(target: Target, position: str, *, is_swapped: bool) -> Probe:
@@ -230,10 +234,15 @@ def _name_served_data(run: RunHandle, signs: Signs) -> list[str]:
 
 
 def _list_steps_to_repeat(run: RunHandle, signs: Signs) -> list[str]:
-    """The stops must be made again before any more data moves. A swap that was being undone is open again."""
+    """No data may move while a service runs, and no member start under an API server."""
     history = run.history
-    if history.state_of_effect(Effect.REPLACES_DATA) in FINISHED:
-        return []
-    is_swapped_everywhere = len(signs.swapped) == len(run.executor.members)
-    effects = [Effect.REPLACES_DATA] if is_swapped_everywhere else [*STOPS, Effect.REPLACES_DATA]
+    members = run.executor.members
+    is_swap_finished = history.state_of_effect(Effect.REPLACES_DATA) in FINISHED
+    effects: list[Effect] = []
+    if not is_swap_finished and len(signs.swapped) < len(members):
+        effects += STOPS
+    elif signs.api_started and len(_find_running(run, members, ETCD)) < len(members):
+        effects.append(Effect.BEGINS_OUTAGE)
+    if not is_swap_finished:  # one that was being undone is open again
+        effects.append(Effect.REPLACES_DATA)
     return [history.step_with_effect(effect) for effect in effects if history.has_effect_begun(effect)]

@@ -164,6 +164,13 @@ def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, med
     assert not [violation for violation in desk.world.violations if "serves revision" in violation]
 
 
+def test_no_member_starts_under_an_api_server_that_has_come_back(cluster):
+    halt_before(cluster, "StartEtcd")
+    put_back(cluster.desk.world, only="kube-apiserver.yaml")
+    cluster.desk.type("resume")
+    assert cluster.desk.world.violations == []
+
+
 @pytest.mark.parametrize("step", ["SwapData", "StartEtcd"])
 def test_an_etcd_that_was_started_alone_needs_no_consent_and_no_work_by_hand(cluster, step):
     halt_before(cluster, step)
