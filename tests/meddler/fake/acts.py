@@ -58,6 +58,7 @@ def rewrite_manifest(scene: FakeScene) -> None:
     host, text = scene.world.hosts["m2"], f"{MANIFEST.format(name=API_SERVER)}, and managed"
     scene.world.edited[host.name, API_SERVER] = text
     scene.world.sums[text] = hashlib.sha256(text.encode()).hexdigest()
+    host.static_pods = tuple(name for name in STATIC_PODS if name != API_SERVER)  # the former text need not survive
     with _by_hand(scene):
         _place(host, API_SERVER, text)
     _write(scene)
