@@ -1,7 +1,7 @@
 """Check the content of the snapshot, read from the file itself.
 
 A snapshot on a node's disk is downloaded in parallel with the other checks, into an unnamed file
-(``snapshots.scratch``).
+(``runbook.base.scratch``).
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ from runbook.supervisors.static_pods import mounting_pods
 from tests.support.healthy_cluster import NODES, four, framed
 from tests.support.kubeconfigs import kubeconfig
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import quorum_findings
+from tests.unit.checks.test_repair_quorum import quorum_findings, serving
 
 
 class Host:
@@ -176,6 +176,6 @@ def test_a_stopped_kubelet_or_runtime_leaves_no_pod_to_restart(stopped, tmp_path
 
 
 def test_only_a_renewal_that_stops_the_last_api_server_warns_of_it():
-    answers = {"m1": [Result(1)] * 7 + [Result(0, "ok")]}
+    answers = serving(1)
     for made, warns in ((plan("renewCertificates: m1"), True), (files_only(), False)):
         assert any(INTERRUPTS in one.saw for one in quorum_findings(made, answers)) == warns

@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.errors import NotFound
 from runbook.checks.asking import Survey
+from runbook.checks.surveyed import ExaminingCheck
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.members.recovery.rebuild import opened
@@ -114,7 +115,8 @@ class World:
         survey = Survey(self, [sight.host_of(plan, RunInputs())], Facts(), str)
         survey.ask([check])
         answers = survey.answers(check)
-        answers.examined = check.examine(plan, RunInputs(), answers, self)
+        if isinstance(check, ExaminingCheck):
+            answers.examined = check.examine(plan, RunInputs(), answers, self)
         return list(check.judge(plan, RunInputs(), answers))
 
     def save(self, *entries, **how):
