@@ -19,7 +19,7 @@ from runbook.checks.repair.walk import INTERRUPTS
 from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
 from runbook.lab.pki import CLIENT, SERVER, Authority
 from runbook.model.repairs import repairs_for_journal
-from runbook.model.step import Result, RunInputs, Target
+from runbook.model.step import RunInputs, Target
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.supervisors.static_pods import mounting_pods
