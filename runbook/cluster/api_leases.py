@@ -16,14 +16,15 @@ PREFIX = f"/registry{_DIRECTORY}"
 
 def question(target: Target) -> Command:
     """Return the question for these keys. It needs no quorum, and none of a run's tools."""
-    asked = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
+    usual = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
     elsewhere = below_prefix.get(target, below_prefix.UNKNOWN, _DIRECTORY, "--prefix --keys-only")
-    return below_prefix.or_else(replace(asked, always_retry_timeout=True), elsewhere)
+    return below_prefix.or_else(replace(usual, always_retry_timeout=True), elsewhere)
 
 
 def addresses(keys: Iterable[str]) -> list[str]:
     """Return the IP addresses in these keys."""
-    return [one for key in keys if parse_ip_address(one := key.rpartition(_DIRECTORY)[2])]
+    names = (key.rpartition(_DIRECTORY)[2] for key in keys)
+    return [name for name in names if parse_ip_address(name)]
 
 
 def list_addresses(target: Target) -> Command:

@@ -87,11 +87,14 @@ class Story:
     """Types the commands, and asks etcd what they did."""
 
     def __init__(self, cluster: Cluster, narrator: Narrator) -> None:
-        self._cluster, self._desk, self._narrator = cluster, cluster.desk, narrator
+        self._cluster = cluster
+        self._desk = cluster.desk
+        self._narrator = narrator
 
     def tell(self) -> list[Proof]:
         """Return the members' answers after the resume and after the rollback. Raises Failed."""
-        narrator, first = self._narrator, self._cluster.hosts[0]
+        narrator = self._narrator
+        first = self._cluster.hosts[0]
         self._take_snapshot()
         saved = self.content(first)
         narrator.heading("2. The accident, and one write after it")
@@ -115,7 +118,7 @@ class Story:
         """Ask one member."""
         answer = json.loads(self._cluster.etcdctl(host, "get", "--prefix", PREFIX, "--write-out=json"))
         values = {
-            base64.b64decode(one["key"]).decode().removeprefix(PREFIX): one["value"] for one in answer.get("kvs", [])
+            base64.b64decode(pair["key"]).decode().removeprefix(PREFIX): pair["value"] for pair in answer.get("kvs", [])
         }
         return Content(values, answer["header"]["revision"])
 
@@ -124,13 +127,15 @@ class Story:
         self._narrator.types("etcdctl", "get", "--prefix", PREFIX)
         proofs = []
         for host in self._cluster.hosts:
-            found = self.content(host)
-            has = f"{host.name} has {listed(sorted(found.config_maps)) or 'nothing'} at revision {found.revision}"
-            if found.config_maps != wanted or found.revision <= above:
-                right = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
-                raise Failed(f"the data is wrong after the {after}: {has}, but should have {right}")
-            self._narrator.lines([f"  ✓ {has}"])
-            proofs.append(Proof(after, host.name, sorted(found.config_maps), found.revision))
+            content = self.content(host)
+            description = (
+                f"{host.name} has {listed(sorted(content.config_maps)) or 'nothing'} at revision {content.revision}"
+            )
+            if content.config_maps != wanted or content.revision <= above:
+                expected = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
+                raise Failed(f"the data is wrong after the {after}: {description}, but should have {expected}")
+            self._narrator.lines([f"  ✓ {description}"])
+            proofs.append(Proof(after, host.name, sorted(content.config_maps), content.revision))
         return proofs
 
     def _kubectl(self, *words: str) -> None:
@@ -138,7 +143,8 @@ class Story:
         self._cluster.kubectl(*words)
 
     def _take_snapshot(self) -> None:
-        cluster, narrator = self._cluster, self._narrator
+        cluster = self._cluster
+        narrator = self._narrator
         narrator.say(
             f"The three hosts are plain processes on this machine's loopback. etcd {cluster.etcd_version}, its tools, "
             "SSH and runbook are real. The kubelet, systemd, the container runtime, the API server and the "
@@ -149,7 +155,8 @@ class Story:
         open_shop(cluster)
 
     def _show_plan(self) -> None:
-        narrator, text = self._narrator, plan_text(self._cluster.hosts)
+        narrator = self._narrator
+        text = plan_text(self._cluster.hosts)
         (self._desk.home / "plan.yaml").write_text(text)
         narrator.heading("3. The plan. With kubeadm's defaults, a node needs only its first three lines")
         narrator.types("cat", "plan.yaml")

@@ -29,17 +29,18 @@ class Archive:
     """
 
     def __init__(self, path: Path, name: str) -> None:
-        self.path, self.name = path, name
+        self.path = path
+        self.name = name
         self.count = 0
         self._part = path.parent / f".{path.name}.{secrets.token_hex(4)}.part"
-        self._when = int(time.time())
+        self._mtime = int(time.time())
 
     def __enter__(self) -> Self:
         refuse_existing(self.path)
         try:
             fd = os.open(self._part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
         except OSError as error:
-            raise _no_place(self.path, error) from error
+            raise _create_error(self.path, error) from error
         self._file = os.fdopen(fd, "wb")
         os.fchmod(fd, 0o600)
         self._zstd = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).stream_writer(self._file, closefd=False)
@@ -58,11 +59,13 @@ class Archive:
         """Add a text file and return its size in bytes. Raises RunbookError if the disk is full."""
         data = text.encode("utf-8", "replace")
         info = tarfile.TarInfo(f"{self.name}/{place}")
-        info.size, info.mode, info.mtime = len(data), 0o600, self._when
+        info.size = len(data)
+        info.mode = 0o600
+        info.mtime = self._mtime
         try:
             self._tar.addfile(info, io.BytesIO(data))
         except OSError as error:
-            raise _no_room(self.path, error) from error
+            raise _write_error(self.path, error) from error
         self.count += 1
         return len(data)
 
@@ -85,7 +88,7 @@ class Archive:
             refuse_existing(self.path)
             raise
         except OSError as error:
-            raise _no_room(self.path, error) from error
+            raise _write_error(self.path, error) from error
         return size
 
 
@@ -101,7 +104,7 @@ def refuse_existing(path: Path) -> None:
         )
 
 
-def _no_place(path: Path, error: OSError) -> UsageError:
+def _create_error(path: Path, error: OSError) -> UsageError:
     return UsageError(
         f"{path}: cannot create the archive: {error.strerror}",
         reference="file-unwritable",
@@ -114,7 +117,7 @@ def _no_place(path: Path, error: OSError) -> UsageError:
     )
 
 
-def _no_room(path: Path, error: OSError) -> RunbookError:
+def _write_error(path: Path, error: OSError) -> RunbookError:
     return RunbookError(
         f"{path}: the archive could not be completed: {error.strerror}",
         reference="file-unwritable",

@@ -27,10 +27,9 @@ class Program:
 
 def version_of(path: Path) -> str:
     """Return the version that a program prints; "" if it does not run."""
-    found = re.search(
-        r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", says([str(path), "--version"], environment()), re.MULTILINE
-    )
-    return found[1] if found else ""
+    output = says([str(path), "--version"], environment())
+    match = re.search(r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", output, re.MULTILINE)
+    return match[1] if match else ""
 
 
 def series_of(version: str) -> str:
@@ -44,16 +43,17 @@ def etcd(directory: Path | None, series: str) -> Program:
     Without ``directory``, the cluster's own programs come first, if they were fetched. Then PATH, then the lab's
     programs, which are downloaded or built once.
     """
-    own = on_path("etcd")
-    places = [directory] if directory else [cached_etcd(series), *([own.parent] if own else []), IN_THE_IMAGE / series]
+    etcd_on_path = on_path("etcd")
+    from_path = [etcd_on_path.parent] if etcd_on_path else []
+    directories = [directory] if directory else [cached_etcd(series), *from_path, IN_THE_IMAGE / series]
     why = ""
-    for place in places:
-        if found := _of_series(place, series):
-            return found
+    for candidate in directories:
+        if program := _find_in_directory(candidate, series):
+            return program
     if not directory and series in ("3.5", *etcdbuild.SERIES):
         try:
-            if found := _of_series(toolchain.cached_etcd(series), series):
-                return found
+            if program := _find_in_directory(toolchain.cached_etcd(series), series):
+                return program
         except Missing as error:
             why = f" ({error})"
     raise Unavailable(
@@ -62,10 +62,12 @@ def etcd(directory: Path | None, series: str) -> Program:
     )
 
 
-def _of_series(directory: Path, series: str) -> Program | None:
-    whole = all((directory / name).is_file() for name in toolchain.ETCD)
-    version = version_of(directory.absolute() / "etcd") if whole else ""
-    return Program(directory.absolute() / "etcd", version) if version and series_of(version) == series else None
+def _find_in_directory(directory: Path, series: str) -> Program | None:
+    if not all((directory / name).is_file() for name in toolchain.ETCD):
+        return None
+    path = directory.absolute() / "etcd"
+    version = version_of(path)
+    return Program(path, version) if version and series_of(version) == series else None
 
 
 def cached_etcd(series: str) -> Path:
@@ -80,7 +82,8 @@ def cached_apiserver() -> Path:
 
 def apiserver(given: Path | None) -> Program:
     """Return the given kube-apiserver, or else the cached one or the one on PATH. Raises Unavailable."""
-    for path in [given] if given else [cached_apiserver(), on_path(APISERVER)]:
+    candidates = [given] if given else [cached_apiserver(), on_path(APISERVER)]
+    for path in candidates:
         if path and (version := version_of(path.absolute())):
             return Program(path.absolute(), version)
     saw = f"{given} does not run as one" if given else "this machine has none"

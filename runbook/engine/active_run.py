@@ -109,9 +109,16 @@ class ActiveRun:
         history = self.history
         generation = history.generation
         self._plan: Plan = generation.adapt_plan(self._approved_plan, self.context.run_id)
-        inputs = replace(self._approved_inputs, absent=history.non_participants, generation=generation)
+        inputs = replace(
+            self._approved_inputs,
+            absent=history.non_participants,
+            generation=generation,
+            was_revived=history.was_revived,
+        )
         if generation.is_rollback:
             inputs = replace(inputs, sha256=generation.sha256 or RunInputs.sha256)
+        if history.kept_snapshot:
+            inputs = replace(inputs, snapshot_keeper=history.kept_snapshot.host)
         self._inputs: RunInputs = inputs
 
     def load_generation(self) -> None:

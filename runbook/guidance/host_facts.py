@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from runbook.guidance.before_the_run import had_no_data
+from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.model import check_ids
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
@@ -18,7 +19,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, parse_journalled_answer
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import procedure_of_run
-from runbook.runs.entries import CheckResult, Entry, HostCommand, Serving, StateChange, StepChange, entry_of
+from runbook.runs.entries import CheckResult, Entry, HostCommand, Revival, Serving, StateChange, StepChange, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 
@@ -101,6 +102,10 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
         for fact in facts.values():
             if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
                 fact.state_text = template.format(achieved=procedure.past_participle)
+    if leaves_cluster_down(history):
+        for fact in facts.values():
+            if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
+                fact.state_text = "the repair's steps are done, but the cluster is down"
     _mention_own_steps(facts, history, procedure)
     if history.closed and lines:
         left_out_template = "the run was closed without this host ({why}); the run's files are still on it"
@@ -141,6 +146,7 @@ class _FactCollector:
         self.is_undoing = False
         self.is_verifying_again = False
         self.has_old_data = True
+        self.swapped_generation: int | None = None
         self.own_step_ids = {step.id() for step in procedure.steps if step.is_own}
         self.earlier_generations: list[tuple[Generation, dict[str, HostFact]]] = []
 
@@ -168,6 +174,9 @@ class _FactCollector:
             facts[entry.host].confirm(HostState("", AS_BEFORE_THE_RUN, ""))
         elif isinstance(entry, CheckResult) and entry.check == check_ids.WORKERS and entry.host in facts:
             facts[entry.host] = HostFact("the kubelet was not restarted; that is work by hand")
+        elif isinstance(entry, Revival):
+            for host, sign in entry.saw.items():
+                facts[host] = HostFact(sign, answered_at=entry.at)
         elif isinstance(entry, Serving):
             _apply_serving(entry, facts)
         elif isinstance(entry, HostCommand) and ".sweep." in entry.key and entry.host:
@@ -185,6 +194,12 @@ class _FactCollector:
 
     def _apply_step_change(self, entry: StepChange) -> None:
         step_id = entry.step
+        swap_id = self.procedure.effects.get(Effect.REPLACES_DATA, "")
+        if step_id == swap_id and not entry.joining:
+            self.swapped_generation = entry.generation if entry.to in FINISHED else None
+        is_repeated_stop = step_id == self.procedure.effects.get(Effect.BEGINS_OUTAGE) and not entry.joining
+        if is_repeated_stop and entry.generation == self.swapped_generation and entry.to in FINISHED:
+            step_id = swap_id  # after a revival; the hosts are as the swap had left them
         for host, answer in entry.saw.items():
             if not host:
                 continue

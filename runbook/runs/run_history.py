@@ -20,7 +20,7 @@ from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, parse_journalled_answer
 from runbook.model.step import Effect
 from runbook.runs import first_release
-from runbook.runs.entries import CheckResult, EngineStart, EntryType, StepChange, entries_of, entry_of
+from runbook.runs.entries import CheckResult, EngineStart, EntryType, Revival, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import OwnStepRecord
 
@@ -43,6 +43,13 @@ class Outage(NamedTuple):
 
     start: datetime
     end: datetime | None = None
+
+
+class KeptSnapshot(NamedTuple):
+    """The copy of the approved snapshot that a rollback has left, because it may be the only one."""
+
+    host: str
+    path: str
 
 
 @dataclass(frozen=True)
@@ -122,6 +129,7 @@ class RunHistory:
     """The responder has agreed to discard the writes to the restored cluster, or to give a repair up."""
     manual_instructions: tuple[str, ...] = ()
     """Manual instructions for the hosts on which a rollback is stuck."""
+    kept_snapshot: KeptSnapshot | None = None
     take_back_command: str = ""
     """If the hosts refused this engine for a newer one: the command that takes the run back; else ""."""
     superseded_at: datetime | None = None
@@ -364,7 +372,18 @@ class RunHistory:
     @property
     def is_over(self) -> bool:
         """True if a plan's file no longer means this run."""
-        return self.closed or self.was_refused
+        return self.closed or self.was_refused or (self.is_left_for_snapshot and not self.has_begun_to_replace_data)
+
+    @property
+    def is_left_for_snapshot(self) -> bool:
+        """True if the rollback is done everywhere, and has kept the snapshot."""
+        has_work = self.finishing or self.can_retry_undos or any(map(self.was_lock_begun_on, self.absent))
+        return self.kept_snapshot is not None and self.status == RunStatus.ROLLED_BACK and not has_work
+
+    @property
+    def has_begun_to_replace_data(self) -> bool:
+        """True if a restore has got beyond its preparation."""
+        return self.has_effect_begun(Effect.BEGINS_OUTAGE) or self.has_effect_begun(Effect.REPLACES_DATA)
 
     @property
     def has_had_files_on_hosts(self) -> bool:
@@ -388,6 +407,26 @@ class RunHistory:
     def has_effect_begun(self, effect: Effect) -> bool:
         """Return True if the step with this effect has :meth:`has_begun`."""
         return self.has_begun(self.step_with_effect(effect))
+
+    def state_of_effect(self, effect: Effect) -> StepState:
+        """Return the state of the step with this effect in the newest generation."""
+        return self.steps.get(self.step_with_effect(effect), StepState.PENDING)
+
+    @property
+    def revivals(self) -> list[Revival]:
+        """Each time that somebody else was found to have started services in the newest generation's outage."""
+        return [revival for revival in self.entries(Revival) if revival.generation == self.generation.number]
+
+    @property
+    def was_revived(self) -> bool:
+        """True if there are :attr:`revivals`."""
+        return bool(self.revivals)
+
+    @property
+    def was_served_amid_swap(self) -> bool:
+        """True if somebody else has let clients use the incoming data, although its swap is not finished."""
+        was_served = any(self.generation.incoming_data in revival.served for revival in self.revivals)
+        return was_served and self.state_of_effect(Effect.REPLACES_DATA) not in FINISHED and not self.is_on_fresh_hosts
 
     @property
     def is_given_up(self) -> bool:

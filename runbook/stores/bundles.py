@@ -25,7 +25,10 @@ from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle, is_signed
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""
-_ABOUT, _CLUSTER, _KUBELET, _FILES = "bundle.json", "ClusterConfiguration.yaml", "KubeletConfiguration.yaml", "files"
+_METADATA_FILE = "bundle.json"
+_CLUSTER_CONFIG_FILE = "ClusterConfiguration.yaml"
+_KUBELET_CONFIG_FILE = "KubeletConfiguration.yaml"
+_FILES_FOLDER = "files"
 
 
 class NoBundle(StoreTrouble):
@@ -54,7 +57,7 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
     if hashlib.sha256(data).hexdigest() != stored.sha256:
         raise Unsealable(f"{stored.name} does not have the SHA-256 that the metadata file names")
     try:
-        return _opened(stored.name, pyrage.decrypt(bytes(data), list(identities)))
+        return _parse_archive(stored.name, pyrage.decrypt(bytes(data), list(identities)))
     except pyrage.DecryptError as error:
         raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
 
@@ -67,17 +70,28 @@ def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()
     """
     if sidecar and sidecar.bundle:
         return sidecar.bundle
-    items = catalogue.read(store, datetime.now(UTC)).items if sidecar else ()
-    others = [
-        ((one.bundle.is_incomplete, abs(one.taken - sidecar.taken)), one.bundle)
-        for item in items
-        if sidecar and item.good and (one := item.sidecar) and one.bundle and one.cluster == sidecar.cluster
-        if not signed_by or is_signed(one, signed_by)
-    ]
-    if not others:
+    closest = _find_nearest_of_others(store, sidecar, signed_by) if sidecar else None
+    if closest is None:
         do = "only a backup plan with `bundle: true` stores one; without it, new machines need the CAs from elsewhere"
-        raise NoBundle(f"{store.url} has no {'signed ' * bool(signed_by)}bundle of this snapshot's cluster", do)
-    return min(others, key=lambda pair: pair[0])[1]
+        kind = "signed bundle" if signed_by else "bundle"
+        raise NoBundle(f"{store.url} has no {kind} of this snapshot's cluster", do)
+    return closest
+
+
+def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[str]) -> StoredBundle | None:
+    candidates: list[tuple[tuple[bool, timedelta], StoredBundle]] = []
+    for item in catalogue.read(store, datetime.now(UTC)).items:
+        other = item.sidecar
+        if not (item.good and other and other.bundle and other.cluster == sidecar.cluster):
+            continue
+        if signed_by and not is_signed(other, signed_by):
+            continue
+        rank = (other.bundle.is_incomplete, abs(other.taken - sidecar.taken))
+        candidates.append((rank, other.bundle))
+    if not candidates:
+        return None
+    _, bundle = min(candidates, key=lambda candidate: candidate[0])
+    return bundle
 
 
 def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()) -> list[Sidecar]:
@@ -103,7 +117,7 @@ def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by:
 
 
 def _archive(bundle: Bundle) -> bytes:
-    about = {
+    metadata = {
         formats.KEY: str(formats.BUNDLE),
         "host": bundle.host,
         "manifests": bundle.manifests,
@@ -111,47 +125,59 @@ def _archive(bundle: Bundle) -> bytes:
         "kubelet_flags": dict(bundle.kubelet_flags),
         "not_files": bundle.not_files,
     }
-    texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
-    own = (File(name, text.encode()) for name, text in texts.items())
+    texts = {
+        _METADATA_FILE: json.dumps(metadata),
+        _CLUSTER_CONFIG_FILE: bundle.cluster_configuration,
+        _KUBELET_CONFIG_FILE: bundle.kubelet_configuration,
+    }
+    text_files = (File(name, text.encode()) for name, text in texts.items())
+    host_files = (File(_FILES_FOLDER + file.path, file.content, file.mode) for file in bundle.files)
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        for file in (*own, *(File(_FILES + one.path, one.content, one.mode) for one in bundle.files)):
+        for file in (*text_files, *host_files):
             entry = tarfile.TarInfo(file.path)
-            entry.size, entry.mode = len(file.content), file.mode
+            entry.size = len(file.content)
+            entry.mode = file.mode
             archive.addfile(entry, io.BytesIO(file.content))
     return out.getvalue()
 
 
-def _opened(name: str, data: bytes) -> Bundle:
+def _parse_archive(name: str, data: bytes) -> Bundle:
     """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
     try:
-        found = {
-            entry.name: File(entry.name.removeprefix(_FILES), content.read(), entry.mode)
+        entries = {
+            entry.name: File(entry.name.removeprefix(_FILES_FOLDER), content.read(), entry.mode)
             for entry, content in tars.entries(tars.Stream([data]))
             if content and not entry.issparse()
         }
-        about = load(found[_ABOUT].content)
-        if later := formats.BUNDLE.later(about[formats.KEY]):
+        metadata = load(entries[_METADATA_FILE].content)
+        if later := formats.BUNDLE.later(metadata[formats.KEY]):
             raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
-        return _bundle(name, about, found)
+        return _build_bundle(name, metadata, entries)
     except (*tars.DAMAGE, KeyError, TypeError) as error:
         raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
 
 
-def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> Bundle:
-    files = tuple(file for key, file in found.items() if key.startswith(f"{_FILES}/"))
-    for path in (str(about["manifests"]), *(file.path for file in files)):
+def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, File]) -> Bundle:
+    files = tuple(file for key, file in entries.items() if key.startswith(f"{_FILES_FOLDER}/"))
+    for path in (str(metadata["manifests"]), *(file.path for file in files)):
         if fault := check_host_path(path):
             raise ValueError(f"the path {path!r} {fault}")
-    if odd := next((file for file in files if file.mode not in FILE_MODES), None):
-        raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
-    cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
-    more, flags = Untrusted(about, _ABOUT), Untrusted(about, _ABOUT).maybe("kubelet_flags")
+    if bad_file := next((file for file in files if file.mode not in FILE_MODES), None):
+        raise ValueError(f"{bad_file.path} has the mode {bad_file.mode:o}")
+    cluster, kubelet = (entries[key].content.decode() for key in (_CLUSTER_CONFIG_FILE, _KUBELET_CONFIG_FILE))
+    optional = Untrusted(metadata, _METADATA_FILE)
+    flags = Untrusted(metadata, _METADATA_FILE).maybe("kubelet_flags")
     # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
-    of_etcd = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
+    etcd_ca_directories = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
     return Bundle(
-        *(str(about["host"]), about["manifests"], files, cluster, kubelet, name),
-        etcd_pki=more.text("etcd_pki", min(of_etcd, key=len, default=Bundle.etcd_pki)),
+        str(metadata["host"]),
+        metadata["manifests"],
+        files,
+        cluster,
+        kubelet,
+        name,
+        etcd_pki=optional.text("etcd_pki", min(etcd_ca_directories, key=len, default=Bundle.etcd_pki)),
         kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
-        not_files=more.texts("not_files"),
+        not_files=optional.texts("not_files"),
     )

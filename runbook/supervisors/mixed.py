@@ -45,13 +45,20 @@ class Mixed(Supervisor):
     etcd: Supervisor
     clients: Supervisor
 
-    def _of(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
-        parts = ((self.clients, API_AND_CONTROLLERS), (self.etcd, (ETCD,)))
-        return [(one, names) for one, own in parts if (names := [name for name in services if name in own])]
+    def _by_supervisor(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
+        groups = []
+        for supervisor, supervised in ((self.clients, API_AND_CONTROLLERS), (self.etcd, (ETCD,))):
+            names = [name for name in services if name in supervised]
+            if names:
+                groups.append((supervisor, names))
+        return groups
 
-    def _one(self, *services: str) -> Supervisor:
-        ((found, _),) = self._of(services)
-        return found
+    def _supervisor_of_file(self, name: str) -> Supervisor:
+        return self.etcd if name in self.etcd.config_files() else self.clients
+
+    def _supervisor_of(self, *services: str) -> Supervisor:
+        ((supervisor, _),) = self._by_supervisor(services)
+        return supervisor
 
     def read_config(self) -> Command:
         """Read both configurations."""
@@ -60,12 +67,9 @@ class Mixed(Supervisor):
 
     def parse_config(self, result: Result) -> HostConfig:
         """The member is the unit's, even if the host also has a pod of etcd."""
-        pods, units = self.clients.parse_config(of_pods(result)), self.etcd.parse_config(result)
+        pods = self.clients.parse_config(of_pods(result))
+        units = self.etcd.parse_config(result)
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
-
-    def settings_in(self, result: Result) -> list[str]:
-        """Those of the units, and the manifests."""
-        return [*self.etcd.settings_in(result), *self.clients.settings_in(of_pods(result))]
 
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
         """Look at etcd, and then at the pods."""
@@ -75,11 +79,12 @@ class Mixed(Supervisor):
 
     def may_observe(self) -> Sequence[Command]:
         """All questions about the pods come later."""
-        return [*next(self.clients.observe(HostConfig())).values(), *self.clients.may_observe()]
+        first_questions = next(self.clients.observe(HostConfig()))
+        return [*first_questions.values(), *self.clients.may_observe()]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """Ask the service's."""
-        return self._one(name).show_log(name)
+        return self._supervisor_of(name).show_log(name)
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """Return those of both."""
@@ -107,36 +112,36 @@ class Mixed(Supervisor):
 
     def accept_config(self, name: str, sha256: str) -> Command:
         """Ask the one that has the file."""
-        return (self.etcd if name in self.etcd.config_files() else self.clients).accept_config(name, sha256)
+        return self._supervisor_of_file(name).accept_config(name, sha256)
 
     def retry_with_config(self, name: str) -> list[Command]:
         """Ask the one that has the file."""
-        return (self.etcd if name in self.etcd.config_files() else self.clients).retry_with_config(name)
+        return self._supervisor_of_file(name).retry_with_config(name)
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Stop etcd last."""
-        return [command for one, names in self._of(services) for command in one.stop(*names)]
+        return [command for supervisor, names in self._by_supervisor(services) for command in supervisor.stop(*names)]
 
     def stopped(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.stopped(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.stopped(*names) for supervisor, names in self._by_supervisor(services)])
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """The services belong to one supervisor, and ``unless`` to the other."""
-        start = self._one(*services).start(*services, lift=lift)
-        return in_turn(self._one(unless).start(unless=unless), start) if unless else start
+        start = self._supervisor_of(*services).start(*services, lift=lift)
+        return in_turn(self._supervisor_of(unless).start(unless=unless), start) if unless else start
 
     def undo_stop(self, *services: str) -> Command:
         """The services belong to one supervisor."""
-        return self._one(*services).undo_stop(*services)
+        return self._supervisor_of(*services).undo_stop(*services)
 
     def enabled(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.enabled(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.enabled(*names) for supervisor, names in self._by_supervisor(services)])
 
     def running(self, *services: str) -> Probe:
         """Ask each for its own services."""
-        return _all([one.running(*names) for one, names in self._of(services)])
+        return _combine_probes([supervisor.running(*names) for supervisor, names in self._by_supervisor(services)])
 
     def etcd_serves_peers(self) -> Probe:
         """Ask etcd's."""
@@ -144,11 +149,11 @@ class Mixed(Supervisor):
 
     def running_log(self, name: str, lines: int) -> Command:
         """Ask the service's."""
-        return self._one(name).running_log(name, lines)
+        return self._supervisor_of(name).running_log(name, lines)
 
     def log_tail(self, name: str) -> Probe:
         """Ask the service's."""
-        return self._one(name).log_tail(name)
+        return self._supervisor_of(name).log_tail(name)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Ask etcd's."""
@@ -164,9 +169,13 @@ class Mixed(Supervisor):
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Ask each for its own files."""
-        parts = ((one, [name for name in files if name in one.config_files()]) for one in (self.etcd, self.clients))
-        return [line for one, names in parts if names for line in one.restore_config_by_hand(names)]
+        lines: list[str] = []
+        for supervisor in (self.etcd, self.clients):
+            names = [name for name in files if name in supervisor.config_files()]
+            if names:
+                lines += supervisor.restore_config_by_hand(names)
+        return lines
 
 
-def _all(probes: Sequence[Probe]) -> Probe:
-    return probes[0] & _all(probes[1:]) if probes else EMPTY_PROBE
+def _combine_probes(probes: Sequence[Probe]) -> Probe:
+    return probes[0] & _combine_probes(probes[1:]) if probes else EMPTY_PROBE

@@ -28,7 +28,8 @@ class Later(Index):
 
     def __init__(self, index: Index, history: History, revision: int) -> None:
         vars(self).update(vars(index))
-        self.revision, self._history = revision, history
+        self.revision = revision
+        self._history = history
 
     def place(self, key: bytes) -> EntryLocation | None:
         """Return where the newest value of a key is."""
@@ -42,13 +43,15 @@ class Later(Index):
 def of(chosen: selection.Selection, index: Index, read: selection.Read, history: History) -> list[LateWrite]:
     """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
     keys = (key for key in history.written() if kind_of(key) not in (*COME_AND_GO, "other"))
-    left = {LateWrite(at, key) for key in keys if key not in chosen.spared for at in history.lasts(key, index.revision)}
-    since, uids = dict.fromkeys(chosen.keys, index.revision), set(chosen.uids)
+    unspared = (key for key in keys if key not in chosen.spared)
+    remaining = {LateWrite(revision, key) for key in unspared for revision in history.lasts(key, index.revision)}
+    since = dict.fromkeys(chosen.keys, index.revision)
+    uids = set(chosen.uids)
 
     def is_within(write: LateWrite) -> bool:
         """A namespace of the same name may have been made anew since."""
-        above = (key for key in (write.key, *selection.containers(write.key)) if key in since)
-        return any(not history.is_removed(key, since[key], write.revision) for key in above)
+        enclosing = (key for key in (write.key, *selection.containers(write.key)) if key in since)
+        return any(not history.is_removed(key, since[key], write.revision) for key in enclosing)
 
     def metadata(write: LateWrite) -> Json:
         try:
@@ -58,19 +61,19 @@ def of(chosen: selection.Selection, index: Index, read: selection.Read, history:
 
     def owned() -> Iterator[LateWrite]:
         ends = selection.uid_ends(uids)
-        for write in left:
+        for write in remaining:
             try:
                 is_suspect = selection.mentions(Later(index, history, write.revision).plain(write.key), ends)
             except Refused:
                 is_suspect = history.goes_after(write.key, write.revision)
-            if is_suspect and any(one["uid"] in uids for one in metadata(write).get("ownerReferences") or ()):
+            if is_suspect and any(owner["uid"] in uids for owner in metadata(write).get("ownerReferences") or ()):
                 yield write
 
-    found: list[LateWrite] = []
-    while new := {*filter(is_within, left), *owned()}:
-        left -= new
-        found += new
+    writes: list[LateWrite] = []
+    while new := {*filter(is_within, remaining), *owned()}:
+        remaining -= new
+        writes += new
         for write in sorted(new):
             since.setdefault(write.key, write.revision)
             uids.add(str(metadata(write).get("uid")))
-    return sorted(found)
+    return sorted(writes)

@@ -7,7 +7,7 @@ Each API server keeps a key with its address in etcd, under a lease of 15 second
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
 
 from runbook.base.text import listed
@@ -16,7 +16,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, LookingCheck, Surveyed
 from runbook.cluster import api_leases, member_behind
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.cluster.outside_members import addresses_of
@@ -29,6 +29,7 @@ from runbook.model.network_address import Address, host_and_port, host_of, norma
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.virtual_ips import RESOLVE
 
 CLIENT_PORT = 2379
@@ -53,25 +54,28 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
 
         Unless etcd is stacked, also try their ports: such an API server lists all members. Another address may be a
-        load balancer's, so ask which member answers there, and ask each planned member who it is.
+        load balancer's, so ask which member answers there, and ask each planned member who it is. Each line of these
+        answers names its subject, so their order does not matter.
         """
-        plan, node, configs = target.plan, target.node, CONFIG.of(answers)
-        api, unplanned = configs[node].api, _unplanned_urls(plan, node, configs[node])
-        urls = api.urls("etcd-servers") if api and api.readable else ()
-        addresses = [address for url in urls if (address := host_and_port(url, CLIENT_PORT))]
+        plan = target.plan
+        node = target.node
+        configs = CONFIG.of(answers)
+        api = configs[node].api
+        unplanned = _find_unplanned_urls(plan, node, configs[node])
+        addresses = _parse_addresses(api.urls("etcd-servers") if api and api.readable else ())
         commands = []
         if names := dict.fromkeys(host for host, _ in addresses if host not in LOCAL and not parse_ip_address(host)):
             commands.append(read_only_script(RESOLVE, *names))
         if api and unplanned:
             tls_files = map(api.file, ("etcd-cafile", "etcd-certfile", "etcd-keyfile"))
             commands.append(member_behind.question(unplanned, *tls_files))
-        if node.is_member and any(_unplanned_urls(plan, other, config) for other, config in configs.items()):
+        if node.is_member and any(_find_unplanned_urls(plan, other, config) for other, config in configs.items()):
             paths = node.paths
             commands.append(
                 member_behind.question(node.client_urls[:1], paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
             )
-        if addresses and (unplanned or not _stacked(plan, node)):
-            commands.append(_knock(*(str(word) for address in addresses for word in address)))
+        if addresses and (unplanned or not _should_use_local_member(plan, node)):
+            commands.append(_connect_question(*(str(word) for address in addresses for word in address)))
         return commands
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
@@ -81,39 +85,44 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         return [
             read_only_script(RESOLVE, "$NAMES"),
             member_behind.question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
-            _knock("$HOST", "$PORT"),
+            _connect_question("$HOST", "$PORT"),
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
         for node, config in CONFIG.of(answers).items():
             if node.is_api_host and config.api and config.api.readable:  # other checks report a service that is missing
-                yield from self._host(plan, node, config.api, answers)
+                yield from self._judge_host(plan, node, config.api, answers)
 
-    def _host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
-        config, more = CONFIG.of(answers)[node], answers.get(node.name, ())
-        stacked, correct = _stacked(plan, node), f"correct this setting in {api.file_name} on the host"
-        bad = [(saw, correct) for saw in api.unclear] or list(_listening(node, api, correct))
-        yield from (self.blocks(node.name, saw, do) for saw, do in bad)
+    def _judge_host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
+        config = CONFIG.of(answers)[node]
+        results = answers.get(node.name, ())
+        is_stacked = _should_use_local_member(plan, node)
+        correction = f"correct this setting in {api.file_name} on the host"
+        faults = [(saw, correction) for saw in api.unclear] or list(_find_listen_differences(node, api, correction))
+        yield from (self.blocks(node.name, saw, do) for saw, do in faults)
         servers = api.urls("etcd-servers")
         if not servers:
             yield self.blocks(node.name, "--etcd-servers is not set", f"set --etcd-servers in {api.file_name}")
             return
         if api.settings["etcd-servers"].filled:
             return  # already reported
-        own, others = _members(plan, node, config.member)
-        at = {url: _addresses(url, more) for url in servers}
-        foreign = _unplanned_urls(plan, node, config, more)
-        shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
-        if foreign:
-            yield self._judge_unplanned(plan, node, api, foreign, answers)
-        elif shared and stacked:
-            saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
+        local = _local_member_addresses(plan, node, config.member)
+        remote = _other_member_addresses(plan, node)
+        addresses_by_url = {url: _resolve_url(url, results) for url in servers}
+        unplanned = _find_unplanned_urls(plan, node, config, results)
+        remote_urls = [
+            url for url, addresses in addresses_by_url.items() if addresses & remote and not addresses & local
+        ]
+        if unplanned:
+            yield self._judge_unplanned(plan, node, api, unplanned, answers)
+        elif remote_urls and is_stacked:
+            saw = f"--etcd-servers names etcd members on other hosts: {listed(remote_urls)}"
             do = "no action needed: runbook stops, restores and starts all members together"
             yield self.warns(node.name, saw, do)
-        yield from self._elsewhere(node, api)
-        if not (foreign or bad or (shared and stacked)):
-            uses = "the etcd on its host" if stacked else "the members in the plan"
+        yield from self._warn_of_other_storage(node, api)
+        if not (unplanned or faults or (remote_urls and is_stacked)):
+            uses = "the etcd on its host" if is_stacked else "the members in the plan"
             yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {uses}")
 
     def _judge_unplanned(
@@ -122,7 +131,8 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         """Judge the URLs that no planned member has: those of a load balancer, a member left out, or another etcd."""
         results = answers.get(node.name, ())
         reached_ids = member_behind.parse_replies(results).member_ids
-        planned_ids, are_all_known = set(), True
+        planned_ids = set()
+        are_all_known = True
         for member in plan.members:
             replies = member_behind.parse_replies(answers.get(member.name, ()))
             if member_id := replies.member_ids.get(member.client_urls[0]):
@@ -144,48 +154,54 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             saw = f"{listed(unproven)} in --etcd-servers may be a load balancer, but runbook cannot see where it leads"
             return self.warns(node.name, saw, "make sure that it runs, and leads only to the members in the plan")
         are_closed = all(_is_open(url, results) is False for url in unproven)
-        if _stacked(plan, node) or len(unproven) == server_count or not are_closed:
+        if _should_use_local_member(plan, node) or len(unproven) == server_count or not are_closed:
             return self.blocks(node.name, saw, do)
         # As in a restore on the survivors.
         do = "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
         return self.warns(node.name, f"{saw}, and does not answer", do)
 
-    def _elsewhere(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
+    def _warn_of_other_storage(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
-        look = ssh_command(node, "less", api.origin)
+        command = ssh_command(node, "less", api.origin)
         prefix = api.etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, so other clusters may share this etcd"
-            do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {look}"
+            do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {command}"
             yield self.warns(node.name, saw, do)
         if overrides := api.flag("etcd-servers-overrides"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
-            do = f"if you need these objects, restore the other etcd separately; to see the setting: {look}"
+            do = f"if you need these objects, restore the other etcd separately; to see the setting: {command}"
             yield self.warns(node.name, saw, do)
 
 
-def _stacked(plan: Plan, node: Node) -> bool:
+def _should_use_local_member(plan: Plan, node: Node) -> bool:
     """Return True if the host's API server should use only the member beside it."""
     return node.is_member and not plan.runs_as.etcd_unit
 
 
-def _knock(*words: str) -> Command:
+def _connect_question(*words: str) -> Command:
     return read_only_script(REACH, str(CONNECT_TIMEOUT), *words)
 
 
 def _is_open(url: str, results: Sequence[Result]) -> bool | None:
     """Return whether the host could connect to that port; None if it has not tried."""
-    at = host_and_port(url, CLIENT_PORT)
-    words = tried_ports(results[-1]).get((at[0], str(at[1]))) if at and results else None
-    return None if words is None else words[0] == "0"
+    address = host_and_port(url, CLIENT_PORT)
+    if not address:
+        return None
+    host, port = address
+    attempts = {tried: words for result in results for tried, words in tried_ports(result).items()}
+    if (host, str(port)) not in attempts:
+        return None
+    exit_code, *_ = attempts[host, str(port)]
+    return exit_code == "0"
 
 
-def _unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
+def _find_unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
     """Return the URLs in the host's ``--etcd-servers`` that are no planned member's."""
     if not (node.is_api_host and config.api and config.api.readable):
         return []
-    planned = set().union(*_members(plan, node, config.member))
-    return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _addresses(url, results) & planned]
+    planned = _local_member_addresses(plan, node, config.member) | _other_member_addresses(plan, node)
+    return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _resolve_url(url, results) & planned]
 
 
 def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool:
@@ -195,82 +211,104 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     port is more likely a wrong one.
     """
     results = answers.get(node.name, ())
-    addresses = _addresses(url, results)
-    hosts, ports = {host for host, _ in addresses}, {port for _, port in addresses}
+    addresses = _resolve_url(url, results)
+    hosts = {host for host, _ in addresses}
+    ports = {port for _, port in addresses}
     members = [config.member for config in CONFIG.of(answers).values() if config.member]
     if hosts & set(LOCAL).union(*map(addresses_of, plan.nodes)):
         other_urls = [url for member in members for flag in NOT_FOR_CLIENTS for url in member.urls(flag)]
-        other_ports = {address[1] for url in other_urls if (address := host_and_port(url, 0))}
+        other_ports = {port for _, port in _parse_addresses(other_urls, default_port=0)}
         return bool(_is_open(url, results)) and not ports & other_ports
     peer_urls = [url for member in members for url in chain(*member.initial_cluster.values())]
     if not addresses or hosts.intersection(map(host_of, peer_urls)):
         return False
-    return bool(_is_open(url, results)) or not _stacked(plan, node)
+    return bool(_is_open(url, results)) or not _should_use_local_member(plan, node)
 
 
-def _addresses(url: str, more: Sequence[Result]) -> set[Address]:
+def _parse_addresses(urls: Iterable[str], default_port: int = CLIENT_PORT) -> list[Address]:
+    addresses = (host_and_port(url, default_port) for url in urls)
+    return [address for address in addresses if address]
+
+
+def _resolve_url(url: str, results: Sequence[Result]) -> set[Address]:
     """Return the addresses of a URL: as written, and as the host resolves its name."""
-    at = host_and_port(url, CLIENT_PORT)
-    if at is None:
+    written = host_and_port(url, CLIENT_PORT)
+    if written is None:
         return set()
-    rows = [line.split() for result in more for line in result.out.splitlines()]
-    return {at, *((normalize_host(row[1]), at[1]) for row in rows if len(row) == 2 and row[0] == at[0])}
+    host, port = written
+    addresses = {written}
+    for result in results:
+        for line in result.out.splitlines():
+            match line.split():
+                case [name, resolved] if name == host:
+                    addresses.add((normalize_host(resolved), port))
+    return addresses
 
 
-def _listening(node: Node, api: ApiServerConfig, correct: str) -> Iterator[tuple[str, str]]:
+def _find_listen_differences(node: Node, api: ApiServerConfig, correction: str) -> Iterator[tuple[str, str]]:
     """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
-    at, planned = api.listens, node.api_server
+    actual = api.listens
+    planned = node.api_server
     flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
-    if at is None:
-        yield f"{flags} is no valid address and port", correct
-    elif at != planned and (planned.bind_address or at != ApiServer("127.0.0.1", planned.secure_port)):
+    if actual is None:
+        yield f"{flags} is no valid address and port", correction
+    elif actual != planned and (planned.bind_address or actual != ApiServer("127.0.0.1", planned.secure_port)):
         saw = f"{api.file_name} has {flags or 'no address and no port'}, but the plan has {planned.socket}"
-        keys = f'apiServer: {{bindAddress: "{at.bind_address}", securePort: {at.secure_port}}}'
+        keys = f'apiServer: {{bindAddress: "{actual.bind_address}", securePort: {actual.secure_port}}}'
         yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
 
 
-def _members(plan: Plan, node: Node, etcd: MemberConfig | None) -> tuple[set[Address], set[Address]]:
-    """Return the client addresses of this host's member, under all its names, and those of the other members."""
-    listens = etcd.urls("listen-client-urls") if etcd else ()
-    planned = {
-        plan_node.name: {a for url in plan_node.client_urls if (a := host_and_port(url, CLIENT_PORT))}
-        for plan_node in plan.members
-    }
-    ports = {plan_node.name: {port for _, port in planned[plan_node.name]} for plan_node in plan.members}
-    mine = {a for url in listens if (a := host_and_port(url, CLIENT_PORT))} | planned.get(node.name, set())
-    hosts = {*LOCAL, normalize_host(node.host), node.name, *(host for host, _ in mine)}
-    own = {(host, port) for host in hosts for port in {port for _, port in mine}}
-    others = {a for plan_node in plan.members if plan_node.name != node.name for a in planned[plan_node.name]}
-    others |= {
-        (normalize_host(plan_node.host), port)
-        for plan_node in plan.members
-        if plan_node.name != node.name
-        for port in ports[plan_node.name]
-    }
-    return own, others
+def _local_member_addresses(plan: Plan, node: Node, etcd: MemberConfig | None) -> set[Address]:
+    """Return the client addresses of this host's member, under all its names."""
+    urls = list(etcd.urls("listen-client-urls") if etcd else ())
+    urls += [url for member in plan.members if member.name == node.name for url in member.client_urls]
+    addresses = _parse_addresses(urls)
+    hosts = {*LOCAL, normalize_host(node.host), node.name, *(host for host, _ in addresses)}
+    return {(host, port) for host in hosts for _, port in addresses}
 
 
-class ApiServersListed(Surveyed, id="ApiServersListed"):
+def _other_member_addresses(plan: Plan, node: Node) -> set[Address]:
+    """Return the client addresses of the other members, also under the names of their hosts."""
+    addresses: set[Address] = set()
+    for member in plan.members:
+        if member.name != node.name:
+            for host, port in _parse_addresses(member.client_urls):
+                addresses |= {(host, port), (normalize_host(member.host), port)}
+    return addresses
+
+
+def _list_addresses(visit: Visit) -> Collecting[set[str]]:
+    listing = (yield {"listing": read_only_command("ip", "-o", "addr")})["listing"]
+    return {normalize_host(address) for address in re.findall(r" inet6? ([^ /]+)", listing.out)}
+
+
+def _has_api_server_unit(visit: Visit) -> bool:
+    return is_api_host(visit.target) and bool(visit.target.plan.runs_as.unit_of(API_SERVER))
+
+
+UNIT_HOST_ADDRESSES = Fact(
+    "unit_host_addresses", "the addresses", Cost.LOCAL, _list_addresses, _has_api_server_unit, keeps_failures=True
+)
+"""The addresses of a host whose API server is a unit, which may advertise none."""
+
+
+class ApiServersListed(Surveyed, LookingCheck[Content | Unread | None], id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
     guards = "an API server that is not stopped could write from its old cache into the restored data"
     skip_on_catch_up = True
-    slow, fetches_snapshot = True, True
-    collectors = (CONFIG, STATUS)
+    slow = True
+    fetches_snapshot = True
+    collectors = (CONFIG, STATUS, UNIT_HOST_ADDRESSES)
 
     def applies(self, plan: Plan) -> bool:
         """With stacked etcd, the checks of the members find such a host."""
         return not plan.is_stacked
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The addresses in each member's data, and those of a host whose unit may advertise none."""
-        own = (
-            [read_only_command("ip", "-o", "addr")]
-            if is_api_host(target) and target.plan.runs_as.unit_of(API_SERVER)
-            else []
-        )
-        return [api_leases.question(target), *own] if is_member(target) else own
+        """The addresses in each member's data."""
+        return [api_leases.question(target)] if is_member(target) else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
@@ -279,40 +317,42 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
         apis = [config.api for node, config in CONFIG.of(answers).items() if node.is_api_host]
-        own = api_places(plan, apis)
-        if plan.runs_as.unit_of(API_SERVER):
-            shown = (results[-1].out for _, results in hosts_that_answered(answers, plan.api_hosts))
-            own |= {normalize_host(address) for text in shown for address in re.findall(r" inet6? ([^ /]+)", text)}
-
-        def strangers(addresses: Iterable[str]) -> list[str]:
-            return [one for one in dict.fromkeys(addresses) if normalize_host(one) not in own]
-
+        planned = api_places(plan, apis).union(*UNIT_HOST_ADDRESSES.of(answers).values())
         content = snapshot_content.content_in(answers)
-        known = api_leases.addresses(content.kept if content else ())
+        former = api_leases.addresses(content.kept if content else ())
         running: list[str] = []
-        for node, (keys, *_) in hosts_that_answered(answers, plan.members):
-            serves = keys.ok and STATUS.of(answers)[node].has_leader
-            (running if serves else known).extend(api_leases.addresses(keys.out.split()))
-        add = STOP if inputs.generation.is_rollback else ADD
-        if add == ADD and not plan.api_only_hosts:
-            add = "list the hosts of all API servers in spec.controlPlane.hosts"
-        elif add == STOP and plan.runs_as.unit_of(API_SERVER):
-            add = "keep its unit stopped until this rollback has ended"
-        if awake := [
-            plan_node.name
-            for plan_node in plan.api_hosts
-            if plan_node.name in inputs.absent and is_at(plan_node, running)
-        ]:
-            saw = f"the run would leave out {listed(awake)}, but the API server there uses the other members"
+        for node, (leases,) in hosts_that_answered(answers, plan.members):
+            if leases.ok and STATUS.of(answers)[node].has_leader:
+                running += api_leases.addresses(leases.out.split())
+            else:
+                former += api_leases.addresses(leases.out.split())
+        remedy = _advise_on_unplanned_api_server(plan, inputs)
+        absent_but_running = [
+            node.name for node in plan.api_hosts if node.name in inputs.absent and is_at(node, running)
+        ]
+        if absent_but_running:
+            saw = (
+                f"the run would leave out {listed(absent_but_running)}, but the API server there uses the other members"
+            )
             yield self.blocks("", saw, "make that host reachable, or power it off and check again after 15 s")
-        elif found := strangers(running):
-            do = f"{add}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
-            yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)
-        elif found := strangers(known):
-            saw = f"an API server at {listed(found)} has used this etcd, and is not in the plan"
-            yield self.warns("", saw, f"{add}, or make sure that it does not run, and never starts again")
+        elif unplanned := _find_unplanned(running, planned):
+            do = f"{remedy}; if no API server runs there, delete the key {api_leases.PREFIX}{unplanned[0]} in etcd"
+            yield self.blocks("", f"an API server at {listed(unplanned)} uses this etcd, but is not in the plan", do)
+        elif unplanned := _find_unplanned(former, planned):
+            saw = f"an API server at {listed(unplanned)} has used this etcd, and is not in the plan"
+            yield self.warns("", saw, f"{remedy}, or make sure that it does not run, and never starts again")
         elif running:
             yield self.ok("", "all API servers that use this etcd are in the plan")
         else:
             saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
             yield self.warns("", saw, "compare the plan's API hosts with the backends of your load balancer")
+
+
+def _find_unplanned(addresses: Iterable[str], planned: Collection[str]) -> list[str]:
+    return [address for address in dict.fromkeys(addresses) if normalize_host(address) not in planned]
+
+
+def _advise_on_unplanned_api_server(plan: Plan, inputs: RunInputs) -> str:
+    if not inputs.generation.is_rollback:
+        return ADD if plan.api_only_hosts else "list the hosts of all API servers in spec.controlPlane.hosts"
+    return "keep its unit stopped until this rollback has ended" if plan.runs_as.unit_of(API_SERVER) else STOP

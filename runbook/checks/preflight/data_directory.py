@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
@@ -21,7 +21,7 @@ from runbook.model.step import Command, RunInputs, Target
 
 LOOK = shell("data_directories", "mounts.LOOK")
 
-_LEFT = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
+_LEFTOVER = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
 OWNER = shell("data_owner", "ownership.LOOK")
 
 
@@ -34,17 +34,17 @@ class _Directory:
     hidden: list[str] = field(default_factory=list)
 
 
-def _directories(text: str) -> list[_Directory]:
-    found: list[_Directory] = []
+def _parse_directories(text: str) -> list[_Directory]:
+    directories: list[_Directory] = []
     for line in text.splitlines():
         word, _, rest = line.partition(" ")
         if word == "path":
-            found.append(_Directory(rest))
-        elif found and word == "hidden":
-            found[-1].hidden.append(rest)
-        elif found:
-            found[-1].facts[word] = rest
-    return found
+            directories.append(_Directory(rest))
+        elif directories and word == "hidden":
+            directories[-1].hidden.append(rest)
+        elif directories:
+            directories[-1].facts[word] = rest
+    return directories
 
 
 class DataDirectory(Check, id="DataDirectory"):
@@ -55,77 +55,77 @@ class DataDirectory(Check, id="DataDirectory"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
-        moves = is_member(target) and concerns.moves_data(target.plan, target.node)
-        return (
-            [read_only_script(LOOK, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir)]
-            if moves
-            else ()
-        )
+        if not (is_member(target) and concerns.moves_data(target.plan, target.node)):
+            return ()
+        return [read_only_script(LOOK, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            seen = _directories(result.out)
-            if not result.ok or len(seen) != (2 if node.paths.wal_dir else 1):
+            directories = _parse_directories(result.out)
+            if not result.ok or len(directories) != (2 if node.paths.wal_dir else 1):
                 saw = f"cannot examine {node.paths.data_dir}: {result.tail()}"
                 yield self.blocks(
                     node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
                 continue
-            bad = [text for d in seen for text in self._bad(node, d)]
-            if bad:
+            obstacles = [text for directory in directories for text in self._find_obstacles(node, directory)]
+            if obstacles:
                 do = (
                     "make `member` a real directory, not a link or mount point, on the same file system; to check: "
                     f"{ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
-                yield self.blocks(node.name, "; ".join(bad), do + concerns.or_leave_out(plan, node))
+                yield self.blocks(node.name, "; ".join(obstacles), do + concerns.or_leave_out(plan, node))
             elif plan.repair or inputs.generation.is_rollback:
                 yield self.ok(node.name, "the data can be set aside")
             else:
-                yield from self._usable(node, inputs, seen)
+                yield from self._judge_content(node, inputs, directories)
 
-    def _bad(self, node: Node, d: _Directory) -> Iterator[str]:
-        if "other" in d.facts:
-            yield f"{d.path} is not a directory, or is a broken link"
-        if "member-link" in d.facts:
-            yield f"{d.path}/member is a symbolic link: a rename would move the link, not the data"
-        if "member-mounted" in d.facts:
-            yield f"{d.path}/member is a mount point: it cannot be renamed"
-        elif "member" in d.facts and d.facts["member"] != d.facts.get("directory"):
-            yield f"{d.path}/member is not on the same file system as {d.path}"
-        if "inside" in d.facts:
-            yield f"{d.facts['inside']} is a mount point inside etcd's data: a reboot would undo a rename of the data"
-        if d.path == node.paths.wal_dir and f"{d.path}/".startswith(f"{node.paths.data_dir.rstrip('/')}/member/"):
-            yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the run replaces"
+    def _find_obstacles(self, node: Node, directory: _Directory) -> Iterator[str]:
+        if "other" in directory.facts:
+            yield f"{directory.path} is not a directory, or is a broken link"
+        if "member-link" in directory.facts:
+            yield f"{directory.path}/member is a symbolic link: a rename would move the link, not the data"
+        if "member-mounted" in directory.facts:
+            yield f"{directory.path}/member is a mount point: it cannot be renamed"
+        elif "member" in directory.facts and directory.facts["member"] != directory.facts.get("directory"):
+            yield f"{directory.path}/member is not on the same file system as {directory.path}"
+        if "inside" in directory.facts:
+            mount_point = directory.facts["inside"]
+            yield f"{mount_point} is a mount point inside etcd's data: a reboot would undo a rename of the data"
+        if directory.path == node.paths.wal_dir and f"{directory.path}/".startswith(
+            f"{node.paths.data_dir.rstrip('/')}/member/"
+        ):
+            yield f"the WAL directory {directory.path} is inside {node.paths.data_dir}/member, which the run replaces"
 
-    def _usable(self, node: Node, inputs: RunInputs, seen: Sequence[_Directory]) -> Iterator[Finding]:
-        missing = [d.path for d in seen if "directory" not in d.facts]
+    def _judge_content(self, node: Node, inputs: RunInputs, directories: Sequence[_Directory]) -> Iterator[Finding]:
+        data_directory, *_ = directories
+        has_member = "member" in data_directory.facts
+        missing = [directory.path for directory in directories if "directory" not in directory.facts]
         if missing:
             do = "no action needed if the disk was lost; otherwise correct spec.paths in the plan"
-            mark = SETTLED_BY_RESTORE if "member" in seen[0].facts else NO_OLD_DATA
-            yield self.warns(node.name, f"{listed(missing)} is missing: there is no old data to keep", do, mark)
-        elif "member" not in seen[0].facts:
+            data = SETTLED_BY_RESTORE if has_member else NO_OLD_DATA
+            yield self.warns(node.name, f"{listed(missing)} is missing: there is no old data to keep", do, data)
+        elif not has_member:
             do = "no action needed if the data was lost; otherwise correct spec.paths.dataDir in the plan"
-            saw = f"{seen[0].path} has no directory `member`: there is no old data to keep"
+            saw = f"{data_directory.path} has no directory `member`: there is no old data to keep"
             yield self.warns(node.name, saw, do, NO_OLD_DATA)
-        found = (m["run"] for d in seen for h in d.hidden if (m := _LEFT.fullmatch(h)))
-        left = [run for run in dict.fromkeys(found) if run != inputs.run]
-        if left:
-            do = "; ".join(f"runbook finish {run}" for run in left)
-            saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(left)}"
-            yield self.warns(
-                node.name,
-                saw,
-                f"when you no longer need this data, remove it (after this restore, with --accept): {do}",
-            )
-        if not left and not missing and "member" in seen[0].facts:
-            yield self.ok(node.name, "; ".join(map(_kind, seen)))
+        leftovers = (_LEFTOVER.fullmatch(name) for directory in directories for name in directory.hidden)
+        runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
+        earlier_runs = [run for run in runs if run != inputs.run]
+        if earlier_runs:
+            commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
+            saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
+            do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
+            yield self.warns(node.name, saw, do)
+        elif not missing and has_member:
+            yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
 
 
-def _kind(d: _Directory) -> str:
-    link = f", a link to {d.facts['link']}" if "link" in d.facts else ""
-    kind = "mount point" if "mounted" in d.facts else "directory"
-    return f"{d.path} is a {kind}{link}; the restore replaces only its content"
+def _describe_directory(directory: _Directory) -> str:
+    link = f", a link to {directory.facts['link']}" if "link" in directory.facts else ""
+    kind = "mount point" if "mounted" in directory.facts else "directory"
+    return f"{directory.path} is a {kind}{link}; the restore replaces only its content"
 
 
 def _is_another_user(member: MemberConfig, uid: str) -> bool:
@@ -150,27 +150,31 @@ class Ownership(Surveyed, id="Ownership"):
         """``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy."""
         configs = member_configs(answers)
         for node, (result,) in hosts_that_answered(answers, plan.members):
-            facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
-            path, member = node.paths.data_dir, configs.get(node)
+            rows = (line.partition(" ") for line in result.out.splitlines())
+            facts = {keyword: value for keyword, _, value in rows}
+            findings = list(self._find_faults(plan, node, configs.get(node), facts))
+            yield from findings
             owner = (facts.get("member") or facts.get("owner") or "").split()
-            wrong = False
-            if "no-chcon" in facts:
-                wrong = True
-                saw = f"SELinux is enabled ({facts.get('label')}), but the host has no chcon to label the new data"
-                look = ssh_command(node, "ls", "-lZ", path)
-                do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
-                yield self.blocks(node.name, saw, do)
-            if member and _is_another_user(member, facts.get("planned", "")):
-                wrong = True
-                saw = f"{member.file_name} runs etcd as the user {member.account.user}"
-                saw += f", who could not use data that belongs to {plan.restore.owner}"
-                yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
-            mode = facts.get("owner", "").split()[-1:]
-            if mode and mode[0][-2:] != "00":
-                wrong = True
-                saw = f"{path} has mode {mode[0]} instead of 700, so other users can reach the cluster's Secrets"
-                do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
-                yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)
-            if not wrong and owner:
+            if owner and not findings:
                 label = f", label {facts['label']}" if "label" in facts else ""
-                yield self.ok(node.name, f"{path} belongs to {':'.join(owner[:2])}{label}")
+                yield self.ok(node.name, f"{node.paths.data_dir} belongs to {':'.join(owner[:2])}{label}")
+
+    def _find_faults(
+        self, plan: Plan, node: Node, member: MemberConfig | None, facts: Mapping[str, str]
+    ) -> Iterator[Finding]:
+        path = node.paths.data_dir
+        if "no-chcon" in facts:
+            saw = f"SELinux is enabled ({facts.get('label')}), but the host has no chcon to label the new data"
+            command = ssh_command(node, "ls", "-lZ", path)
+            do = f"install coreutils with SELinux support on the host; to see the labels: {command}"
+            yield self.blocks(node.name, saw, do)
+        if member and _is_another_user(member, facts.get("planned", "")):
+            saw = f"{member.file_name} runs etcd as the user {member.account.user}"
+            saw += f", who could not use data that belongs to {plan.restore.owner}"
+            yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
+        owner_and_mode = facts.get("owner", "").split()
+        mode = owner_and_mode[-1] if owner_and_mode else ""
+        if mode and not mode.endswith("00"):
+            saw = f"{path} has mode {mode} instead of 700, so other users can reach the cluster's Secrets"
+            do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
+            yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)

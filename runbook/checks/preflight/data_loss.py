@@ -9,34 +9,38 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
-from runbook.checks.preflight.running_keys import Living, living
+from runbook.checks.preflight.running_keys import KEY_LISTING, Living, living
 from runbook.checks.preflight.snapshot_content import OfContent
-from runbook.cluster import identity, key_listing
+from runbook.cluster import identity
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.object_names import RESTLESS
 from runbook.etcd_files.wal.summary import Tail
-from runbook.hosts.commands import is_member
 from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.counted_loss import SALVAGED, VERBS
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import Stakes
-from runbook.model.step import Command, Target
 from runbook.sources import newer_copies
 from runbook.stores.catalogue import AHEAD
 from runbook.stores.sidecar import is_name
 
-Running = Sequence[tuple[Node, Living]]
+
+class _RunningMember(NamedTuple):
+    node: Node
+    data: Living
+
+
+Running = Sequence[_RunningMember]
 """The members that have listed keys, the highest revision first."""
 SAVE_FIRST = (
     "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); "
@@ -75,22 +79,22 @@ NAMED = {
 
 
 @dataclass(frozen=True)
-class _Source:
+class _RestoredData:
     """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date.
 
     ``compared_with`` is the node whose running etcd gave the changes since. ``foreign`` are those that
     serve an empty cluster, or another one.
     """
 
-    says: str
-    at: float
+    description: str
+    timestamp: float
     dated: bool = False
     compared_with: str = ""
     foreign: tuple[str, ...] = ()
     stakes: Stakes | None = None
 
     def data(self) -> dict[str, Any]:
-        stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
+        stamp = datetime.fromtimestamp(self.timestamp, UTC).isoformat(timespec="seconds") if self.timestamp else ""
         optional = {"dated": self.dated, "compared_with": self.compared_with, "foreign": list(self.foreign)}
         return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
 
@@ -98,24 +102,10 @@ class _Source:
 class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     """Writes since the snapshot, which a restore loses."""
 
-    goes_stale = True
+    reads_data = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity = Severity.WARNS
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """All keys with their revisions. Of members with the same data, only the first lists them."""
-        return [running_keys.listing(target)] if is_member(target) else ()
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Ask an etcd that has listed keys which Kubernetes cluster it holds."""
-        rows = key_listing.lines(answers[target.name][0])[0]
-        if not any(row.startswith("page ") for row in rows):
-            return ()
-        return running_keys.which_cluster(target, key_listing.prefix(rows))
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the list has the prefix."""
-        return running_keys.which_cluster(target, "$PREFIX") if is_member(target) else ()
+    collectors = (KEY_LISTING,)
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Only warn: the responder decides which losses are acceptable.
@@ -123,10 +113,10 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
         """
-        seen = [(node, living(keys, more)) for node, (keys, *more) in hosts_that_answered(answers, plan.members)]
-        running = {node.name: member for node, member in seen if member and member.revision}
+        listings = [(node, living(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()]
+        running = {node.name: member for node, member in listings if member and member.revision}
         revisions = running_keys.revisions_at_stake(list(running.values()))
-        findings = list(self._describe_loss(plan, content, seen, now))
+        findings = list(self._describe_loss(plan, content, listings, now))
         if findings and (compared_with := findings[0].data.get("compared_with")):
             # Another member's revision may be higher, but of another history.
             revisions = replace(revisions, revision=running[compared_with].revision)
@@ -134,183 +124,214 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             yield replace(finding, stakes=revisions.merged_with(finding.stakes or Stakes()))
 
     def _describe_loss(
-        self, plan: Plan, content: Content, seen: Sequence[tuple[Node, Living | None]], now: float
+        self, plan: Plan, content: Content, listings: Sequence[tuple[Node, Living | None]], now: float
     ) -> Iterator[Finding]:
-        snapshot, copies = plan.restore.snapshot, newer_copies.of_plan(plan.restore)
-        running = [(node, one) for node, one in seen if one and one.revision]
-        running.sort(key=lambda pair: pair[1].revision, reverse=True)
+        snapshot = plan.restore.snapshot
+        copies = newer_copies.of_plan(plan.restore)
+        running = [_RunningMember(node, data) for node, data in listings if data and data.revision]
+        running.sort(key=lambda member: member.data.revision, reverse=True)
         elsewhere = newer_copies.writes_in(copies)
         if snapshot.recovery_report and snapshot.is_salvaged:
-            yield from self._salvaged(snapshot.recovery_report.notes, content, next(iter(running), None), now)
-        elif account := snapshot.recovery_report:
-            yield from self._recovered(account, content, running, now, elsewhere)
+            yield from self._judge_salvaged_data(
+                snapshot.recovery_report.notes, content, next(iter(running), None), now
+            )
+        elif report := snapshot.recovery_report:
+            yield from self._judge_recovered_data(report, content, running, now, elsewhere)
             if running:
-                yield from self._united(plan, account.notes)
-        elif seen:
-            silence = next((one.why for _, one in seen if one), "no etcd answers")
-            yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
+                yield from self._warn_if_histories_are_united(plan, report.notes)
+        elif listings:
+            silence = next((data.why for _, data in listings if data), "no etcd answers")
+            yield from self._judge_snapshot_file(
+                plan, content, running, _date_snapshot_file(plan, content, now), silence, elsewhere
+            )
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
             yield self.warns("", saw, newer_copies.advice(copies), {"newer_copies": copies})
 
-    def _of_file(
-        self, plan: Plan, content: Content, running: Running, source: _Source, silence: str, elsewhere: str
+    def _judge_snapshot_file(
+        self, plan: Plan, content: Content, running: Running, source: _RestoredData, silence: str, elsewhere: str
     ) -> Iterator[Finding]:
         """Count on the newest member of the snapshot's cluster. ``silence`` says why none is ``running``."""
-        foreign = {node.name: why for node, one in running if (why := running_keys.mismatch(one, content))}
+        foreign = {node.name: why for node, data in running if (why := running_keys.mismatch(data, content))}
         source = replace(source, foreign=tuple(foreign))
-        if own := [(node, one) for node, one in running if node.name not in foreign]:
-            yield from self._compared(*own[0], content, source, _unseen(plan, own), elsewhere)
+        if of_same_cluster := [member for member in running if member.node.name not in foreign]:
+            newest = of_same_cluster[0]
+            yield from self._compare_with_member(
+                newest.node, newest.data, content, source, _describe_unseen_writes(plan, of_same_cluster), elsewhere
+            )
             return
-        source = replace(source, stakes=_uncompared([member for _, member in running]))
-        held = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
+        source = replace(source, stakes=_uncompared_stakes([member for _, member in running]))
+        mismatches = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
         do = "check whether you have a newer snapshot" if plan.restore.was_compared_with_disks else TRIAGE_FIRST
-        yield from self._uncounted(content, source, held or silence, do)
+        yield from self._report_without_counts(content, source, mismatches or silence, do)
 
-    def _salvaged(
-        self, notes: Sequence[Note], content: Content, serving: tuple[Node, Living] | None, now: float
+    def _judge_salvaged_data(
+        self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
     ) -> Iterator[Finding]:
         """There are no counts: a zero would claim more than is known."""
-        source = _moment({}, content, now)
+        source = _date_built_snapshot({}, content, now)
         data = {**source.data(), "why": SALVAGED, "salvaged": True}
-        yield self.warns("", f"{source.says}; {SALVAGED}", "if you have a backup, compare the two first", data)
-        yield from self._unfinished(content)
+        yield self.warns("", f"{source.description}; {SALVAGED}", "if you have a backup, compare the two first", data)
+        yield from self._warn_of_unfinished_jobs(content)
         if serving:
-            saw = f"etcd on {serving[0].name} answers; what it has beyond the salvaged data is lost"
-            yield self.warns("", saw, SAVE_FIRST, {"beside": serving[0].name})
+            saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
+            yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name})
         for note in notes:
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
-    def _recovered(
-        self, account: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
+    def _judge_recovered_data(
+        self, report: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
-        notes = account.notes
-        by_id = {note["id"]: note["data"] for note in notes}
-        source = _moment(by_id, content, now)
-        apart = {node.name: one for node, one in running if _is_apart(node, one, notes, content)}
-        serving = next(((node, one) for node, one in running if node.name not in apart), None)
-        goes_on = serving and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
-        rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
+        notes = report.notes
+        data_by_note = {note["id"]: note["data"] for note in notes}
+        source = _date_built_snapshot(data_by_note, content, now)
+        apart = {node.name: data for node, data in running if _has_other_history(node, data, notes, content)}
+        serving = next((member for member in running if member.node.name not in apart), None)
+        last_revision = data_by_note.get("window", {}).get("last", content.revision)
+        has_written_since = serving and serving.data.revision > last_revision
+        rivals = listed(name for name, standing in _disk_standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
-        if serving and goes_on and serving[1].whole:
-            if "disk" in by_id and "window" not in by_id:
-                source = replace(source, stakes=Stakes(outdated_by=serving[0].name))
-            yield from self._compared(*serving, content, source, diverged, elsewhere)
+        if serving and has_written_since and serving.data.whole:
+            if "disk" in data_by_note and "window" not in data_by_note:
+                source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
+            yield from self._compare_with_member(serving.node, serving.data, content, source, diverged, elsewhere)
         else:
-            why = "" if account.complete else "any writes after the end of the replayed log"
-            why = "the writes since the log was read" if goes_on else why
-            summary = by_id.get("changes") or {**Changes().summary(), **account.lost}
-            yield from self._counted(source, summary, why, diverged, elsewhere)
-            if why and not any(summary[verb] for verb in VERBS):
-                yield from self._unfinished(content)
-        for name, there in apart.items():
-            objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
-            saw = f"{name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
-            warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
-            yield replace(warning, stakes=_uncompared([there]))
-        for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
-            data = {"note": note["id"], **note["data"]}
-            data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
-            yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
+            uncounted = ""
+            if has_written_since:
+                uncounted = "the writes since the log was read"
+            elif not report.complete:
+                uncounted = "any writes after the end of the replayed log"
+            summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
+            yield from self._report_counts(source, summary, uncounted, diverged, elsewhere)
+            if uncounted and not any(summary[verb] for verb in VERBS):
+                yield from self._warn_of_unfinished_jobs(content)
+        yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
+        yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
 
-    def _united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
+    def _warn_of_diverged_member(self, name: str, data: Living) -> Finding:
+        objects = f" with {plural(len(data.keys), 'object')}" if data.whole else ""
+        saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
+        warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
+        return replace(warning, stakes=_uncompared_stakes([data]))
+
+    def _report_note(self, note: Note) -> Finding:
+        data = {"note": note["id"], **note["data"]}
+        if note["id"] == "disk":
+            data["usable"] = _is_usable(data)
+        return self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
+
+    def _warn_if_histories_are_united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
-        how, standings = plan.restore.snapshot.recovery, _standings(notes)
-        if not (how and how.force) or how.until or how.member_dir or how.member not in standings:
+        recovery = plan.restore.snapshot.recovery
+        standings = _disk_standings(notes)
+        if (
+            not (recovery and recovery.force)
+            or recovery.until
+            or recovery.member_dir
+            or recovery.member not in standings
+        ):
             return
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
-            saw = f"all members have the history of {how.member}, so this plan brings no diverged data back"
+            saw = f"all members have the history of {recovery.member}, so this plan brings no diverged data back"
             do = (
                 "if the other side's plan has run, do not `finish` that run: "
-                f"the data that it has set aside can be restored with member://{how.member}?dir=DIRECTORY"
+                f"the data that it has set aside can be restored with member://{recovery.member}?dir=DIRECTORY"
             )
             yield self.warns("", saw, do, {"united": True})
 
-    def _compared(
-        self, node: Node, now: Living, content: Content, source: _Source, *elsewhere: str
+    def _compare_with_member(
+        self, node: Node, live: Living, content: Content, source: _RestoredData, *elsewhere: str
     ) -> Iterator[Finding]:
-        gap = now.revision - content.revision
+        gap = live.revision - content.revision
         if gap < 0:
             why = (
-                f"etcd on {node.name} is at revision {now.revision}, below the snapshot's {content.revision}: it "
+                f"etcd on {node.name} is at revision {live.revision}, below the snapshot's {content.revision}: it "
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
-            yield from self._uncounted(content, replace(source, stakes=_uncompared([now])), why, do)
+            yield from self._report_without_counts(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
             return
-        source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
-        if content.prefix != now.prefix:
-            yield from self._uncounted(content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST)
+        source = replace(
+            source, description=f"{source.description}, {plural(gap, 'revision')} before the current one on {node.name}"
+        )
+        if content.prefix != live.prefix:
+            yield from self._report_without_counts(
+                content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST
+            )
             return
-        if not now.whole:
-            yield from self._uncounted(content, source, now.why, SAVE_FIRST)
+        if not live.whole:
+            yield from self._report_without_counts(content, source, live.why, SAVE_FIRST)
             return
-        restored, unfinished = _stamps(content), {key.encode() for key in content.unfinished_jobs}
+        restored = _read_stamps(content)
+        unfinished = {key.encode() for key in content.unfinished_jobs}
         why = ""
-        if not changes.continues(now.keys, restored, content.revision) or (
-            content.members and now.member not in {m.id for m in content.members}
-        ):
+        is_unknown_member = content.members and live.member not in {member.id for member in content.members}
+        if not changes.continues(live.keys, restored, content.revision) or is_unknown_member:
             why = (
                 f"what the snapshot's own cluster wrote later: etcd on {node.name} has another history, because it "
                 "was restored, started empty, or belongs to another cluster"
             )
         source = replace(source, compared_with=node.name)
-        yield from self._counted(
-            source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why, *elsewhere
-        )
+        summary = changes.compare(restored, live.keys, unfinished.__contains__).summary()
+        yield from self._report_counts(source, summary, why, *elsewhere)
 
-    def _counted(self, source: _Source, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
+    def _report_counts(self, source: _RestoredData, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
         """``uncounted``: what the counts lack; "" for nothing."""
         why = ", and ".join(filter(None, uncounted))
         data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
         if counts := changes.by_kind(summary):
             counts += f"; the first names: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
-            saw = f"{source.says}; changes since then: {counts}; not counted: {lacking}"
+            saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
         else:
-            yield self.ok("", f"{source.says}; {f'not counted: {why}' if why else 'no object has changed since'}", data)
-        for about, found in summary["named"].items():
-            saw, do = NAMED[about]
-            yield self.warns("", f"{saw}: {changes.some(found)}", do, {"about": about, **found})
+            outcome = f"not counted: {why}" if why else "no object has changed since"
+            yield self.ok("", f"{source.description}; {outcome}", data)
+        for topic, objects in summary["named"].items():
+            saw, do = NAMED[topic]
+            yield self.warns("", f"{saw}: {changes.some(objects)}", do, {"about": topic, **objects})
 
-    def _uncounted(self, content: Content, source: _Source, why: str, do: str) -> Iterator[Finding]:
-        saw = f"{source.says}; cannot find out what has changed since then: {why}"
+    def _report_without_counts(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
+        saw = f"{source.description}; cannot find out what has changed since then: {why}"
         yield replace(self.warns("", saw, do, {**source.data(), "why": why}), stakes=source.stakes)
-        yield from self._unfinished(content)
+        yield from self._warn_of_unfinished_jobs(content)
 
-    def _unfinished(self, content: Content) -> Iterator[Finding]:
+    def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:
         """Without the later changes, every Job that had not ended may have ended since."""
         if content.unfinished_jobs:
-            found = changes.named([key.encode() for key in content.unfinished_jobs])
-            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(found)}"
-            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **found})
+            jobs = changes.named([key.encode() for key in content.unfinished_jobs])
+            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(jobs)}"
+            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **jobs})
 
 
-def _uncompared(members: Sequence[Living]) -> Stakes:
+def _uncompared_stakes(members: Sequence[Living]) -> Stakes:
     """Without a count of the loss, the journal still has the number of objects."""
     return Stakes(uncompared=max((len(member.keys) for member in members if member.whole), default=None))
 
 
-def _standings(notes: Sequence[Note]) -> dict[str, str]:
+def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
     return {note["data"]["name"]: note["data"].get("standing", "") for note in notes if note["id"] == "disk"}
 
 
-def _stamps(content: Content) -> dict[bytes, Stamp]:
-    return {key: Stamp(at) for key, at in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)}
+def _read_stamps(content: Content) -> dict[bytes, Stamp]:
+    return {
+        key: Stamp(revision) for key, revision in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)
+    }
 
 
-def _unseen(plan: Plan, own: Running) -> str:
+def _describe_unseen_writes(plan: Plan, members: Running) -> str:
     """Say what other members of the cluster may have beyond the first one; "" if nothing."""
-    (node, best), *others = own
-    lists = (pair for pair in others if pair[1].whole)
-    if rivals := listed(
-        plan_node.name for plan_node, one in lists if not changes.continues(best.keys, one.keys, one.revision)
-    ):
-        return _DIVERGED.format(rivals)
-    if not best.has_leader and len(own) < len(plan.members):
-        return f"writes that have not reached {node.name}, which has no leader"
+    newest, *others = members
+    rivals = [
+        node.name
+        for node, data in others
+        if data.whole and not changes.continues(newest.data.keys, data.keys, data.revision)
+    ]
+    if rivals:
+        return _DIVERGED.format(listed(rivals))
+    if not newest.data.has_leader and len(members) < len(plan.members):
+        return f"writes that have not reached {newest.node.name}, which has no leader"
     return ""
 
 
@@ -321,26 +342,36 @@ def taken(content: Content, latest: float) -> tuple[float, bool]:
     """
     if 0 < content.renewed <= latest + AHEAD.total_seconds():
         return min(content.renewed, latest), False
-    return content.touched[3] / 1e9, True
+    return _file_date(content), True
 
 
-def _taken(plan: Plan, content: Content, now: float) -> _Source:
+def _file_date(content: Content) -> float:
+    """Return when the file was last written, in seconds since 1970."""
+    return content.touched[3] / 1e9
+
+
+def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
     """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
-    at, dated = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
-    how = "the file's date, which copying may have changed" if dated else "its Leases"
-    return _Source(f"the snapshot was taken {_ago(at, now, f'according to {how}')}", at, dated)
+    latest = _file_date(content) if is_name(plan.restore.snapshot.name) else now
+    timestamp, is_file_date = taken(content, latest)
+    evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
+    return _RestoredData(
+        f"the snapshot was taken {_describe_age(timestamp, now, f'according to {evidence}')}", timestamp, is_file_date
+    )
 
 
-def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _Source:
+def _date_built_snapshot(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _RestoredData:
     """Return the one time of a snapshot that was built: where its followed log ends, or else its Leases."""
     stored = {} if "window" in notes else notes.get("followed") or notes.get("not-followed") or {}
     if stored.get("end"):
-        at, how = datetime.fromisoformat(stored["end"]).timestamp(), "according to the store"
+        timestamp = datetime.fromisoformat(stored["end"]).timestamp()
+        evidence = "according to the store"
     else:
-        at, how = content.renewed, "according to its Leases"
-    if not 0 < at < now + 86_400:  # a node's clock may be far off
-        return _Source("the restored data has no Lease that shows its time", 0)
-    return _Source(f"the restored data is from {_ago(at, now, how)}", at)
+        timestamp = content.renewed
+        evidence = "according to its Leases"
+    if not 0 < timestamp < now + 86_400:  # a node's clock may be far off
+        return _RestoredData("the restored data has no Lease that shows its time", 0)
+    return _RestoredData(f"the restored data is from {_describe_age(timestamp, now, evidence)}", timestamp)
 
 
 def _is_usable(disk: Mapping[str, Any]) -> bool:
@@ -349,16 +380,18 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
-def _is_apart(node: Node, now: Living, notes: Sequence[Note], content: Content) -> bool:
+def _has_other_history(node: Node, live: Living, notes: Sequence[Note], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
-    if any(n["data"].get("name") == node.name and n["data"].get("standing") in ("empty", "other") for n in notes):
+    standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == node.name)
+    if any(standing in ("empty", "other") for standing in standings):
         return True
-    if running_keys.mismatch(now, content):
+    if running_keys.mismatch(live, content):
         return True
-    if now.revision >= content.revision:
-        return not changes.continues(now.keys, _stamps(content), content.revision)
-    return now.whole and not changes.continues(_stamps(content), now.keys, now.revision)
+    if live.revision >= content.revision:
+        return not changes.continues(live.keys, _read_stamps(content), content.revision)
+    return live.whole and not changes.continues(_read_stamps(content), live.keys, live.revision)
 
 
-def _ago(at: float, now: float, how: str) -> str:
-    return f"{duration(max(0, now - at))} ago ({datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H:%M:%SZ}, {how})"
+def _describe_age(timestamp: float, now: float, evidence: str) -> str:
+    age = duration(max(0, now - timestamp))
+    return f"{age} ago ({datetime.fromtimestamp(timestamp, UTC):%Y-%m-%dT%H:%M:%SZ}, {evidence})"

@@ -9,24 +9,45 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATU
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.running_keys import which_cluster
+from runbook.checks.preflight.running_keys import ask_identity, which_cluster
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, LookingCheck, Surveyed, on_members
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
-from runbook.hosts.commands import is_member
 from runbook.model import check_ids
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.stakes import ServiceLevel, Stakes
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 
-class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
+def _ask_running_etcd(visit: Visit) -> Collecting[Sequence[Result]]:
+    """Ask an etcd that answers which Kubernetes cluster it holds. Only the API server's manifest has the prefix."""
+    member = yield from STATUS.collect(visit)
+    if not member.status:
+        return ()
+    api = (yield from CONFIG.collect(visit)).api
+    questions = which_cluster(visit.target, api.etcd_prefix) if api else identity_questions(visit.target)
+    return (yield from ask_identity(questions))
+
+
+RUNNING_CLUSTER = Fact(
+    "running_cluster",
+    "the cluster in etcd",
+    Cost.REQUEST,
+    _ask_running_etcd,
+    on_members,
+    lambda target: which_cluster(target, "$PREFIX"),
+    keeps_failures=True,
+)
+
+
+class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTORE_NEEDED):
     """State of the cluster before the restore."""
 
     advice = (
@@ -34,21 +55,10 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
         "`runbook undelete`. If only one member is broken, ask `runbook triage`."
     )
     skip_on_catch_up = True
-    goes_stale = True
-    slow, fetches_snapshot = True, True
+    slow = True
+    fetches_snapshot = True
     severity = Severity.WARNS
-    collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES)
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """Ask an etcd that answers which Kubernetes cluster it holds."""
-        if target.node not in answering(answers):
-            return ()
-        api = CONFIG.of(answers)[target.node].api
-        return which_cluster(target, api.etcd_prefix) if api else identity_questions(target)
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the API server's manifest has the prefix."""
-        return which_cluster(target, "$PREFIX") if is_member(target) else ()
+    collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, RUNNING_CLUSTER)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks."""
@@ -59,37 +69,45 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
-        findings = list(self._state(plan, answers))
-        stakes = Stakes(service=_service(answers, empty_hosts(plan, findings)))
+        findings = list(self._judge_state(plan, answers))
+        stakes = Stakes(service=_service_level(answers, empty_hosts(plan, findings)))
         for finding in findings:
             yield replace(finding, stakes=stakes)
 
-    def _state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
-        held = {
-            node.name: identity_keys.answered(results) for node, results in hosts_that_answered(answers, plan.members)
+    def _judge_state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
+        identities = {
+            node.name: identity_keys.answered(results)
+            for node, results in RUNNING_CLUSTER.of(answers).items()
+            if results
         }
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
-            held = {name: own if own and own.kube_system else None for name, own in held.items()}
-        if foreign := list(self._foreign(plan, held, snapshot_content.content_in(answers))):
+            identities = {name: held if held and held.kube_system else None for name, held in identities.items()}
+        if foreign := list(self._report_other_clusters(plan, identities, snapshot_content.content_in(answers))):
             yield from foreign
             return
-        said, lists = answering(answers), MEMBER_LIST.of(answers)
-        down = {*plan.members} - {node for node, status in said.items() if status.leader and lists[node].answer.ok}
-        down |= {*plan.api_hosts} - {node for node, one in CONTROL_PLANE_NODES.of(answers).items() if one.answer.ok}
+        statuses = answering(answers)
+        rosters = MEMBER_LIST.of(answers)
+        serving_members = {node for node, status in statuses.items() if status.leader and rosters[node].answer.ok}
+        serving_apis = {node for node, listing in CONTROL_PLANE_NODES.of(answers).items() if listing.answer.ok}
+        down = ({*plan.members} - serving_members) | ({*plan.api_hosts} - serving_apis)
         failing = [node.name for node in plan.nodes if node in down]
-        errors = (error for status in said.values() for error in status.errors)
+        errors = dict.fromkeys(error for status in statuses.values() for error in status.errors)
         if failing:
             yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
-        elif reported := list(dict.fromkeys(errors)):
-            yield self.ok("", f"etcd reports: {'; '.join(reported)}", {"state": "failing"})
+        elif errors:
+            yield self.ok("", f"etcd reports: {'; '.join(errors)}", {"state": "failing"})
         else:
-            yield self._serving(plan, known=any(held.values()))
+            yield self._warn_of_serving_cluster(plan, is_identified=any(identities.values()))
 
-    def _foreign(self, plan: Plan, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
+    def _report_other_clusters(
+        self, plan: Plan, identities: dict[str, Identity | None], content: Content | None
+    ) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
         snapshot = Profile(content.identity, content.kinds) if content else None
-        reasons = {host: identity.running_mismatch(own, snapshot) for host, own in held.items() if own}
+        reasons = {
+            host: identity.running_mismatch(running, snapshot) for host, running in identities.items() if running
+        }
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
             if reason == identity.EMPTY:
@@ -106,12 +124,15 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
                 do = "make sure that the plan has the right hosts and the right snapshot"
             yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
 
-    def _serving(self, plan: Plan, *, known: bool) -> Finding:
-        saw = "etcd and the API server answer on every host"
-        saw = saw if plan.is_stacked else "all members and all API servers answer"
-        saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
+    def _warn_of_serving_cluster(self, plan: Plan, *, is_identified: bool) -> Finding:
+        saw = "all members and all API servers answer"
+        if plan.is_stacked:
+            saw = "etcd and the API server answer on every host"
+        saw = (
+            f"the cluster is healthy: {saw}" if is_identified else f"{saw}, but etcd did not say which cluster it holds"
+        )
         do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
-        return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
+        return self.warns("", saw, do, {"state": "healthy" if is_identified else "unknown"})
 
 
 def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
@@ -123,7 +144,7 @@ def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
     return hosts
 
 
-def _service(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
+def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
     """One host that serves is enough, unless its etcd is ``empty``."""
     has_leader = any(status.leader for node, status in answering(answers).items() if node.name not in empty)
     if empty and not has_leader:
@@ -141,7 +162,7 @@ def _service(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
 def identity_questions(target: Target) -> list[Command]:
     """Return the questions for ``identity_keys.answered`` to a member whose prefix is unknown."""
     namespace, config = which_cluster(target, ETCD_PREFIX)
-    elsewhere = below_prefix.get(
+    at_any_prefix = below_prefix.get(
         target, below_prefix.UNKNOWN, f"{identity.KUBE_SYSTEM} {identity.KUBEADM_CONFIG}", "-w json"
     )
-    return [below_prefix.or_else(namespace, elsewhere), config]
+    return [below_prefix.or_else(namespace, at_any_prefix), config]

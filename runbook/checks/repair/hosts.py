@@ -14,7 +14,7 @@ from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import clients, repair_files, tools
 from runbook.cluster.repair_files import CERTIFICATES, RENEWAL_LACKS
 from runbook.hosts.commands import is_api_host, read_only_command, read_only_script
@@ -30,6 +30,7 @@ from runbook.supervisors.static_pods.edits import mended
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.certificates import Kind
 from runbook.survey.facts.machine import room_for_member
 
@@ -48,60 +49,55 @@ class RepairFiles(Check, id="RepairFiles"):
     guards = "etcd could start an empty cluster, or delete data that an earlier run has kept"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """What the host lacks."""
-        if not concerns.repairs_on(target.plan, target.name):
+        """What the host lacks, and whether it has none of kubeadm's files."""
+        plan = target.plan
+        if not concerns.repairs_on(plan, target.name):
             return ()
-        paths, (of_etcd, pki, _) = target.node.paths, repair_files.certificate_places(target.node)
-        words = (
-            paths.manifests,
-            repair_files.moved_manifest(target.plan, target.name),
-            repair_files.wal(target.node),
-            paths.wal_dir,
-        )
+        node = target.node
+        paths = node.paths
+        places = (paths.manifests, repair_files.moved_manifest(plan, node.name), repair_files.wal(node), paths.wal_dir)
         pods = " ".join(
-            f"{name}.yaml"
-            for name in target.plan.pod_services(target.node)
-            if target.plan.is_stacked or _starts(target, name)
+            f"{name}.yaml" for name in plan.pod_services(node) if plan.is_stacked or _is_started(target, name)
         )
-        needed = [paths.etcd_ca, paths.etcd_cert] * target.node.has_tls
-        needed += [f"{of_etcd}/peer.crt"] * (not target.plan.runs_as.etcd_unit)
-        needed += [f"{pki}/apiserver-etcd-client.crt"] * target.plan.is_stacked
-        blank = (
-            read_only_script(blank_host.IS_BLANK, *blank_host.places(target.node))
-            if target.plan.is_stacked
-            else read_only_command("false")
-        )
-        return [read_only_script(LACKS, *words, pods, *needed), blank]
+        etcd_pki, pki, _ = repair_files.certificate_places(node)
+        certificates = [paths.etcd_ca, paths.etcd_cert] if node.has_tls else []
+        if not plan.runs_as.etcd_unit:
+            certificates.append(f"{etcd_pki}/peer.crt")
+        blank = read_only_command("false")
+        if plan.is_stacked:
+            certificates.append(f"{pki}/apiserver-etcd-client.crt")
+            blank = read_only_script(blank_host.IS_BLANK, *blank_host.places(node))
+        return [read_only_script(LACKS, *places, pods, *certificates), blank]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
         for node, (result, blank) in hosts_that_answered(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
             issued = ("manifest", "certificate") if blank.ok and repair_files.joins(plan, node.name) else ()
-            for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
-                if kind in issued:
-                    continue
-                if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, inputs):
-                    lacks.setdefault(kind, []).append(what)
-            found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
-            found += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
+            for kind, _, name in (line.partition(" ") for line in result.out.splitlines()):
+                is_uploaded = (kind, name) == ("program", "crictl") and "crictl" in tools.uploaded(plan, inputs)
+                if kind not in issued and not is_uploaded:
+                    lacks.setdefault(kind, []).append(name)
+            findings = [self.blocks(node.name, saw, do) for saw, do in _find_obstacles(plan, node, lacks)]
+            findings += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
             if parked := lacks.get("parked"):
                 saw = f"the repair does not put back these other files beside the moved etcd.yaml: {listed(parked)}"
                 do = f"afterwards, move those that were static pods, such as kube-vip, to {node.paths.manifests}"
-                found.append(self.warns(node.name, saw, do))
+                findings.append(self.warns(node.name, saw, do))
             if not result.ok:
-                found = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
-            yield from found or [self.ok(node.name, "the files that the repair needs are there")]
+                findings = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
+            yield from findings or [self.ok(node.name, "the files that the repair needs are there")]
 
 
-def _starts(target: Target, service: str) -> bool:
+def _is_started(target: Target, service: str) -> bool:
     """Beside a unit, only a restart and a renewal concern the static pods."""
     return service == ETCD or concerns.is_tended(target.plan, target.node)
 
 
-def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     joins = node.name in repair_order.newcomers(plan.repair)
-    if files := lacks.get("manifest", []) + ([] if joins else lacks.get("retired", [])):
+    retired = [] if joins else lacks.get("retired", [])
+    if files := lacks.get("manifest", []) + retired:
         do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
         if concerns.only_leaves(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
@@ -122,7 +118,8 @@ def _predict_failures(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> It
     gets_files = concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node)
     if joins and not gets_files and (files := lacks.get("certificate", [])):
         do = f"if they have expired, put `renewCertificates: {node.name}` first"
-        do += "" if plan.is_stacked else "; or issue them again, with the cluster's installer"
+        if not plan.is_stacked:
+            do += "; or issue them again, with the cluster's installer"
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
@@ -141,9 +138,9 @@ class RepairSettings(Surveyed, id="RepairSettings"):
         """Only if etcd is a static pod."""
         return not plan.runs_as.etcd_unit
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members under repair."""
-        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+        return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The files that the repair edits."""
@@ -161,64 +158,102 @@ class RepairSettings(Surveyed, id="RepairSettings"):
             if result.code == NO_MANIFEST:
                 continue
             try:
-                before, after = _both(plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer))
+                before, after = _parse_before_and_after(
+                    plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer)
+                )
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
                 continue
-            found = [self.blocks(node.name, saw, do) for saw, do in _faults(plan, node, before, after)]
-            if not found and (force := etcd_pod.forces_new_cluster(before)):
+            findings = [self.blocks(node.name, saw, do) for saw, do in _find_setting_faults(plan, node, before, after)]
+            if not findings and (force := etcd_pod.forces_new_cluster(before)):
                 saw = removes_force(force.by, STATUS.of(answers)[node].has_leader)
-                found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
+                findings.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
             if repair_files.joins(plan, node.name) and (refusals := after.main.settings.refusals):
                 do = f"correct this setting in {before.config_file or 'the manifest of etcd'} on the host"
-                found.insert(0, self.predicts(node.name, "; ".join(refusals), do))
-            yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
+                findings.insert(0, self.predicts(node.name, "; ".join(refusals), do))
+            yield from findings or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
 
-def _both(plan: Plan, node: Node, result: Result, in_place: StaticPod | None) -> tuple[StaticPod, StaticPod]:
+def _parse_before_and_after(
+    plan: Plan, node: Node, result: Result, in_place: StaticPod | None
+) -> tuple[StaticPod, StaticPod]:
     """Return etcd's pod as it is, and as it would be. Raises ParseError."""
     parts = result.out.split("\n#runbook\n")
     if not result.ok or len(parts) != 3:
         raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
     manifest, config, _ = parts
     config_file = repair_files.config_file(plan, node.name)
-    edited = mended(
-        config if config_file else manifest, repair_files.joins(plan, node.name), is_config=bool(config_file)
-    )
+    members = repair_files.joins(plan, node.name)
+    edited = mended(config if config_file else manifest, members, is_config=bool(config_file))
     known = in_place.main.elsewhere if in_place else pod_manifest.NOT_READ
-    if not config_file:
-        before, after = (
-            addresses.etcd_afterwards(plan, node, text, pod_manifest.manifest(text, known))
-            for text in (manifest, edited)
-        )
-        return before, after
-    before, after = (pod_manifest.manifest(manifest, replace(known, config=text)) for text in (config, edited))
+    if config_file:
+        before = pod_manifest.manifest(manifest, replace(known, config=config))
+        after = pod_manifest.manifest(manifest, replace(known, config=edited))
+    else:
+        before = addresses.etcd_afterwards(plan, node, manifest, pod_manifest.manifest(manifest, known))
+        after = addresses.etcd_afterwards(plan, node, edited, pod_manifest.manifest(edited, known))
     return before, after
 
 
-def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
-    named, members = repair_files.config_file(plan, node.name), repair_files.joins(plan, node.name)
-    place, edits = before.config_file or "etcd's manifest", bool(members or etcd_pod.forces_new_cluster(before))
-    if (before.config_file or "") != named and (named or edits):
+def _unedited_settings(pod: StaticPod) -> dict[str, str]:
+    return {flag: setting.value for flag, setting in pod.settings.items() if flag not in EDITED_FLAGS}
+
+
+def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
+    planned_file = repair_files.config_file(plan, node.name)
+    members = repair_files.joins(plan, node.name)
+    actual_file = before.config_file or "etcd's manifest"
+    needs_edit = bool(members or etcd_pod.forces_new_cluster(before))
+    if (before.config_file or "") != planned_file and (planned_file or needs_edit):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
-        yield f"etcd reads its settings from {place}, but the repair would edit {named or 'the manifest'}", do
+        yield (
+            f"etcd reads its settings from {actual_file}, but the repair would edit {planned_file or 'the manifest'}",
+            do,
+        )
         return
-    if differ := list(manifests.differences(node, before, plan.members)):
-        yield "; ".join(differ), f"correct the plan, or {place} on the host"
-    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if edited else before))):
-        yield "; ".join(dangers), f"correct {place} on the host"
+    if differences := list(manifests.differences(node, before, plan.members)):
+        yield "; ".join(differences), f"correct the plan, or {actual_file} on the host"
+    is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if is_edited else before))):
+        yield "; ".join(dangers), f"correct {actual_file} on the host"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
-    kept = [{k: it.value for k, it in pod.settings.items() if k not in EDITED_FLAGS} for pod in (before, after)]
+    changes_others = _unedited_settings(before) != _unedited_settings(after)
     unknown = [why for why in etcd_pod.unknown(after) if members and why not in after.main.settings.refusals]
-    if kept[0] != kept[1] or unknown or any(after.flag(name) != value for name, value in wanted.items()):
+    if changes_others or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
-        saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
+        saw = f"runbook cannot edit {actual_file} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
         yield saw, "start etcd directly and with plain values, as kubeadm does"
 
 
-def _lacks(target: Target, *named: str) -> Command:
-    return read_only_script(RENEWAL_LACKS, *repair_files.renewal_places(target), *named, timeout=repair_files.SIGNING)
+def _renewal_question(target: Target, *certificates: str) -> Command:
+    places = repair_files.renewal_places(target)
+    return read_only_script(RENEWAL_LACKS, *places, *certificates, timeout=repair_files.SIGNING)
+
+
+def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
+    """Outside stacked etcd, also look at the certificates that the services' settings name."""
+    target = visit.target
+    paths: list[str] = []
+    if not target.plan.is_stacked:
+        config = yield from CONFIG.collect(visit)
+        for file in credentials.expected(target.plan, target.node, config):
+            if file.needed and file.path and file.kind in (Kind.AUTHORITY, Kind.CERTIFICATE):
+                paths.append(file.path)
+    answer = (yield {"obstacles": _renewal_question(target, *dict.fromkeys(paths))})["obstacles"]
+    if answer.out.splitlines() or answer.ok:
+        return answer.out.splitlines()
+    return [answer.tail()]
+
+
+RENEWAL_OBSTACLES = Fact(
+    "renewal_obstacles",
+    "the CAs",
+    Cost.LOCAL,
+    _find_renewal_obstacles,
+    on_nodes,
+    lambda target: [] if target.plan.is_stacked else [_renewal_question(target, "$CERTIFICATES")],
+    keeps_failures=True,
+)
 
 
 class Renewal(Surveyed, id="Renewal"):
@@ -227,57 +262,34 @@ class Renewal(Surveyed, id="Renewal"):
     advice = "Correct the clock, or have the owner of the CA issue the certificates."
     if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
     round = 1
-    collectors = (CONFIG, MACHINE)
+    collectors = (CONFIG, MACHINE, RENEWAL_OBSTACLES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan renews certificates."""
         return any(repair.renews_certificates for repair in plan.repair)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts that sign."""
-        return isinstance(place, Node) and concerns.is_renewed(plan, place)
+        return isinstance(host, Node) and concerns.is_renewed(plan, host)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Outside stacked etcd, the API server's state."""
-        return (
-            [clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)]
-            if is_api_host(target) and not target.plan.is_stacked
-            else ()
-        )
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """What is in the way, also of the certificates that the services' settings name."""
-        if target.plan.is_stacked or not self.concerns(target.plan, target.host):
-            return self.possible_follow_ups(target)
-        config = CONFIG.of(answers)[target.node]
-        files = (one for one in credentials.expected(target.plan, target.node, config) if one.needed and one.path)
-        return [
-            _lacks(target, *dict.fromkeys(one.path for one in files if one.kind in (Kind.AUTHORITY, Kind.CERTIFICATE)))
-        ]
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same, for the preview."""
-        if not self.concerns(target.plan, target.host):
+        if target.plan.is_stacked or not is_api_host(target):
             return ()
-        return [_lacks(target) if target.plan.is_stacked else _lacks(target, "$CERTIFICATES")]
+        return [clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
-        ready = [
-            node.name
-            for node, results in hosts_that_answered(answers, plan.api_hosts)
-            if results[0].ok and not plan.is_stacked
-        ]
-        if saw := last_api_server(ready, [r.target for r in plan.repair if r.restarts_api]):
+        ready = [node.name for node, (readyz,) in hosts_that_answered(answers, plan.api_hosts) if readyz.ok]
+        if saw := last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
         for node, machine in MACHINE.of(answers).items():
-            lacks = answers[node.name][-1]
+            obstacles = RENEWAL_OBSTACLES.of(answers)[node]
             if not machine.may_sign:
                 yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
-            elif reasons := lacks.out.splitlines() or ([] if lacks.ok else [lacks.tail()]):
-                yield self.blocks(
-                    node.name, "; ".join(reasons), "renew these certificates by hand, as kubeadm documents"
-                )
+            elif obstacles:
+                do = "renew these certificates by hand, as kubeadm documents"
+                yield self.blocks(node.name, "; ".join(obstacles), do)
             else:
                 yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")
 
@@ -293,45 +305,44 @@ class RepairRoom(Surveyed, id="RepairRoom"):
         """Only if the repair talks to etcd."""
         return bool(repair_order.witnesses(plan))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members."""
-        return place in plan.members
+        return host in plan.members
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Whether etcdutl can verify the snapshot."""
-        return (
-            [read_only_command(*tools.early(target, "etcdutl"), "version")]
-            if _saves(target.plan, target.inputs) == target.name
-            else ()
-        )
+        if target.name != _node_taking_snapshot(target.plan, target.inputs):
+            return ()
+        return [read_only_command(*tools.early(target, "etcdutl"), "version")]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each copy is taken to be as large as the largest database."""
-        copy = max((status.db_size for status in answering(answers).values()), default=0)
+        copy_bytes = max((status.db_size for status in answering(answers).values()), default=0)
         defragments = any(repair.defragments for repair in plan.repair)
-        for node, room in DISKS.of(answers).items():
-            workspace, data, version = room[node.paths.workspace], room[node.paths.data_dir], answers.get(node.name)
-            # A newcomer receives a snapshot next to its own, nearly empty database.
-            in_data = room_for_member(copy) if repair_files.joins(plan, node.name) else copy * defragments
-            in_workspace = copy if version else 0
-            needs = {workspace: in_workspace, data: in_data}
-            if workspace.number == data.number:
-                needs = {data: in_workspace + in_data}
-            found = [
-                self.blocks(
-                    node.name,
-                    f"{disk.directory} has {size(disk.free)} free, and needs {size(need)}",
-                    "free space there",
-                )
-                for disk, need in needs.items()
-                if need > disk.free
-            ]
-            if version and not version[0].ok:
-                found.append(self.blocks(node.name, version[0].tail(1), "install etcdutl, to verify the snapshot"))
-            yield from found or [self.ok(node.name, "there is enough room")]
+        etcdutl_versions = {node: version for node, (version,) in hosts_that_answered(answers, plan.members)}
+        for node, disks in DISKS.of(answers).items():
+            takes_snapshot = node in etcdutl_versions
+            workspace_bytes = copy_bytes if takes_snapshot else 0
+            data_bytes = copy_bytes if defragments else 0
+            if repair_files.joins(plan, node.name):  # it receives a snapshot next to its own, nearly empty database
+                data_bytes = room_for_member(copy_bytes)
+            workspace_disk = disks[node.paths.workspace]
+            data_disk = disks[node.paths.data_dir]
+            needs = {workspace_disk: workspace_bytes, data_disk: data_bytes}
+            if workspace_disk.number == data_disk.number:
+                needs = {data_disk: workspace_bytes + data_bytes}
+            findings = []
+            for disk, need in needs.items():
+                if need > disk.free:
+                    saw = f"{disk.directory} has {size(disk.free)} free, and needs {size(need)}"
+                    findings.append(self.blocks(node.name, saw, "free space there"))
+            if takes_snapshot and not etcdutl_versions[node].ok:
+                saw = etcdutl_versions[node].tail(1)
+                findings.append(self.blocks(node.name, saw, "install etcdutl, to verify the snapshot"))
+            yield from findings or [self.ok(node.name, "there is enough room")]
 
 
-def _saves(plan: Plan, inputs: RunInputs) -> str:
+def _node_taking_snapshot(plan: Plan, inputs: RunInputs) -> str:
     """Return the node that takes the snapshot; "" if the plan needs none."""
-    first = next((at for at, r in enumerate(plan.repair) if r.needs_snapshot), None)
+    first = next((index for index, repair in enumerate(plan.repair) if repair.needs_snapshot), None)
     return "" if first is None else repair_order.witness_of(plan, first, inputs.absent)

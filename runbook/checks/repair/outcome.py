@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
@@ -10,7 +11,10 @@ from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.surveyed import Surveyed, examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+    Surveyed,
+)
 from runbook.cluster import clients, etcd, node_listing
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.protobuf import fields
@@ -19,7 +23,7 @@ from runbook.members import remote_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
-from runbook.model.finding import Finding
+from runbook.model.finding import CLUSTER_DOWN, Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import CORRUPT
 from runbook.model.services import API_AND_CONTROLLERS
@@ -28,8 +32,17 @@ from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
 
 READY = "the API server is ready"
-_KIND = 2
+_ALARM_KIND_FIELD = 2
 """The number of that field in etcd's ``AlarmMember``."""
+
+
+@dataclass(frozen=True)
+class _ApiAnswers:
+    """The answers of a host whose API server the repair has started."""
+
+    readyz: Result
+    containers: Result
+    listing: Result
 
 
 class Repaired(Surveyed, id=check_ids.REPAIRED):
@@ -48,116 +61,158 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
         """After a restart, the members need a quorum before the API servers start."""
         return plan.timeouts.quorum + plan.timeouts.api_server
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """All hosts, unless the repair need not leave them serving."""
         return plan.repair[-1].verifies_hosts
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """On a repaired host, the API server's state, the containers, and the nodes."""
-        if not (self.concerns(target.plan, target.host) and _has_clients(target)):
+        if not (self.concerns(target.plan, target.host) and _has_started_api_server(target)):
             return ()
         ready = clients.kubectl(target, "get", "--raw", "/readyz", early=True)
         has_moved = target.plan.readdress or target.plan.endpoint  # then the checks of the move ask for the same list
-        return [ready, _clients_run(target).command, node_listing.ask(target, 30, early=not has_moved)]
+        return [ready, _components_question(target).command, node_listing.ask(target, 30, early=not has_moved)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A cluster that is down only warns if the first checks have found it so: it has another fault."""
+        findings = list(self._judge_hosts(plan, inputs, answers))
+        has_leader = any(status.leader for status in answering(answers).values())
+        readiness = [readyz.ok for _, (readyz, _, _) in hosts_that_answered(answers, plan.api_hosts)]
+        is_api_down = bool(readiness) and len(readiness) == len(plan.api_hosts) and not any(readiness)
+        has_lost_etcd = not has_leader and bool(inputs.earlier_look and inputs.earlier_look.did_etcd_serve)
+        for finding in findings:
+            if finding.severity is Severity.OK or (has_leader and not is_api_down):
+                yield finding
+            else:
+                severity = Severity.BLOCKS if has_lost_etcd else finding.severity
+                yield replace(finding, severity=severity, data=CLUSTER_DOWN)
+
+    def _judge_hosts(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
-        replies = STATUS.of(answers)
-        asked = dict.fromkeys(replies, ()) | dict(hosts_that_answered(answers, plan.nodes))
+        states = STATUS.of(answers)
+        api_answers = {
+            node: _ApiAnswers(readyz, containers, listing)
+            for node, (readyz, containers, listing) in hosts_that_answered(answers, plan.nodes)
+        }
         serving = {node.name: status for node, status in answering(answers).items() if status.leader}
         witnesses = repair_order.witnesses(plan, inputs.absent)
-        ours = {serving[name].cluster_id for name in witnesses if name in serving}
-        only_renewed = {r.target for r in plan.repair if r.renews_certificates or r.reissues_certificates}
-        only_renewed -= {
-            r.target for r in plan.repair if r.revives_etcd or not (r.renews_certificates or r.reissues_certificates)
-        }
-        for node, more in asked.items():
-            if node.name not in (*witnesses, *_subjects(plan)):
+        cluster_ids = {serving[name].cluster_id for name in witnesses if name in serving}
+        only_renewed = _find_only_renewed(plan)
+        for node in {**states, **api_answers}:
+            if node.name not in (*witnesses, *_started_nodes(plan)):
                 continue
-            own = serving.get(node.name)
+            target = Target(plan, inputs, node)
+            status = serving.get(node.name)
+            is_only_renewed = node.name in only_renewed
             if not node.is_member:
-                amiss = list(_amiss(Target(plan, inputs, node), *more))
-                if amiss and node.name in only_renewed and not serving:
-                    yield self.warns(node.name, "; ".join((*amiss, "no member of the plan serves")), TRIAGE)
-                else:
-                    yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
-            elif not own:
-                reply = replies[node]
-                saw = "etcd has no leader" if reply.status else f"etcd does not answer: {reply.answer.tail(1)}"
-                yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
-            elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
+                yield self._judge_api_host(target, api_answers[node], is_excused=is_only_renewed and not serving)
+            elif not status:
+                state = states[node]
+                saw = "etcd has no leader" if state.status else f"etcd does not answer: {state.answer.tail(1)}"
+                report = self.warns if is_only_renewed else self.blocks
+                yield report(node.name, saw, TRIAGE)
+            elif not is_only_renewed and (status.is_learner or cluster_ids - {status.cluster_id}):
                 yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
-            elif more and (amiss := list(_amiss(Target(plan, inputs, node), *more))):
-                # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
-                waits = any("alarm:" in error for error in own.errors) or (own.is_learner and plan.is_stacked)
-                yield (self.warns if waits else self.blocks)(node.name, "; ".join((*amiss, *own.errors)), TRIAGE)
-            elif own.errors:
-                yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)
             else:
-                yield self.ok(node.name, f"etcd serves, and {READY}" if more else "etcd serves")
+                yield self._judge_serving_member(target, status, api_answers.get(node))
+
+    def _judge_api_host(self, target: Target, api: _ApiAnswers, *, is_excused: bool) -> Finding:
+        faults = list(_find_api_faults(target, api))
+        if not faults:
+            return self.ok(target.name, READY)
+        if is_excused:
+            return self.warns(target.name, "; ".join((*faults, "no member of the plan serves")), TRIAGE)
+        return self.blocks(target.name, "; ".join(faults), TRIAGE)
+
+    def _judge_serving_member(self, target: Target, status: etcd.EndpointStatus, api: _ApiAnswers | None) -> Finding:
+        faults = list(_find_api_faults(target, api)) if api else []
+        if faults:
+            # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
+            has_alarm = any("alarm:" in error for error in status.errors)
+            waits_for_etcd = has_alarm or (status.is_learner and target.plan.is_stacked)
+            report = self.warns if waits_for_etcd else self.blocks
+            return report(target.name, "; ".join((*faults, *status.errors)), TRIAGE)
+        if status.errors:
+            return self.warns(target.name, f"etcd reports {'; '.join(status.errors)}", TRIAGE)
+        return self.ok(target.name, f"etcd serves, and {READY}" if api else "etcd serves")
 
 
-def _subjects(plan: Plan) -> list[str]:
+def _find_only_renewed(plan: Plan) -> set[str]:
+    """Return the nodes that get nothing but new certificates."""
+    renewed = set()
+    otherwise_repaired = set()
+    for repair in plan.repair:
+        if (repair.renews_certificates or repair.reissues_certificates) and not repair.revives_etcd:
+            renewed.add(repair.target)
+        else:
+            otherwise_repaired.add(repair.target)
+    return renewed - otherwise_repaired
+
+
+def _started_nodes(plan: Plan) -> list[str]:
     started = repair_order.required_nodes([repair for repair in plan.repair if not repair.leaves_stopped])
     return [name for name in started if name not in repair_order.fenced_nodes(plan.repair)]
 
 
-def _has_clients(target: Target) -> bool:
+def _has_started_api_server(target: Target) -> bool:
     """Whether the repair has started the host's API server."""
     restarted = concerns.is_tended(target.plan, target.node)
-    return target.name in _subjects(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
+    return (
+        target.name in _started_nodes(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
+    )
 
 
-def _clients_run(target: Target) -> Question:
+def _components_question(target: Target) -> Question:
     (question,) = supervisor(target).running(*API_AND_CONTROLLERS).questions
     return question
 
 
-def _amiss(target: Target, ready: Result, running: Result, nodes: Result) -> Iterator[str]:
-    if not ready.ok:
-        yield f"the API server is not ready: {ready.tail(1)}"
+def _find_api_faults(target: Target, api: _ApiAnswers) -> Iterator[str]:
+    if not api.readyz.ok:
+        yield f"the API server is not ready: {api.readyz.tail(1)}"
         return
-    plan, node = target.plan, target.node
-    if stopped := _clients_run(target).judge(running):
+    if stopped := _components_question(target).judge(api.containers):
         yield str(stopped)
-    if not plan.pod_services(node):  # a control plane of units may have no kubelet, and so no Node
+    if not target.plan.pod_services(target.node):  # a control plane of units may have no kubelet, and so no Node
+        return
+    if not target.plan.verify.nodes_ready:
         return
     try:
-        known = node_listing.nodes(nodes.out) if plan.verify.nodes_ready else ()
+        kube_nodes = node_listing.nodes(api.listing.out)
     except ParseError as error:
         yield str(error)
         return
-    own = next((one for one in known if one.name == kube_name(node, known)), None)
-    if plan.verify.nodes_ready and not (own and own.ready):
-        yield f"the node is not Ready: {own.why if own else 'it is not registered'}"
+    name = kube_name(target.node, kube_nodes)
+    kube_node = next((node for node in kube_nodes if node.name == name), None)
+    if not (kube_node and kube_node.ready):
+        yield f"the node is not Ready: {kube_node.why if kube_node else 'it is not registered'}"
 
 
-class AlarmsBefore(Surveyed, id=check_ids.ALARMS_BEFORE):
+class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_BEFORE):
     """Etcd's alarms before the repair."""
 
     advice = "Nothing is needed. The verification compares the alarms with these."
     if_ignored = "the verification may take an old alarm for a new one"
-    always_recorded = skip_on_catch_up = True
+    always_recorded = True
+    skip_on_catch_up = True
     collectors = (STATUS,)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """A few pages of the database."""
-        return (
-            [remote_database.piece_command(_database(target.node), 0, remote_database.LENGTH)]
-            if is_member(target)
-            else ()
-        )
+        if not is_member(target):
+            return ()
+        return [remote_database.piece_command(_database_path(target.node), 0, remote_database.LENGTH)]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
-        if any(one.leader for one in _current(answers)):
+        if any(status.leader for status in _current_statuses(answers)):
             return ()
-        silent = [node for node, reply in STATUS.of(answers).items() if not reply.status]
-        return [kind for node in silent for kind in _stored(hosts, node)]
+        silent = [node for node, state in STATUS.of(answers).items() if not state.status]
+        return [kind for node in silent for kind in _read_stored_alarms(hosts, node)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Note them in the journal."""
-        kinds = sorted(_kinds(_current(answers)) | set(examined(self.examine, answers)))
+        kinds = sorted(_alarm_kinds(_current_statuses(answers)) | set(self.examine_result(answers)))
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
         yield self.ok("", saw, {"alarms": kinds})
 
@@ -178,44 +233,44 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An alarm that the plan has disarmed counts as new."""
-        said = _current(answers)
-        now = _kinds(said)
+        statuses = _current_statuses(answers)
+        alarms = _alarm_kinds(statuses)
         disarmed = {CORRUPT if repair.changes_members else repair.disarmed_alarm for repair in plan.repair}
-        allowed = (now if inputs.alarms is None else inputs.alarms) - disarmed
-        if new := sorted(now - allowed):
-            saw = f"etcd has raised the alarm {listed(new)} during this run, so the cluster refuses writes"
+        allowed = (alarms if inputs.alarms is None else inputs.alarms) - disarmed
+        if new_alarms := sorted(alarms - allowed):
+            saw = f"etcd has raised the alarm {listed(new_alarms)} during this run, so the cluster refuses writes"
             yield self.blocks("", saw, "type `runbook triage`; a rollback alone does not disarm it")
         elif not self._is_last:
             return
-        elif now and inputs.alarms is None:
-            saw = f"etcd has the alarm {listed(sorted(now))}, and this run has not noted whether it had that before"
+        elif alarms and inputs.alarms is None:
+            saw = f"etcd has the alarm {listed(sorted(alarms))}, and this run has not noted whether it had that before"
             yield self.warns("", saw, "type `runbook triage`")
-        elif said:
+        elif statuses:
             yield self.ok("", "etcd has no new alarm")
         elif not any(repair.leaves_stopped or repair.fences_host for repair in plan.repair):
             yield self.warns("", "no etcd member answers, so the alarms are not known", "type `runbook triage`")
 
 
-def _current(answers: Answers) -> list[etcd.EndpointStatus]:
+def _current_statuses(answers: Answers) -> list[etcd.EndpointStatus]:
     """A member without a leader may still show an alarm that the others have disarmed."""
-    said = list(answering(answers).values())
-    return [one for one in said if one.leader] or said
+    statuses = list(answering(answers).values())
+    return [status for status in statuses if status.leader] or statuses
 
 
-def _kinds(said: Iterable[etcd.EndpointStatus]) -> set[str]:
-    return {kind for one in said for _, kind in one.alarms}
+def _alarm_kinds(statuses: Iterable[etcd.EndpointStatus]) -> set[str]:
+    return {kind for status in statuses for _, kind in status.alarms}
 
 
-def _database(node: Node) -> str:
+def _database_path(node: Node) -> str:
     return f"{node.paths.data_dir}/member/snap/db"
 
 
-def _stored(hosts: Hosts, node: Node) -> list[str]:
+def _read_stored_alarms(hosts: Hosts, node: Node) -> list[str]:
     def ask(command: Command) -> Result:
         return hosts.ask({node.name: [command]})[node.name][0]
 
     try:
-        rows = remote_database.remote_database(ask, _database(node)).newest_first(b"alarm")
-        return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _KIND]
+        rows = remote_database.remote_database(ask, _database_path(node)).newest_first(b"alarm")
+        return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _ALARM_KIND_FIELD]
     except (NotBolt, Unreadable, LookupError, ValueError):
         return []

@@ -47,29 +47,29 @@ class OnManifests(Surveyed):
         """Unless everything is a unit."""
         return any(map(plan.pod_services, plan.nodes))
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts with static pods."""
-        return isinstance(place, Node) and bool(plan.pod_services(place))
+        return isinstance(host, Node) and bool(plan.pod_services(host))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
         for node, config in CONFIG.of(answers).items():
             result = of_pods(config.answer)
-            found = readable(result)
-            if found is not None:
-                yield from self.host(plan, node, found)
+            files = readable(result)
+            if files is not None:
+                yield from self.host(plan, node, files)
             elif isinstance(self, Manifests):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
-                yield self.blocks(node.name, saw, _unless_moved(do))
+                yield self.blocks(node.name, saw, _advise_unless_moved(do))
 
     @abstractmethod
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Yield findings from one host's files."""
 
 
-def _unless_moved(advice: str) -> TriageAdvice:
+def _advise_unless_moved(advice: str) -> TriageAdvice:
     """An etcd.yaml that a person puts back starts an empty cluster if the data is gone. Triage's repair does not."""
     moved = "if the manifests were moved away, type `runbook triage`, which writes a plan that puts them back safely"
     return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
@@ -80,40 +80,42 @@ class Manifests(OnManifests, id="Manifests"):
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
-    guards = "etcd could start with settings that nobody has read, and that destroy its data"
+    guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
-        bad: dict[str, str] = {}
-        etcd_name = name_of(found, ETCD)
-        own = programs_by_name(found, plan.pod_services(node))
-        for name, program in own.items():
-            file = found.get(name)
+        faults: dict[str, str] = {}
+        etcd_name = name_of(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        for name, program in programs.items():
+            file = files.get(name)
             if file is None:
-                bad[name] = f"{name} is missing"
+                faults[name] = f"{name} is missing"
             elif file.pod is None:
-                bad[name] = f"{name}: {file.why}"
+                faults[name] = f"{name}: {file.why}"
             elif file.pod.main.program != program:
-                bad[name] = f"{name} {not_running(file.pod, program)}"
-        if bad:
-            other = [name for name in own if (file := found.get(name)) and file.pod]
-            look = ssh_command(node, "ls", "-la", node.paths.manifests)
-            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {look}"
-            if len(other) == len(own):  # all are present, but one starts its program in another way
-                name = next(iter(bad))
+                faults[name] = f"{name} {not_running(file.pod, program)}"
+        if faults:
+            parsed = [name for name in programs if (file := files.get(name)) and file.pod]
+            command = ssh_command(node, "ls", "-la", node.paths.manifests)
+            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
+            if len(parsed) == len(programs):  # all are present, but one starts its program in another way
+                name = next(iter(faults))
                 edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
-                do = f"change {name} so that it starts {own[name]} directly, without a shell: {edit}"
-            elif other == [etcd_name] and node.is_api_host:
+                do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
+            elif parsed == [etcd_name] and node.is_api_host:
                 do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
-            elif etcd_name in own and etcd_name not in found:
-                do = _unless_moved(do)
+            elif etcd_name in programs and etcd_name not in files:
+                do = _advise_unless_moved(do)
             # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
-            say = self.blocks if etcd_name in bad or other == [etcd_name] else self.predicts
-            yield say(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
+            endangers_data = etcd_name in faults or parsed == [etcd_name]
+            can_be_saved = all(name in files and files[name].kind in ("file", "link") for name in programs)
+            report = self.predicts if can_be_saved and not endangers_data else self.blocks
+            yield report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
         else:
-            which = "all four manifests" if len(own) == len(FOUR) else f"the host's manifests, {listed(own)},"
+            which = "all four manifests" if len(programs) == len(FOUR) else f"the host's manifests, {listed(programs)},"
             yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
-            if plan.uses_new_directory and node.is_member and found[etcd_name].kind == "link":
+            if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
                 saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
@@ -124,38 +126,49 @@ class OtherManifests(OnManifests, id="OtherManifests"):
     advice = "Move the other manifest out of the directory."
     guards = "the kubelet could start a pod from the copy while its data is being replaced"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        own = programs_by_name(found, plan.pod_services(node))
-        second = copies(found, own, or_similar=not plan.repair)
-        known, absent = {*own, *second}, own.keys() - found.keys()
-        others = (file for file in found.values() if file.name not in known and file.kind != "directory")
-        extra = {file.name: f"{file.name} ({f'pod {file.pod.name}' if file.pod else file.why})" for file in others}
-        if plan.repair:
-            extra = {}
-        if second:
-            files = listed(f"{name} ({found[name].why or component})" for name, component in second.items())
-            saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {files}"
-            name = next(iter(second))
-            move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{one}" for one in second), "/root/")
-            do = f"move each such file to another directory: {move}"
-            if kept := [file for file, program in own.items() if file not in FOUR and program in second.values()]:
-                do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
-            if lost := [f"{one}.yaml" for one in second.values() if f"{one}.yaml" in absent]:
-                do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
-            if name in programs_by_name(found) and plan.unit_services(node):
-                do = f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
-            elif name in programs_by_name(found):
-                do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
+        programs = programs_by_name(files, plan.pod_services(node))
+        duplicates = copies(files, programs, or_similar=not plan.repair)
+        unrelated: list[str] = []
+        if not plan.repair:
+            known = {*programs, *duplicates}
+            others = (file for file in files.values() if file.name not in known and file.kind != "directory")
+            unrelated = list(map(_describe_file, others))
+        if duplicates:
+            descriptions = listed(f"{name} ({files[name].why or component})" for name, component in duplicates.items())
+            saw = f"{node.paths.manifests} has another manifest for the control plane, "
+            saw += f"which the kubelet reads: {descriptions}"
             handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
-            say = self.blocks if not plan.repair or handled & {*second.values()} else self.warns
-            yield say(node.name, saw, do)
-        if extra:
-            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
+            report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
+            yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))
+        if unrelated:
+            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
             do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
             yield self.warns(node.name, saw, do)
-        if not second and not extra:
+        if not duplicates and not unrelated:
             yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
+
+
+def _describe_file(file: File) -> str:
+    return f"{file.name} (pod {file.pod.name})" if file.pod else f"{file.name} ({file.why})"
+
+
+def _advise_on_duplicates(plan: Plan, node: Node, files: Mapping[str, File], duplicates: Mapping[str, str]) -> str:
+    """``duplicates`` has the component that each further manifest runs, by the file's name."""
+    programs = programs_by_name(files, plan.pod_services(node))
+    move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
+    do = f"move each such file to another directory: {move}"
+    if kept := [name for name, program in programs.items() if name not in FOUR and program in duplicates.values()]:
+        do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
+    absent = programs.keys() - files.keys()
+    if lost := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
+        do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
+    if next(iter(duplicates)) not in programs_by_name(files):
+        return do
+    if plan.unit_services(node):
+        return f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
+    return f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
 
 
 class EtcdManifest(OnManifests, id="EtcdManifest"):
@@ -165,20 +178,22 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
     guards = "the run could replace the data of another member, or in a directory that etcd does not use"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
-        file = manifest_of(found, ETCD)
+        file = manifest_of(files, ETCD)
         if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
         pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
-        differ = list(differences(node, pod, plan.members, file.name))
-        if differ:
+        mismatches = list(differences(node, pod, plan.members, file.name))
+        if mismatches:
             member = host_config.member(pod, node.paths.manifests)
-            say = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
-            yield say(
-                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or file.name} on the host"
+            report = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
+            yield report(
+                node.name,
+                "; ".join(mismatches),
+                f"correct the plan, or {file.pod.config_file or file.name} on the host",
             )
         else:
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
@@ -199,27 +214,28 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
     if_ignored = "etcd does not start, and the run halts with the cluster down"
     guards = "etcd could start with a setting that destroys its data, or splits the cluster"
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
-        file = manifest_of(found, ETCD)
+        file = manifest_of(files, ETCD)
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
-        place = file.pod.config_file or file.name
-        destroys, unknown = list(etcd_pod.destroys(file.pod)), list(etcd_pod.unknown(file.pod))
-        weakens = list(etcd_pod.weakens(file.pod))
-        if destroys:
-            yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
+        settings_file = file.pod.config_file or file.name
+        dangers = list(etcd_pod.destroys(file.pod))
+        unknown = list(etcd_pod.unknown(file.pod))
+        weaknesses = list(etcd_pod.weakens(file.pod))
+        if dangers:
+            yield self.blocks(node.name, "; ".join(dangers), f"remove this setting from {settings_file}: {edit}")
         if unknown:
-            do = f"in {place}, give every setting once, with a plain value: {edit}"
+            do = f"in {settings_file}, give every setting once, with a plain value: {edit}"
             report = self.predicts if set(unknown) <= set(file.pod.main.settings.refusals) else self.blocks
             yield report(node.name, f"{file.name}: {'; '.join(unknown)}", do)
-        if weakens:
+        if weaknesses:
             yield self.warns(
-                node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"
+                node.name, "; ".join(weaknesses), f"remove this setting from {settings_file} unless you need it: {edit}"
             )
-        if not destroys and not unknown and not weakens:
-            yield self.ok(node.name, f"etcd's settings in {place} are clear, and none endangers the data")
+        if not dangers and not unknown and not weaknesses:
+            yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
 
 
 class PodNames(OnManifests, id="PodNames"):
@@ -229,44 +245,47 @@ class PodNames(OnManifests, id="PodNames"):
     if_ignored = "the run does not find that pod, and halts with the cluster down or ends unverified"
     guards = "the run could take a running etcd for stopped, and move its data"
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts whose pods are stopped."""
         return (
-            isinstance(place, Node)
-            and bool(plan.pod_services(place) and concerns.stopped(plan, place))
-            and not concerns.is_only_fenced(plan, place)
+            isinstance(host, Node)
+            and bool(plan.pod_services(host) and concerns.stopped(plan, host))
+            and not concerns.is_only_fenced(plan, host)
         )
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
-        differ = []
-        say = self.predicts
-        for name, program in programs_by_name(found).items():
-            file = found.get(name) if program in concerns.stopped(plan, node) else None
-            if file is not None and file.pod is not None and file.pod.main.program == program:
-                odd = list(_odd_names(file.pod, program))
-                differ += [f"{name}: {', '.join(odd)}"] if odd else []
-                if odd and program == ETCD:
-                    say = self.blocks
-        if differ:
-            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{differ[0].partition(':')[0]}")
-            yield say(node.name, "; ".join(differ), f"use kubeadm's names in the manifest: {edit}")
+        differences_by_file: dict[str, str] = {}
+        report = self.predicts
+        for name, program in programs_by_name(files).items():
+            file = files.get(name) if program in concerns.stopped(plan, node) else None
+            if file is None or file.pod is None or file.pod.main.program != program:
+                continue
+            if odd_names := list(_find_odd_names(file.pod, program)):
+                differences_by_file[name] = f"{name}: {', '.join(odd_names)}"
+                if program == ETCD:
+                    report = self.blocks
+        if differences_by_file:
+            first_file = next(iter(differences_by_file)).partition(":")[0]
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{first_file}")
+            saw = "; ".join(differences_by_file.values())
+            yield report(node.name, saw, f"use kubeadm's names in the manifest: {edit}")
         else:
             yield self.ok(node.name, "the static pods have kubeadm's names, namespace and labels")
 
 
-def _odd_names(pod: StaticPod, component: str) -> Iterator[str]:
+def _find_odd_names(pod: StaticPod, component: str) -> Iterator[str]:
     """Yield each name that differs from kubeadm's: the name found, and the one that the steps look for."""
-    wanted = (
+    names = (
         ("the pod's name", pod.name, component),
         ("the namespace", pod.namespace, KUBE_SYSTEM),
         ("the container's name", pod.container, component),
         ("the label `component`", pod.labels.get("component", ""), component),
         ("the label `tier`", pod.labels.get("tier", ""), "control-plane"),
     )
-    for what, is_, looked_for in wanted:
-        if is_ != looked_for:
-            yield f"{what} is {is_ or 'missing'}, but must be {looked_for}"
+    for subject, actual, expected in names:
+        if actual != expected:
+            yield f"{subject} is {actual or 'missing'}, but must be {expected}"
 
 
 class ManifestLinks(Check, id="ManifestLinks"):
@@ -277,11 +296,9 @@ class ManifestLinks(Check, id="ManifestLinks"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The links that the run has saved and not put back."""
-        return (
-            [read_only_script(REPLACED, target.node.paths.manifests, f"{target.run_dir}/manifests", *FOUR)]
-            if has_pods(target)
-            else ()
-        )
+        if not has_pods(target):
+            return ()
+        return [read_only_script(REPLACED, target.node.paths.manifests, f"{target.run_dir}/manifests", *FOUR)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""

@@ -15,6 +15,7 @@ from runbook.checks.member_settings import differences, is_planned_member
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
+from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
@@ -36,9 +37,9 @@ class OnUnits(Surveyed):
         """If anything is a unit, etcd is."""
         return bool(plan.runs_as.etcd_unit)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts with units."""
-        return isinstance(place, Node) and bool(plan.unit_services(place))
+        return isinstance(host, Node) and bool(plan.unit_services(host))
 
 
 class UnitsUsable(OnUnits, id="Units"):
@@ -53,18 +54,23 @@ class UnitsUsable(OnUnits, id="Units"):
         """The steps know a service only as its unit's process."""
         for node, config in CONFIG.of(answers).items():
             result = config.answer
-            found, findings = units(result.out), list[Finding]()
+            unit_by_name = units(result.out)
+            findings: list[Finding] = []
             for service in plan.unit_services(node):
-                if unit := found.get(name := plan.runs_as.unit_of(service)):
-                    findings += self._one(plan, node, unit, service)
+                name = plan.runs_as.unit_of(service)
+                if unit := unit_by_name.get(name):
+                    findings += self._judge_unit(plan, node, unit, service)
                 else:
                     saw = f"cannot read {name}: {result.tail(1) if result.err else 'the answer is incomplete'}"
                     do = f"make this command work: {ssh_command(node, 'systemctl', 'cat', name)}"
                     findings.append(self.blocks(node.name, saw, do))
-            yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(found)}")]
+            yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(unit_by_name)}")]
 
-    def _one(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
-        name, facts, reload = unit.name, unit.facts, ssh_command(node, "systemctl", "daemon-reload")
+    def _judge_unit(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
+        name = unit.name
+        facts = unit.facts
+        reload = ssh_command(node, "systemctl", "daemon-reload")
+        broken_program = next((program for program, version in unit.of_kind("program").items() if not version), "")
         if why := not_running(unit, service):
             key = "spec.etcd.unit" if service == ETCD else "spec.controlPlane.runsAs"
             do = f"correct {key}, or let the unit start {service} directly; to see it: "
@@ -78,16 +84,17 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
-        elif (path := next((one for one, said in unit.of_kind("program").items() if not said), "")).endswith("/etcd"):
-            do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
-            yield self.predicts(node.name, f"{name} starts {path}, which does not print its version", do)
+        elif broken_program.endswith("/etcd"):
+            command = ssh_command(node, broken_program, "--version")
+            do = f"install an etcd for the host's architecture; to try it: {command}"
+            yield self.predicts(node.name, f"{name} starts {broken_program}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(
                 node.name, f"{name} is disabled, so it does not start after a reboot", do, ADVICE_FOR_LATER
             )
-        own = {plan.runs_as.unit_of(one) for one in COMPONENTS}
-        if others := [one for one in unit.followers if one not in own]:
+        control_plane_units = {plan.runs_as.unit_of(component) for component in COMPONENTS}
+        if others := [follower for follower in unit.followers if follower not in control_plane_units]:
             saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
             do = f"start the others after this run: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
             yield self.warns(node.name, saw, do)
@@ -102,26 +109,31 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps use the plan's values, etcd those of its unit."""
-        for node, member in ((node, one.member) for node, one in CONFIG.of(answers).items() if node.is_member):
+        for node, config in CONFIG.of(answers).items():
+            if not node.is_member:
+                continue
+            member = config.member
             if member is None or not member.readable:
                 saw = f"the settings of etcd in {plan.runs_as.etcd_unit} cannot be read"
                 yield self.blocks(node.name, saw, "let the unit start etcd directly, or correct spec.etcd.unit")
                 continue
-            files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
+            show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
             if member.dangers:
-                place = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
-                yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {files}")
+                location = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
+                yield self.blocks(node.name, "; ".join(member.dangers), f"{location.advise_removal()}; {show_files}")
             if member.refusals:
                 refusals = f"{member.unit}: {'; '.join(member.refusals)}"
-                yield self.predicts(node.name, refusals, f"correct this setting; {files}")
+                yield self.predicts(node.name, refusals, f"correct this setting; {show_files}")
             if unclear := [fault for fault in member.unclear if fault not in member.refusals]:
-                do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
+                do = f"give every setting once, with a plain value, and as the running etcd has it; {show_files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
-            elif differ := list(differences(node, member, plan.members)):
-                say = self.predicts if is_planned_member(node, member) else self.blocks
-                yield say(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
-            elif weakens := list(dangers.weakens(member.settings)):
-                yield self.warns(node.name, "; ".join(weakens), f"remove this setting unless you need it; {files}")
+            elif mismatches := list(differences(node, member, plan.members)):
+                report = self.predicts if is_planned_member(node, member) else self.blocks
+                yield report(node.name, "; ".join(mismatches), f"correct the plan, or the setting; {show_files}")
+            elif weaknesses := list(dangers.weakens(member.settings)):
+                yield self.warns(
+                    node.name, "; ".join(weaknesses), f"remove this setting unless you need it; {show_files}"
+                )
             elif not member.dangers and not member.refusals:
                 saw = f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}"
                 yield self.ok(node.name, saw)
@@ -142,9 +154,9 @@ class RepairUnit(Surveyed, id="RepairUnit"):
         """Only if etcd is a unit."""
         return bool(plan.runs_as.etcd_unit)
 
-    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The members under repair."""
-        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+        return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The unit after the edit."""
@@ -156,19 +168,23 @@ class RepairUnit(Surveyed, id="RepairUnit"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
-        for node, (then,) in hosts_that_answered(answers, plan.members):
-            now = CONFIG.of(answers)[node].answer
-            before, after = (unit.units(result.out).get(name) for result in (now, then))
-            after = _with_mended_config(after, repair_files.joins(plan, node.name)) if after else None
-            look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
+        for node, (as_repaired,) in hosts_that_answered(answers, plan.members):
+            as_it_is = CONFIG.of(answers)[node].answer
+            before = unit.units(as_it_is.out).get(name)
+            after = unit.units(as_repaired.out).get(name)
+            if after:
+                after = _with_mended_config(after, repair_files.joins(plan, node.name))
+            show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
-                yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
+                yield self.blocks(
+                    node.name, f"cannot read {name}: {as_it_is.tail(1) if as_it_is.err else 'no answer'}", show_files
+                )
                 continue
             if refusals := host_config.member(before).refusals:
-                yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {look}")
-            if faults := list(_faults(plan, node, before, after)):
-                yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
-            elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
+                yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {show_files}")
+            if faults := list(_find_unit_faults(plan, node, before, after)):
+                yield from (self.blocks(node.name, saw, f"{do}; {show_files}") for saw, do in faults)
+            elif edited := [path for path, text in _file_texts(before).items() if _file_texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:
                     saw += f"; {removes_force('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
@@ -177,44 +193,53 @@ class RepairUnit(Surveyed, id="RepairUnit"):
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
 
 
-def _with_mended_config(of: Unit, members: str) -> Unit:
+def _with_mended_config(unit: Unit, members: str) -> Unit:
     """Edit the first configuration file, as the repair does. A file that cannot be edited shows in the settings."""
     with contextlib.suppress(ParseError):
-        for path, text in of.of_kind("config").items():
-            return replace(of, parts=(*of.parts, ("config", path, etcd_config.mended(text, members))))
-    return of
+        for path, text in unit.of_kind("config").items():
+            return replace(unit, parts=(*unit.parts, ("config", path, etcd_config.mended(text, members))))
+    return unit
 
 
-def _texts(of: Unit) -> dict[str, str]:
-    return {path: text for kind in ("file", "variables", "config") for path, text in of.of_kind(kind).items()}
+def _file_texts(unit: Unit) -> dict[str, str]:
+    return {path: text for kind in ("file", "variables", "config") for path, text in unit.of_kind(kind).items()}
 
 
-def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
+def _find_unit_faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
     if why := host_config.not_running(as_it_is, "etcd"):
         yield why, "correct spec.etcd.unit, or let the unit start etcd directly"
         return
     if as_it_is.facts.get("Id") != as_it_is.name:
         yield f"{as_it_is.name} is only an alias of {as_it_is.facts.get('Id')}", "use the unit's own name"
-    repairs, members = concerns.repairs_on(plan, node.name), repair_files.joins(plan, node.name)
+    repairs = concerns.repairs_on(plan, node.name)
+    members = repair_files.joins(plan, node.name)
     if as_it_is.is_held and not (members or concerns.only_leaves(plan, node)):
         yield f"{unit.hold_of(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
     if as_it_is.followers and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
         saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
         yield saw, "change that dependency to Wants=, and reload systemd"
-    before, after = host_config.member(as_it_is), host_config.member(as_repaired)
+    yield from _find_setting_faults(plan, node, host_config.member(as_it_is), host_config.member(as_repaired))
+
+
+def _unedited_settings(member: MemberConfig) -> dict[str, str]:
+    return {flag: setting.value for flag, setting in member.settings.items() if flag not in EDITED_FLAGS}
+
+
+def _find_setting_faults(
+    plan: Plan, node: Node, before: MemberConfig, after: MemberConfig
+) -> Iterator[tuple[str, str]]:
+    members = repair_files.joins(plan, node.name)
     unclear = [fault for fault in before.unclear if fault not in before.refusals]
-    if wrong := [*unclear, *differences(node, before, plan.members)]:
-        yield "; ".join(wrong), "correct the plan, or the setting"
-    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if not concerns.only_leaves(plan, node) and (dangers := (after if edited else before).dangers):
-        yield "; ".join(dangers), "remove this setting"
+    if mismatches := [*unclear, *differences(node, before, plan.members)]:
+        yield "; ".join(mismatches), "correct the plan, or the setting"
+    is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    started = after if is_edited else before
+    if not concerns.only_leaves(plan, node) and started.dangers:
+        yield "; ".join(started.dangers), "remove this setting"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
-    kept = [{k: it.value for k, it in one.settings.items() if k not in EDITED_FLAGS} for one in (before, after)]
-    garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))
-    if (
-        garbled
-        or kept[0] != kept[1]
-        or any(set(after.flag(key).split(",")) != set(value.split(",")) for key, value in wanted.items())
-    ):
+    is_garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))
+    changes_others = _unedited_settings(before) != _unedited_settings(after)
+    misses_wanted = any(set(after.flag(key).split(",")) != set(value.split(",")) for key, value in wanted.items())
+    if is_garbled or changes_others or misses_wanted:
         settings = listed(f"{key} is {value}" for key, value in wanted.items()) or "force-new-cluster is off"
         yield f"runbook cannot edit the unit's files so that {settings}", "write that into them yourself"

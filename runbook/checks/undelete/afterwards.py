@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import islice
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.surveyed import examined
+from runbook.checks.surveyed import (
+    ExaminingCheck,
+)
 from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
@@ -28,16 +30,24 @@ _NOT_MADE = {
     roles.OPERATED: ("their operators have not created these yet", "let the operators run, and check them"),
     UNREADABLE: ("these could not be read, and are missing", "undelete them with their key, or create them by hand"),
 }
-_GRACE = 10.0
+_GRACE_SECONDS = 10.0
 """Seconds for a controller to notice the new objects."""
 _BY_KUBERNETES = ("their controllers have not made these again", "see the events in the namespace")
 
 
-def _naming(finding: Finding, names: Iterable[object]) -> Finding:
-    return replace(finding, data={NOT_BACK: [str(one) for one in islice(names, JOURNALLED)]})
+def _with_names(finding: Finding, names: Iterable[object]) -> Finding:
+    return replace(finding, data={NOT_BACK: [str(name) for name in islice(names, JOURNALLED)]})
 
 
-class Undeleted(Check, id=check_ids.UNDELETED):
+@dataclass(frozen=True)
+class UndeleteOutcome:
+    """How the objects compare with their source, and the UID of each one that the run has created."""
+
+    comparison: account.Account
+    uids: Mapping[str, str]
+
+
+class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDELETED):
     """Each object exists, and equals its source but for what the cluster assigns.
 
     A difference only warns: a controller or a webhook may change an object at any time.
@@ -50,43 +60,41 @@ class Undeleted(Check, id=check_ids.UNDELETED):
         """The items, and the new UIDs."""
         return [sight.look_at_run(target)] if target.name == sight.host_of(target.plan, target.inputs).name else ()
 
-    def examine(
-        self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts
-    ) -> tuple[account.Account, dict[str, str]] | ParseError:
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> UndeleteOutcome | ParseError:
         """Read the objects page by page. Only the names of the fields that differ are kept."""
         target = sight.host_of(plan, inputs)
+        (listing,) = answers[target.name]
         try:
-            seen = sight.parsed(sight.answer(answers[target.name][0]))
-            found = account.compared(seen, seen.items, sight.through(hosts, target), target)
+            cluster = sight.parsed(sight.answer(listing))
+            comparison = account.compared(cluster, cluster.items, sight.through(hosts, target), target)
         except ParseError as error:
             return error
-        uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
-        return found, uids
+        uids = {str(item.id): cluster.created[item.word] for item in cluster.items if item.word in cluster.created}
+        return UndeleteOutcome(comparison, uids)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The journal gets each new UID."""
-        result = examined(self.examine, answers)
-        if isinstance(result, ParseError):
-            yield self.blocks("", f"cannot list the objects: {result}", AGAIN)
+        outcome = self.examine_result(answers)
+        if isinstance(outcome, ParseError):
+            yield self.blocks("", f"cannot list the objects: {outcome}", AGAIN)
             return
-        found, uids = result
+        comparison = outcome.comparison
         data = {
-            "uids": dict(islice(uids.items(), JOURNALLED)),
-            "existing": [one for one in found.back if one not in uids][:JOURNALLED],
+            "uids": dict(islice(outcome.uids.items(), JOURNALLED)),
+            "existing": [name for name in comparison.back if name not in outcome.uids][:JOURNALLED],
         }
-        yield self.ok("", f"this run has created {plural(len(uids), 'object')}", data)
-        if found.missing:
-            say = self.warns if sight.is_partial(plan) else self.blocks
-            saw = f"these do not exist: {some(found.missing)}"
-            yield _naming(say("", saw, "find out what refuses or deletes them"), found.missing)
-        if found.differing:
-            yield _naming(
-                self.warns("", f"these differ from the source: {found.differences()}", OLD_ONE), found.differing
-            )
-        if found.unmanaged:
-            saw = f"these lack their old field managers: {some(found.unmanaged)}"
+        yield self.ok("", f"this run has created {plural(len(outcome.uids), 'object')}", data)
+        if comparison.missing:
+            report = self.warns if sight.is_partial(plan) else self.blocks
+            saw = f"these do not exist: {some(comparison.missing)}"
+            yield _with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
+        if comparison.differing:
+            saw = f"these differ from the source: {comparison.differences()}"
+            yield _with_names(self.warns("", saw, OLD_ONE), comparison.differing)
+        if comparison.unmanaged:
+            saw = f"these lack their old field managers: {some(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
-            yield _naming(self.warns("", saw, do), found.unmanaged)
+            yield _with_names(self.warns("", saw, do), comparison.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
@@ -104,70 +112,68 @@ class UndeletedWork(Check, id="UndeletedWork"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The claims, their volumes, and the workloads."""
-        return (
-            [sight.look(target, Purpose.WORK)] if target.name == sight.host_of(target.plan, target.inputs).name else ()
-        )
+        if target.name != sight.host_of(target.plan, target.inputs).name:
+            return ()
+        return [sight.look(target, Purpose.WORK)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A claim without its volume only warns, as it did before the question."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             try:
-                yield from self._judged(plan, sight.parsed(sight.answer(result)))
+                yield from self._judge_workloads(plan, sight.parsed(sight.answer(result)))
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot list the objects: {error}", AGAIN)
 
-    def _judged(self, plan: Plan, seen: Sight) -> Iterator[Finding]:
+    def _judge_workloads(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
         hopeless: set[Id] = set()
         for wanted, (saw, do) in VOLUMES.items():
-            if claims := [item for item, fate in volumes.fates(seen) if fate is wanted]:
+            if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
                 hopeless.update(item.id for item in claims)
                 names = some(f"pv/{item.volume}" for item in claims)
-                yield _naming(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
-        yield from self._of_controllers(plan, seen)
-        wanted_items = (
-            item
-            for item in seen.items
-            if item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
-        )
-        idle = [own for item in wanted_items if (own := seen.own(item)) and not _works(item, own)]
-        if waiting := some(one.id for one in idle if one.get("status") is not None):
+                yield _with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+        yield from self._judge_controllers(plan, cluster)
+        idle = []
+        for item in cluster.items:
+            must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
+            if must_work and (live := cluster.own(item)) and not _is_working(item, live):
+                idle.append(live)
+        if waiting := some(live.id for live in idle if live.get("status") is not None):
             yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
         elif idle:
-            saw = f"these have no status, so it is unknown whether they work: {some(one.id for one in idle)}"
+            saw = f"these have no status, so it is unknown whether they work: {some(live.id for live in idle)}"
             yield self.warns("", saw, "check the controller manager")
         elif not hopeless:
             yield self.ok("", "the claims are bound, and the workloads are as available as before")
 
-    def _of_controllers(self, plan: Plan, seen: Sight) -> Iterator[Finding]:
+    def _judge_controllers(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
         missing = defaultdict(list)
-        for item in account.not_made(seen):
+        for item in account.not_made(cluster):
             if plan.verify.pods or item.left_out in _NOT_MADE:
                 missing[_NOT_MADE.get(item.left_out, _BY_KUBERNETES)].append(item.id)
         for (saw, do), names in missing.items():
-            patience = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE
-            yield _naming(replace(self.warns("", f"{saw}: {some(names)}", do), retry_seconds=patience), names)
+            retry_seconds = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE_SECONDS
+            yield _with_names(replace(self.warns("", f"{saw}: {some(names)}", do), retry_seconds=retry_seconds), names)
         moved = {}
-        for item in (item for item in seen.items if item.outdated):
-            live = seen.lasting(item.id)
-            if (
-                live
-                and live.get("status.observedGeneration")
-                and (now := outdated(item.id.kind, live.body)) < item.outdated
-            ):
-                moved[item.id] = f"{item.id} ({now} instead of {item.outdated})"
+        for item in (item for item in cluster.items if item.outdated):
+            live = cluster.lasting(item.id)
+            if not (live and live.get("status.observedGeneration")):
+                continue
+            outdated_now = outdated(item.id.kind, live.body)
+            if outdated_now < item.outdated:
+                moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
             saw = f"these rollouts have gone on, and fewer pods have a former version: {some(moved.values())}"
-            yield _naming(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
+            yield _with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
-def _works(item: Item, own: Live) -> bool:
+def _is_working(item: Item, live: Live) -> bool:
     if item.volume:
-        return (own.get("status.phase"), own.get("spec.volumeName")) == ("Bound", item.volume)
+        return (live.get("status.phase"), live.get("spec.volumeName")) == ("Bound", item.volume)
     if item.id.kind == POD:
-        return bool(available(POD, own.body)) or own.get("status.phase") == "Succeeded"
+        return bool(available(POD, live.body)) or live.get("status.phase") == "Succeeded"
     if item.id.kind == JOB:
-        return bool(available(JOB, own.body) or own.get("status.succeeded"))
-    if not own.get("status.observedGeneration"):
+        return bool(available(JOB, live.body) or live.get("status.succeeded"))
+    if not live.get("status.observedGeneration"):
         return False
-    wanted = own.get("spec.replicas") or own.get("status.desiredNumberScheduled") or 0
-    return bool(available(item.id.kind, own.body) >= min(item.available, wanted))
+    wanted = live.get("spec.replicas") or live.get("status.desiredNumberScheduled") or 0
+    return bool(available(item.id.kind, live.body) >= min(item.available, wanted))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from runbook.base import untrusted
@@ -14,13 +14,12 @@ from runbook.checks.local_scripts import directory_of_check
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
 from runbook.hosts.commands import (
     is_api_host,
-    is_member,
     read_only_command,
     read_only_script,
     runtime_command,
@@ -35,6 +34,7 @@ from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.runs.local_checks import WITHHELD, approval_digest
 from runbook.supervisors.static_pods import crictl
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 QUICK = 10.0
 RBAC_LOADS = 5.0
@@ -43,19 +43,11 @@ CHECK_API_SERVERS = "check the API servers' containers and logs on the control-p
 
 
 class OnCluster(Surveyed):
-    """A check of the serving cluster, asked on every host with an API server."""
+    """A check of the serving cluster."""
 
     def retry_seconds(self, plan: Plan) -> float:
         """Controllers need some time with a restored cluster."""
         return plan.timeouts.nodes_ready
-
-    def host_commands(self, target: Target) -> Sequence[Command]:
-        """The same commands on each of these hosts."""
-        return self.of(target) if is_api_host(target) else ()
-
-    def of(self, target: Target) -> Sequence[Command]:
-        """Return the commands for one of these hosts."""
-        return ()
 
 
 LISTING = 30.0
@@ -70,6 +62,17 @@ NODES_PER_SECOND = 50
 """Sets the pause between two listings, so that waiting loads neither a large cluster nor a slow line."""
 
 
+def _read_snapshot_status(visit: Visit) -> Collecting[Result]:
+    question = Command(("cat", "--", f"{visit.target.generation_dir}/snapshot.json"), QUICK, changes=False)
+    return (yield {"status": question})["status"]
+
+
+RESTORED_SNAPSHOT = Fact(
+    "restored_snapshot", "the restored snapshot", Cost.LOCAL, _read_snapshot_status, on_members, keeps_failures=True
+)
+"""What `etcdutl snapshot status` has said of it."""
+
+
 class NodesReady(OnCluster, id="NodesReady"):
     """All nodes are Ready, with a heartbeat since the restore.
 
@@ -80,18 +83,17 @@ class NodesReady(OnCluster, id="NodesReady"):
     advice = "Check the kubelet's log on the node."
     guards = UNVERIFIED_RESULT
     proves = "{saw}"
+    collectors = (RESTORED_SNAPSHOT,)
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.nodes_ready
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The API's nodes and their Leases, and the members' figures of the restored snapshot."""
-        lists = []
-        if is_api_host(target):
-            lists = [node_listing.ask(target, LISTING), node_listing.ask_heartbeats(target, LISTING)]
-        figures = Command(("cat", "--", f"{target.generation_dir}/snapshot.json"), QUICK, changes=False)
-        return [*lists, figures] if is_member(target) else lists
+        """The API's nodes and their Leases."""
+        if not is_api_host(target):
+            return ()
+        return [node_listing.ask(target, LISTING), node_listing.ask_heartbeats(target, LISTING)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
@@ -100,40 +102,33 @@ class NodesReady(OnCluster, id="NodesReady"):
         So do workers that were not seen to work before the run.
         """
         try:
-            nodes, instead = self._nodes(plan, answers)
+            reasons = _explain_nodes(plan, answers)
         except untrusted.ParseError as error:
-            nodes, instead = {}, str(error)
-        absent = {kube_name(node, tuple(nodes)) for node in plan.nodes if node.name in inputs.absent}
-        outside = _outside(plan, tuple(nodes))
-        planned = {kube_name(node, tuple(nodes)) for node in plan.nodes}
-        late = {n: why for n, why in nodes.items() if why and n.name not in absent | outside}
-        expected = planned | _must_return(plan, inputs, tuple(late))
-        waiting = {n.name: why for n, why in late.items() if n.name in expected}
-        pause = min(GRACE, len(nodes) / NODES_PER_SECOND)
-        gone = [n.name for n, why in nodes.items() if why and n.name in outside]
-        if instead:
-            yield self.blocks("", f"cannot list the nodes: {instead}", CHECK_API_SERVERS)
-        elif not nodes:
-            yield self.blocks(
-                "", "the restored cluster has no nodes", "go back with `runbook rollback`, then type `runbook triage`"
-            )
-        elif waiting:
-            known = next((node for node in plan.api_hosts if kube_name(node, tuple(nodes)) in waiting), None)
-            look = f": {ssh_command(known, 'journalctl', '-u', 'kubelet', '-n', '50')}" if known else ""
-            saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in waiting.items()])}"
-            yield replace(self.blocks("", saw, f"check their kubelets' logs{look}"), retry_pause=pause)
+            yield self.blocks("", f"cannot list the nodes: {error}", CHECK_API_SERVERS)
+            return
+        if not reasons:
+            do = "go back with `runbook rollback`, then type `runbook triage`"
+            yield self.blocks("", "the restored cluster has no nodes", do)
+            return
+        kube_nodes = tuple(reasons)
+        absent = {kube_name(node, kube_nodes) for node in plan.nodes if node.name in inputs.absent}
+        outside = _find_unplanned_control_planes(plan, kube_nodes)
+        planned = {kube_name(node, kube_nodes) for node in plan.nodes}
+        late = [node for node in kube_nodes if reasons[node] and node.name not in absent | outside]
+        expected = planned | _find_expected_nodes(plan, inputs, late)
+        awaited = {node.name: reasons[node] for node in late if node.name in expected}
+        pause = min(GRACE, len(kube_nodes) / NODES_PER_SECOND)
+        if awaited:
+            host = next((node for node in plan.api_hosts if kube_name(node, kube_nodes) in awaited), None)
+            command = f": {ssh_command(host, 'journalctl', '-u', 'kubelet', '-n', '50')}" if host else ""
+            saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in awaited.items()])}"
+            yield replace(self.blocks("", saw, f"check their kubelets' logs{command}"), retry_pause=pause)
         else:
-            but = f" while the run went on without {listed(inputs.absent)}" if inputs.absent else ""
-            yield self.ok("", f"{plural(sum(not why for why in nodes.values()), 'node')} Ready{but}")
-        if gone:
-            saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
-            kubeconfig = plan.api_hosts[0].paths.kubeconfig
-            delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
-            join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
-            do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
-            places = {n.name: n.internal for n in nodes if n.name in gone and parse_ip_address(n.internal)}
-            yield self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE: places})
-        if excused := some([n.name for n in late if n.name not in waiting]):
+            without = f" while the run went on without {listed(inputs.absent)}" if inputs.absent else ""
+            yield self.ok("", f"{plural(sum(not why for why in reasons.values()), 'node')} Ready{without}")
+        if gone := [node.name for node in kube_nodes if reasons[node] and node.name in outside]:
+            yield self._warn_of_gone_control_planes(plan, gone, kube_nodes)
+        if excused := some([node.name for node in late if node.name not in awaited]):
             saw = f"these nodes are not Ready, and were not seen to work before the run either: {excused}"
             do = (
                 f"look after the nodes that are not Ready: {excused}; restart the kubelet of one that comes back, and "
@@ -141,51 +136,110 @@ class NodesReady(OnCluster, id="NodesReady"):
             )
             yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE, retry_pause=pause)
 
-    def _nodes(self, plan: Plan, answers: Answers) -> tuple[dict[kubernetes.KubeNode, str], str]:
-        """Return why each node is not ready, "" if it is; or the error texts if there is no list. Raises ParseError."""
-        restored: int | None = None
-        said = []
-        found: tuple[str, str] | None = None
-        for _, (*_, figures) in hosts_that_answered(answers, plan.members):
-            if figures.ok:
-                restored = max(restored or 0, etcd.snapshot_status(figures.out).revision)
-        for node, (listing, leases, *_) in hosts_that_answered(answers, plan.api_hosts):
-            if listing.ok and leases.ok:
-                found = found or (listing.out, leases.out)
-            else:
-                said.append(f"{node.name}: {(leases if listing.ok else listing).tail(1)}")
-        if found is None:
-            return {}, listed(said) or "no host was queried"
-        written = node_listing.heartbeats(found[1])
-        if restored is None:  # a Lease may be as old as the snapshot
-            silent = "its last heartbeat may be older than the restore"
-            return {n: n.why if not n.ready else silent for n in node_listing.nodes(found[0])}, ""
-        silent = "no heartbeat since the restore"
-        return {
-            n: n.why if not n.ready else "" if written.get(n.name, 0) > restored else silent
-            for n in node_listing.nodes(found[0])
-        }, ""
+    def _warn_of_gone_control_planes(
+        self, plan: Plan, gone: Sequence[str], nodes: Sequence[kubernetes.KubeNode]
+    ) -> Finding:
+        saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
+        kubeconfig = plan.api_hosts[0].paths.kubeconfig
+        delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
+        join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
+        do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
+        addresses = {
+            node.name: node.internal for node in nodes if node.name in gone and parse_ip_address(node.internal)
+        }
+        return self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE: addresses})
 
 
-def _must_return(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
+def _explain_nodes(plan: Plan, answers: Answers) -> dict[kubernetes.KubeNode, str]:
+    """Return why each node is not ready, "" if it is. Raises ParseError if no host has a usable list."""
+    statuses = [status for status in RESTORED_SNAPSHOT.of(answers).values() if status.ok]
+    restored_revision = max((etcd.snapshot_status(status.out).revision for status in statuses), default=None)
+    errors = []
+    for host, (listing, leases) in hosts_that_answered(answers, plan.api_hosts):
+        if listing.ok and leases.ok:
+            lease_revisions = node_listing.heartbeats(leases.out)
+            return {
+                node: _why_not_ready(node, lease_revisions.get(node.name, 0), restored_revision)
+                for node in node_listing.nodes(listing.out)
+            }
+        failure = leases if listing.ok else listing
+        errors.append(f"{host.name}: {failure.tail(1)}")
+    raise untrusted.ParseError(listed(errors) or "no host was queried")
+
+
+def _why_not_ready(node: kubernetes.KubeNode, lease_revision: int, restored_revision: int | None) -> str:
+    if not node.ready:
+        return node.why
+    if restored_revision is None:  # a Lease may be as old as the snapshot
+        return "its last heartbeat may be older than the restore"
+    return "" if lease_revision > restored_revision else "no heartbeat since the restore"
+
+
+def _find_expected_nodes(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the names of the control planes, and of the workers that worked before the run."""
-    before, workers = inputs.workers, workers_of(plan, nodes)
-    unfit, not_ready, working = set(before.unfit), set(before.not_ready), set(before.working)
+    before = inputs.workers
+    workers = workers_of(plan, nodes)
+    unfit = set(before.unfit)
+    not_ready = set(before.not_ready)
+    working = set(before.working)
 
-    def worked(node: kubernetes.KubeNode) -> bool:
+    def has_worked(node: kubernetes.KubeNode) -> bool:
         if workers.get(node.name) in unfit or node.name in not_ready:
             return False
-        restored_so = not node.ready and node.since < before.began_at
-        return node.name in working or (node.name in workers and not restored_so)
+        was_down_in_snapshot = not node.ready and node.since < before.began_at
+        return node.name in working or (node.name in workers and not was_down_in_snapshot)
 
-    return {node.name for node in nodes if node.control_plane or worked(node)}
+    return {node.name for node in nodes if node.control_plane or has_worked(node)}
 
 
-def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
+def _find_unplanned_control_planes(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the control planes that are not in the plan; none if a planned node cannot be told from them."""
     planned = {kube_name(node, nodes) for node in plan.api_hosts}
-    there = {n.name for n in nodes if n.control_plane}
-    return there - planned if planned <= there else set()
+    control_planes = {node.name for node in nodes if node.control_plane}
+    return control_planes - planned if planned <= control_planes else set()
+
+
+@dataclass(frozen=True)
+class ControlPlanePods:
+    """A host's containers, its pods in kube-system, and the URLs of the probes that runbook has seen to pass."""
+
+    containers: Result
+    listing: Result
+    passed_probes: frozenset[str] = frozenset()
+
+
+def _has_static_pods(visit: Visit) -> bool:
+    return is_api_host(visit.target) and bool(visit.target.plan.pod_services(visit.target.node))
+
+
+def _probe_question(*urls: str) -> Command:
+    return read_only_script(PROBES, *urls, timeout=LISTING)
+
+
+def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
+    """The containers' names contain the kubelet's name for this node. Without that, list what kubeadm has labelled."""
+    target = visit.target
+    crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))
+    containers = (yield {"containers": crictl_ps})["containers"]
+    node_name = told_by_runtime(containers, COMPONENTS)
+    selector = f"{OF_NODE}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
+    listing = (yield {"listing": _system_pods_question(target, selector)})["listing"]
+    urls = [url for pod in _find_unprobed_pods(target.node, containers, listing) for url in pod.probes]
+    if not urls:
+        return ControlPlanePods(containers, listing)
+    probes = (yield {"probes": _probe_question(*urls)})["probes"]
+    return ControlPlanePods(containers, listing, frozenset(probes.out.splitlines()))
+
+
+CONTROL_PLANE_PODS = Fact(
+    "control_plane_pods",
+    "the control-plane pods",
+    Cost.REQUEST,
+    _look_at_pods,
+    _has_static_pods,
+    lambda target: [_system_pods_question(target, f"{OF_NODE}$NODE"), _probe_question("$URLS")],
+    keeps_failures=True,
+)
 
 
 class Pods(OnCluster, id="Pods"):
@@ -198,37 +252,11 @@ class Pods(OnCluster, id="Pods"):
     advice = "Check the containers on the host."
     guards = UNVERIFIED_RESULT
     proves = "control-plane pods are ready"
+    collectors = (CONTROL_PLANE_PODS,)
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.pods
-
-    def of(self, target: Target) -> Sequence[Command]:
-        """The host's containers, because their names contain the kubelet's name for this node."""
-        return (
-            [with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))]
-            if target.plan.pod_services(target.node)
-            else ()
-        )
-
-    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """This node's pods in kube-system. Without its name, those that kubeadm has labelled."""
-        name = told_by_runtime(answers[target.name][0], COMPONENTS)
-        return [_system_pods(target, f"{OF_NODE}{quote(name)}" if name else "labelSelector=tier=control-plane")]
-
-    def commands_after_look(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """The probes of the pods that only wait for the kubelet's verdict."""
-        runtime, listing = answers[target.name]
-        urls = [url for pod in _unprobed(target.node, runtime, listing) for url in pod.probes]
-        return [read_only_script(PROBES, *urls, timeout=LISTING)] if urls else ()
-
-    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Only the host knows the name and the probes."""
-        return (
-            [_system_pods(target, f"{OF_NODE}$NODE"), read_only_script(PROBES, "$URLS", timeout=LISTING)]
-            if self.host_commands(target)
-            else ()
-        )
 
     def final_check(self) -> Check:
         """All other pods are listed only once."""
@@ -236,25 +264,27 @@ class Pods(OnCluster, id="Pods"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host's own API server must list its pods as ready."""
-        for node, (runtime, listing, *probed) in hosts_that_answered(answers, plan.api_hosts):
+        for node, state in CONTROL_PLANE_PODS.of(answers).items():
             try:
-                pods = kubernetes.pods(listing.out)
+                pods = kubernetes.pods(state.listing.out)
             except untrusted.ParseError as error:
-                why = str(error) if listing.ok else listing.tail(1)
+                why = str(error) if state.listing.ok else state.listing.tail(1)
                 yield self.blocks(node.name, f"cannot list the pods: {why}", CHECK_API_SERVERS)
                 continue
-            name, mine, bad = _kube_node(node, runtime, pods), {p.name: p for p in pods}, []
-            passed = {url for result in probed for url in result.out.splitlines()}
-            proven = [pod for pod in _unprobed(node, runtime, listing) if passed.issuperset(pod.probes)]
+            node_name = _find_node_name_in_pods(node, state.containers, pods)
+            pods_by_name = {pod.name: pod for pod in pods}
+            unprobed = _find_unprobed_pods(node, state.containers, state.listing)
+            proven = [pod for pod in unprobed if state.passed_probes.issuperset(pod.probes)]
+            faults = []
             for component in plan.pod_services(node):
-                pod = mine.get(f"{component}-{name}")
+                pod = pods_by_name.get(f"{component}-{node_name}")
                 if pod is None:
-                    bad.append(f"the pod {component}-{name} is missing")
+                    faults.append(f"the pod {component}-{node_name} is missing")
                 elif pod.phase != "Running" or not (pod.ready or pod in proven) or pod.waiting:
-                    bad.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
-            if bad:
+                    faults.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
+            if faults:
                 do = f"check the containers on this host: {runtime_command(node, 'crictl', 'ps', '-a')}"
-                yield self.blocks(node.name, "; ".join(bad), do)
+                yield self.blocks(node.name, "; ".join(faults), do)
             else:
                 yield self.ok(node.name, "the control-plane pods on this host are ready")
 
@@ -264,24 +294,29 @@ UNWELL = shell("unwell_pods", "verify.UNWELL")
 PROBES = shell("own_probes", "verify.PROBES")
 
 
-def _unprobed(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
+def _find_unprobed_pods(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
     """Return the control-plane pods that are not reported as ready, have never exited, and have probes on this host."""
     try:
-        pods, containers = kubernetes.pods(listing.out), crictl.containers(runtime.out)
+        pods = kubernetes.pods(listing.out)
+        containers = crictl.containers(runtime.out)
     except untrusted.ParseError:
         return []
-    own = [c for c in containers if c.namespace == KUBE_SYSTEM and c.name in COMPONENTS]
-    steady = {c.pod for c in own} - {c.pod for c in own if not c.running}
+    control_plane = [
+        container for container in containers if container.namespace == KUBE_SYSTEM and container.name in COMPONENTS
+    ]
+    steady = {container.pod for container in control_plane} - {
+        container.pod for container in control_plane if not container.running
+    }
 
-    def is_here(url: str) -> bool:
+    def is_on_host(url: str) -> bool:
         host, _ = host_and_port(url, 0) or ("", 0)
         return host in ("127.0.0.1", "::1") or is_at(node, [host])
 
     waiting = (pod for pod in pods if not pod.ready and not pod.waiting and pod.name in steady)
-    return [pod for pod in waiting if pod.probes and all(map(is_here, pod.probes))]
+    return [pod for pod in waiting if pod.probes and all(map(is_on_host, pod.probes))]
 
 
-def _system_pods(target: Target, selector: str) -> Command:
+def _system_pods_question(target: Target, selector: str) -> Command:
     path = f"/api/v1/namespaces/{KUBE_SYSTEM}/pods?{selector}"
     return replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True)
 
@@ -294,12 +329,10 @@ class _OtherPods(Check, id="Pods"):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """One host counts them."""
         first = next((node.name for node in target.plan.api_hosts if node.name not in target.inputs.absent), "")
+        if target.name != first:
+            return ()
         all_pages = max(LISTING, target.plan.timeouts.nodes_ready)
-        return (
-            [read_only_script(UNWELL, *kubectl_words(target, LISTING), timeout=all_pages)]
-            if target.name == first
-            else ()
-        )
+        return [read_only_script(UNWELL, *kubectl_words(target, LISTING), timeout=all_pages)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Name the first unhealthy pods."""
@@ -317,17 +350,17 @@ class _OtherPods(Check, id="Pods"):
                     yield self.warns("", saw, "look at them yourself: kubectl get pods -A")
 
 
-def _kube_node(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
+def _find_node_name_in_pods(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
     """Return the node's name in its static pods: from the runtime, else by address, else the member's name."""
     if runtime and (name := told_by_runtime(runtime, COMPONENTS)):
         return name
-    return next((p.node for p in pods if p.node and is_at(node, p.host_ips)), node.name)
+    return next((pod.node for pod in pods if pod.node and is_at(node, pod.host_ips)), node.name)
 
 
 THERE = shell("object_exists", "verify.THERE")
 
 
-class _Objects(OnCluster):
+class _ReadableObjects(OnCluster):
     """Objects that must be readable through every host's own API server."""
 
     @abstractmethod
@@ -338,9 +371,9 @@ class _Objects(OnCluster):
         """Only if the plan names objects."""
         return bool(self.named(plan))
 
-    def of(self, target: Target) -> Sequence[Command]:
-        """Return one request per object. The host reports only whether the object could be read."""
-        if target.name in repair_order.fenced_nodes(target.plan.repair):
+    def host_commands(self, target: Target) -> Sequence[Command]:
+        """One request per object. The host reports only whether the object could be read."""
+        if not is_api_host(target) or target.name in repair_order.fenced_nodes(target.plan.repair):
             return ()
         gets = (kubectl(target, "get", "--raw", path, timeout=QUICK) for path in self.named(target.plan).values())
         return [read_only_script(THERE, *get.unmasked_argv(), timeout=QUICK + 2) for get in gets]
@@ -349,24 +382,28 @@ class _Objects(OnCluster):
         """Judge each host separately: its API server may use other keys than the next one."""
         names = list(self.named(plan))
         for node, results in hosts_that_answered(answers, plan.api_hosts):
-            bad = [f"{n}: {_reason(r)}" for n, r in zip(names, results, strict=True) if not r.ok]
-            if bad:
+            errors = [
+                f"{name}: {_describe_error(result)}"
+                for name, result in zip(names, results, strict=True)
+                if not result.ok
+            ]
+            if errors:
                 do = (
                     "correct spec.verify in the plan if it names a wrong object; if a Secret cannot be decrypted, put "
                     "back the encryption configuration from the time of the snapshot; if access is forbidden, set "
                     "spec.paths.kubeconfig to an administrator's file, or repair its ClusterRoleBinding"
                 )
-                yield self.blocks(node.name, f"the API server on this host cannot read {'; '.join(bad)}", do)
+                yield self.blocks(node.name, f"the API server on this host cannot read {'; '.join(errors)}", do)
             else:
                 yield self.ok(node.name, listed(names))
 
 
-def _reason(result: Result) -> str:
+def _describe_error(result: Result) -> str:
     """Return kubectl's error text, which contains no object."""
     return " ".join(result.err.split())[-200:] or f"exit code {result.code}"
 
 
-class Secrets(_Objects, id="Secrets"):
+class Secrets(_ReadableObjects, id="Secrets"):
     """Every API server can read the Secrets in the plan."""
 
     advice = "Check the encryption configuration of the API server on the host."
@@ -375,14 +412,17 @@ class Secrets(_Objects, id="Secrets"):
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
-        pairs = ((s, s.partition("/")) for s in plan.verify.secrets)
-        return {s: f"/api/v1/namespaces/{namespace}/secrets/{name}" for s, (namespace, _, name) in pairs}
+        paths = {}
+        for secret in plan.verify.secrets:
+            namespace, _, name = secret.partition("/")
+            paths[secret] = f"/api/v1/namespaces/{namespace}/secrets/{name}"
+        return paths
 
 
 _RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
 
-class Rbac(_Objects, id="Rbac"):
+class Rbac(_ReadableObjects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
@@ -400,8 +440,8 @@ def api_path(text: str) -> str:
     plural = f"{kind.lower()}s"
     if len(rest) == 1:
         return f"{_RBAC}/{plural}/{quote(rest[0], safe=':')}"
-    namespace, name = rest[0], quote(rest[1], safe=":")
-    return f"{_RBAC}/namespaces/{namespace}/{plural}/{name}"
+    namespace, name, *_ = rest
+    return f"{_RBAC}/namespaces/{namespace}/{plural}/{quote(name, safe=':')}"
 
 
 class OwnChecks(OnCluster, id="OwnChecks"):
@@ -420,24 +460,35 @@ class OwnChecks(OnCluster, id="OwnChecks"):
 
         At least a few seconds: an API server that has just become ready answers 403 until its RBAC caches are loaded.
         """
-        return max(RBAC_LOADS, *(c.within for c in plan.verify.checks))
+        return max(RBAC_LOADS, *(check.within for check in plan.verify.checks))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
-        return [_own(c.run, c.within) for c in target.plan.verify.checks if _runs_on(c.on, target.host)]
+        return [
+            _shell_command(check.run, check.within)
+            for check in target.plan.verify.checks
+            if _runs_on(check.on, target.host)
+        ]
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
         """The plan's checks for the responder's machine."""
         checks = (check for check in plan.verify.checks if check.on == "local")
-        return [replace(_own(c.run, c.within), directory=str(directory_of_check(plan, c.run))) for c in checks]
+        return [
+            replace(_shell_command(check.run, check.within), directory=str(directory_of_check(plan, check.run)))
+            for check in checks
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the exit code."""
-        yield from self._results("", [c.name for c in plan.verify.checks if c.on == "local"], answers.get("", ()))
+        yield from self._judge_results(
+            "", [check.name for check in plan.verify.checks if check.on == "local"], answers.get("", ())
+        )
         for node, results in hosts_that_answered(answers, plan.nodes):
-            yield from self._results(node.name, [c.name for c in plan.verify.checks if _runs_on(c.on, node)], results)
+            yield from self._judge_results(
+                node.name, [check.name for check in plan.verify.checks if _runs_on(check.on, node)], results
+            )
 
-    def _results(self, host: str, names: Sequence[str], results: Sequence[Result]) -> Iterator[Finding]:
+    def _judge_results(self, host: str, names: Sequence[str], results: Sequence[Result]) -> Iterator[Finding]:
         for name, result in zip(names, results, strict=True):
             if result.ok:
                 yield self.ok(host, name)
@@ -455,7 +506,7 @@ class HeldBack(OnCluster, id="HeldBack"):
 
     def applies(self, plan: Plan) -> bool:
         """Only after an adoption that brought in local checks."""
-        return any(c.on == WITHHELD for c in plan.verify.checks)
+        return any(check.on == WITHHELD for check in plan.verify.checks)
 
     def retry_seconds(self, plan: Plan) -> float:
         """Do not repeat: waiting does not approve a check."""
@@ -470,10 +521,10 @@ class HeldBack(OnCluster, id="HeldBack"):
                 yield self.blocks("", saw, f"read the command in the run's plan, then approve it: {command}")
 
 
-def _own(text: str, within: float) -> Command:
+def _shell_command(text: str, within: float) -> Command:
     timeout = max(1.0, min(within, 60.0)) if within else 60.0
     return Command(("sh", "-c", text), timeout, changes=False, may_leave_processes=True)
 
 
-def _runs_on(on_: str, place: object) -> bool:
-    return isinstance(place, Node) and on_ in ("all", place.name)
+def _runs_on(where: str, host: object) -> bool:
+    return isinstance(host, Node) and where in ("all", host.name)

@@ -23,7 +23,7 @@ PAYLOAD = "application/vnd.in-toto+json"
 def signing_key(file: Path | None, tell: Callable[[str], None]) -> Key:
     """Load the key in ``file``, or else this machine's key, which is created once. Raises UsageError."""
     try:
-        return load_key(file or _own_key(tell))
+        return load_key(file or _ensure_local_key(tell))
     except OSError as error:
         raise UsageError(f"cannot create a signing key: {error}", reference="signing-key-invalid") from error
 
@@ -33,15 +33,14 @@ def own_signers() -> Path:
     return state_dir() / "drill-key" / "allowed_signers"
 
 
-def _own_key(tell: Callable[[str], None]) -> Path:
+def _ensure_local_key(tell: Callable[[str], None]) -> Path:
     signers = own_signers()
     if not signers.parent.exists():
         private, public = new_key(NAMESPACE)
         with tempfile.TemporaryDirectory(dir=state_dir()) as folder:
             replace_file(Path(folder, "key"), private)
-            replace_file(
-                Path(folder, signers.name), f'{user_at_machine()} namespaces="{NAMESPACE}" '.encode() + public, None
-            )
+            allowed_signer = f'{user_at_machine()} namespaces="{NAMESPACE}" '.encode() + public
+            replace_file(Path(folder, signers.name), allowed_signer, None)
             with contextlib.suppress(OSError):  # another drill was faster
                 commit_file(Path(folder), signers.parent)
                 tell(f"created a signing key for this machine; an auditor needs a copy of {signers}")
@@ -67,6 +66,5 @@ def dsse(data: bytes, key: Key) -> bytes:
     """Return the envelope for in-toto's tools. The key's ID is its SSH fingerprint."""
     signature = key.sign(f"DSSEv1 {len(PAYLOAD)} {PAYLOAD} {len(data)} ".encode() + data)
     signed = [{"keyid": fingerprint(key), "sig": base64.b64encode(signature).decode()}]
-    return json.dumps(
-        {"payloadType": PAYLOAD, "payload": base64.b64encode(data).decode(), "signatures": signed}
-    ).encode()
+    envelope = {"payloadType": PAYLOAD, "payload": base64.b64encode(data).decode(), "signatures": signed}
+    return json.dumps(envelope).encode()

@@ -28,12 +28,15 @@ class Customer:
 
     def __init__(self, lab: Lab, revision: int) -> None:
         """``revision`` is the snapshot's. Raises OSError."""
-        self.lab, self._numbers = lab, itertools.count(1)
+        self.lab = lab
+        self._numbers = itertools.count(1)
         self.written: set[bytes] = set()
         self.objects = {
             key
-            for key, facts in self._keys(lab.nodes[0])
-            if int(facts["create_revision"]) <= revision and not facts.get("lease") and not key.startswith(MIRRORS)
+            for key, key_value in self._list_keys(lab.nodes[0])
+            if int(key_value["create_revision"]) <= revision
+            and not key_value.get("lease")
+            and not key.startswith(MIRRORS)
         }
         self._accepts(lab.nodes[0], "PUT", f"/api/v1/namespaces/{NAMESPACE}")
 
@@ -51,19 +54,21 @@ class Customer:
         totals = {"objects": len(self.objects), "writes": len(self.written)}
         for host in self.lab.nodes:
             with contextlib.suppress(OSError):
-                keys = {key for key, _ in self._keys(host)}
+                keys = {key for key, _ in self._list_keys(host)}
                 return {**totals, "objects_lost": len(self.objects - keys), "writes_lost": len(self.written - keys)}
         return {**totals, "objects_lost": None, "writes_lost": None}
 
     def _accepts(self, host: Host, method: str, path: str) -> bool:
         with contextlib.suppress(OSError), contextlib.closing(api_client(self.lab, host, TIMEOUT)) as client:
-            return client.request(method, path, {"metadata": {}} if method == "PUT" else None)[0] in (200, 201)
+            status, _ = client.request(method, path, {"metadata": {}} if method == "PUT" else None)
+            return status in (200, 201)
         return False
 
-    def _keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
-        key, page = REGISTRY, {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
+    def _list_keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
+        key = REGISTRY
+        page = {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
         with contextlib.closing(etcd_of(self.lab, host, TIMEOUT)) as etcd:
-            while found := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
-                for facts in found:
-                    key = base64.b64decode(facts["key"])
-                    yield key, facts
+            while key_values := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
+                for key_value in key_values:
+                    key = base64.b64decode(key_value["key"])
+                    yield key, key_value

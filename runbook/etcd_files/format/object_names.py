@@ -47,18 +47,18 @@ def in_namespace(namespace: bytes, key: bytes) -> bool:
 
 def matches(wanted: ObjectName, key: bytes) -> bool:
     """Return True if the key is one that the name means."""
-    if own := wanted.key.encode():
-        found = key == own or (own.endswith(b"/") and key.startswith(own))
-        return found and (not wanted.namespace_option or namespace_of(key) in (b"", wanted.namespace_option.encode()))
+    if wanted_key := wanted.key.encode():
+        is_match = key == wanted_key or (wanted_key.endswith(b"/") and key.startswith(wanted_key))
+        return is_match and (
+            not wanted.namespace_option or namespace_of(key) in (b"", wanted.namespace_option.encode())
+        )
     if not key.endswith(wanted.name.encode()) or not place_of(key):
         return False
     kind, namespace, name = parts_of(key)
     if wanted.name and name != wanted.name:
         return False
-    if (wanted.name or wanted.namespace_option) and namespace not in (
-        wanted.namespace,
-        wanted.namespace_option or wanted.namespace,
-    ):
+    namespace_matters = wanted.name or wanted.namespace_option
+    if namespace_matters and namespace not in (wanted.namespace, wanted.namespace_option or wanted.namespace):
         return False
     plural, _, group = kind.partition(".")
     if not kinds.is_name_of_kind(wanted.kind, plural):

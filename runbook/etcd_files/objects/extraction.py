@@ -10,7 +10,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import RESTLESS, kind_of
 from runbook.etcd_files.objects import cleaning, controlled
 from runbook.etcd_files.objects.cleaning import at
-from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index, Wanted, label
 from runbook.etcd_files.objects.order import Wave, wave_of
 
@@ -34,44 +34,47 @@ class Extraction:
 
 def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
     """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
-    result, choosy = Extraction(), bool(index.wanted.namespace) and not raw
-    for key in sorted(_keys(index), key=_order):
+    result, leaves_out = Extraction(), bool(index.wanted.namespace) and not raw
+    for key in sorted(_keys(index), key=_apply_order):
         name = label(key)
-        if choosy and key.startswith(RESTLESS):
+        if leaves_out and key.startswith(RESTLESS):
             result.left_out[name] = controlled.TRANSIENT
             continue
         try:
-            found = index.object(key)
+            decoded = index.object(key)
         except Refused as error:
             if not skip_unreadable:
                 raise Refused(f"{name}: {error.message}", reference=error.reference) from None
             result.left_out[name] = error.reference
             continue
-        reason = controlled.why_left_out(key, found.body, index) if choosy else ""
+        reason = controlled.why_left_out(key, decoded.body, index) if leaves_out else ""
         if reason and reason != controlled.DYING:  # a snapshot from during the accident may be the only one
             result.left_out[name] = reason
             continue
-        if not raw and controlled.is_finished(key, found.body):
-            result.finished.append(name)
-        if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and found.body.get("status"):
-            result.with_status.append(name)
-        result.objects[name] = found.body
-        result.stripped[name] = (
-            [] if raw else cleaning.strip(found.body, tuple(cleaning.assigned(kind_of(key), found.body)))
-        )
-        if found.unknown:
-            result.unknown_fields[name] = sorted({path[1:] for path, _ in found.unknown})
-        if not show_secrets and cleaning.is_secret(key, found.body) and cleaning.mask(found.body):
-            result.masked.append(name)
+        _add_object(result, name, key, decoded, raw=raw, show_secrets=show_secrets)
     result.volumes = volumes_of(result.objects, index)
     return result
+
+
+def _add_object(result: Extraction, name: str, key: bytes, decoded: Decoded, *, raw: bool, show_secrets: bool) -> None:
+    body = decoded.body
+    if not raw and controlled.is_finished(key, body):
+        result.finished.append(name)
+    if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and body.get("status"):
+        result.with_status.append(name)
+    result.objects[name] = body
+    result.stripped[name] = [] if raw else cleaning.strip(body, tuple(cleaning.assigned(kind_of(key), body)))
+    if decoded.unknown:
+        result.unknown_fields[name] = sorted({path[1:] for path, _ in decoded.unknown})
+    if not show_secrets and cleaning.is_secret(key, body) and cleaning.mask(body):
+        result.masked.append(name)
 
 
 def _keys(index: Index) -> set[bytes]:
     return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
 
 
-def _order(key: bytes) -> tuple[int, bytes]:
+def _apply_order(key: bytes) -> tuple[int, bytes]:
     return wave_of(kind_of(key)).place, key
 
 
@@ -94,22 +97,25 @@ class Volume:
 def volumes_of(objects: Mapping[str, Json], index: Index) -> list[Volume]:
     """Return the volume of each bound claim among the objects, which are by name."""
     claims = {name: body for name, body in objects.items() if name.startswith("persistentvolumeclaims/")}
-    bound = {name: str(volume) for name, body in claims.items() if (volume := at(body, ("spec", "volumeName")))}
-    stored = index.of(Wanted(prefix=_VOLUMES)) if bound else index
-    return [Volume(volume, claim, _policy(stored, volume), _freeing(volume)) for claim, volume in bound.items()]
+    volume_by_claim = {
+        name: str(volume) for name, body in claims.items() if (volume := at(body, ("spec", "volumeName")))
+    }
+    stored = index.of(Wanted(prefix=_VOLUMES)) if volume_by_claim else index
+    return [
+        Volume(volume, claim, _read_reclaim_policy(stored, volume), _freeing_command(volume))
+        for claim, volume in volume_by_claim.items()
+    ]
 
 
-def _policy(index: Index, volume: str) -> str:
+def _read_reclaim_policy(index: Index, volume: str) -> str:
     key = _VOLUMES + volume.encode(errors="replace")
     try:
-        return (
-            str(at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
-            if key in index.live
-            else ""
-        )
+        if key not in index.live:
+            return ""
+        return str(at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
     except Refused:
         return ""
 
 
-def _freeing(volume: str) -> str:
+def _freeing_command(volume: str) -> str:
     return shlex.join(("kubectl", "patch", f"pv/{volume}", "--type=merge", "-p", _FORGET_UID))

@@ -46,12 +46,11 @@ class Init:
         """Run forever."""
         self._start_due()
         while True:
-            readable, _, _ = select.select(
-                [self.listener, self.wake, *(c for c, _ in self.clients.values())], [], [], self._nap()
-            )
+            sockets = [self.listener, self.wake, *(client for client, _ in self.clients.values())]
+            readable, _, _ = select.select(sockets, [], [], self._seconds_until_due())
             for ready in readable:
                 if ready is self.listener:
-                    client = self.listener.accept()[0]
+                    client, _ = self.listener.accept()
                     client.setblocking(False)
                     self.clients[client.fileno()] = (client, b"")
                 elif ready is self.wake:
@@ -62,11 +61,14 @@ class Init:
             self._start_due()
             self._answer_waiting()
 
-    def _nap(self) -> float | None:
-        naps = [nap for nap in [self.runtime.kill_overdue()] if nap is not None]
+    def _seconds_until_due(self) -> float | None:
+        next_kill = self.runtime.kill_overdue()
+        delays = [] if next_kill is None else [next_kill]
         now = time.monotonic()
-        naps += [max(0.0, s.start_at - now) for s in self.services.values() if s.wanted and not s.pid]
-        return min(naps) if naps else None
+        delays += [
+            max(0.0, service.start_at - now) for service in self.services.values() if service.wanted and not service.pid
+        ]
+        return min(delays) if delays else None
 
     def _start_due(self) -> None:
         now = time.monotonic()
@@ -93,7 +95,8 @@ class Init:
             data = client.recv(1 << 20)
         except OSError:
             data = b""
-        so_far = self.clients[key][1] + data
+        _, so_far = self.clients[key]
+        so_far += data
         if not data or so_far.endswith(b"\n"):
             del self.clients[key]
             if so_far.endswith(b"\n"):
@@ -108,25 +111,26 @@ class Init:
             request = json.loads(line)
             until, answer = getattr(self, f"do_{request['op']}")(request)
         except Exception as error:
-            until, answer = None, {"error": f"{type(error).__name__}: {error}"}
+            until = None
+            answer = {"error": f"{type(error).__name__}: {error}"}
         if until is None:
             _reply(client, answer)
         else:
             self.waiting.append((until, client, answer))
 
     def _answer_waiting(self) -> None:
-        still = []
+        still_waiting = []
         for until, client, answer in self.waiting:
             if until():
                 _reply(client, answer)
             else:
-                still.append((until, client, answer))
-        self.waiting = still
+                still_waiting.append((until, client, answer))
+        self.waiting = still_waiting
 
     def do_start(self, request: Json) -> tuple[None, Json]:
         """Start a container."""
-        ident = self.runtime.start(request["pod"], request["container"], request["attempt"], request["sandbox"])
-        return None, {"id": ident}
+        container_id = self.runtime.start(request["pod"], request["container"], request["attempt"], request["sandbox"])
+        return None, {"id": container_id}
 
     def do_sandbox(self, request: Json) -> tuple[None, Json]:
         """Create a pod's sandbox."""
@@ -134,9 +138,9 @@ class Init:
 
     def do_stopp(self, request: Json) -> tuple[Callable[[], bool], Json]:
         """Stop a sandbox and kill its containers at once; answer when they have ended."""
-        ident = request["id"]
-        self.runtime.kill_inside(ident)
-        return lambda: self.runtime.stop_sandbox(ident), {"id": ident}
+        sandbox_id = request["id"]
+        self.runtime.kill_inside(sandbox_id)
+        return lambda: self.runtime.stop_sandbox(sandbox_id), {"id": sandbox_id}
 
     def do_rmp(self, request: Json) -> tuple[None, Json]:
         """Remove a stopped sandbox."""
@@ -145,11 +149,11 @@ class Init:
 
     def do_stop(self, request: Json) -> tuple[Callable[[], bool] | None, Json]:
         """Stop a container; with `wait`, answer when it has ended."""
-        ident = request["id"]
-        self.runtime.stop(ident, float(request["grace"]))
+        container_id = request["id"]
+        self.runtime.stop(container_id, float(request["grace"]))
         if not request.get("wait"):
-            return None, {"id": ident}
-        return lambda: self.runtime.containers.get(ident, {}).get("state") != RUNNING, {"id": ident}
+            return None, {"id": container_id}
+        return lambda: self.runtime.containers.get(container_id, {}).get("state") != RUNNING, {"id": container_id}
 
     def do_remove(self, request: Json) -> tuple[None, Json]:
         """Remove an ended container."""
@@ -167,8 +171,9 @@ class Init:
         service = self.services.get(services.ALIASES.get(name, name))
         if service is None:
             return None, {"unknown": True}
-        verb, old = request["verb"], service.pid
-        if verb == "try-restart" and old:
+        verb = request["verb"]
+        old_pid = service.pid
+        if verb == "try-restart" and old_pid:
             verb = "restart"
         if verb == "kill":
             service.send(request["signal"])
@@ -176,8 +181,10 @@ class Init:
             service.stop()
         if verb in ("start", "restart"):
             service.start()
-        waits = old and verb in ("stop", "restart") and not request.get("no_block")
-        return (lambda: service.pid != old) if waits else None, service.state()
+        waits = old_pid and verb in ("stop", "restart") and not request.get("no_block")
+        if waits:
+            return lambda: service.pid != old_pid, service.state()
+        return None, service.state()
 
 
 def _reply(client: socket.socket, answer: Json) -> None:

@@ -21,7 +21,8 @@ KUBECONFIG = f"{ROOT}/etc/kubernetes/kubelet.conf"
 SOURCE = "kubernetes.io/config.source"
 MIRROR = "kubernetes.io/config.mirror"
 RETRY = 0.5  # seconds
-SHORTEST, LONGEST = 300, 600  # seconds that a watch lasts; client-go's minWatchTimeout and its double
+SHORTEST = 300  # seconds that a watch lasts; client-go's minWatchTimeout
+LONGEST = 600  # its double
 ENDED = ("Succeeded", "Failed")
 Json = dict[str, Any]
 
@@ -57,19 +58,19 @@ class AssignedPods(threading.Thread):
     def run(self) -> None:
         """Run forever."""
         api: Api | None = None
-        said = ""
+        last_error = ""
         while True:
             try:
                 api = api or Api(KUBECONFIG, timeout=10)
                 if not self.last:
                     self.list(api)
-                said = ""
+                last_error = ""
                 self.watch(api)
             except Gone:
                 self.last = ""
             except (OSError, ValueError, KeyError, IndexError) as error:
-                if said != str(error):  # once per outage, however many retries there are
-                    said = str(error)
+                if last_error != str(error):  # once per outage, however many retries there are
+                    last_error = str(error)
                     say(f"pods of the API: {error}")
                 time.sleep(RETRY)
 
@@ -115,7 +116,8 @@ class AssignedPods(threading.Thread):
 
     def take(self, pods: dict[str, Json]) -> None:
         """Store the pods, and wake the kubelet if they have changed."""
-        changed, self.pods = pods != self.pods, pods
+        changed = pods != self.pods
+        self.pods = pods
         if changed:
             self.wake()
 

@@ -27,9 +27,16 @@ if TYPE_CHECKING:
 BLOCK = 1 << 20
 LARGE_VALUE = 1024
 """Bytes. A shorter value costs less than its checksum saves."""
-PUT, DELETE, TXN, REVOKE, ALARM, HEADER = 4, 5, 6, 9, 10, 100
-ACTIVATE, DEACTIVATE = 1, 2
-NOSPACE, CORRUPT = 1, 2
+PUT = 4
+DELETE = 5
+TXN = 6
+REVOKE = 9
+ALARM = 10
+HEADER = 100
+ACTIVATE = 1
+DEACTIVATE = 2
+NOSPACE = 1
+CORRUPT = 2
 SHORT_VALUE = 100
 """Bytes. A transaction may compare such a value, as that of a lock. Kubernetes compares only revisions."""
 MAY_DELETE = re.compile(rb"[\x1a*][\x80-\xff]*[\0-\x7f]\n[\x80-\xff]*[\0-\x7f](?!\n..?/)[\0-/]", re.DOTALL)
@@ -51,7 +58,9 @@ class Output:
     """The way to the receiver, which takes a long silence for a lost connection."""
 
     def __init__(self, packer: str, known: str) -> None:
-        self.packer, self.known, self.spoke = packer.split(), set(known.split()), time.monotonic()
+        self.packer = packer.split()
+        self.known = set(known.split())
+        self.spoke = time.monotonic()
 
     def write(self, data: bytes) -> None:
         """Send bytes as they are."""
@@ -96,7 +105,9 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
     """Return a number, and the offset after it."""
     value = shift = 0
     while data[at] & 0x80:
-        value, shift, at = value | (data[at] & 0x7F) << shift, shift + 7, at + 1
+        value = value | (data[at] & 0x7F) << shift
+        shift = shift + 7
+        at = at + 1
     return value | data[at] << shift, at + 1
 
 
@@ -131,7 +142,9 @@ class Request:
     """An entry of the log. ``writes`` are its puts and deletes if its comparisons hold; none if it is unreadable."""
 
     def __init__(self, record: bytes) -> None:
-        self.index, self.kind, self.data = 0, 0, b""
+        self.index = 0
+        self.kind = 0
+        self.data = b""
         self.compared = 0
         """The revision at which the writer has read the key."""
         self.alarm: dict[int, Any] = {}
@@ -241,16 +254,16 @@ class Excerpt:
 
 def excerpt(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any]]:
     """Yield the rows of an excerpt. Unless it is to be ``counted``, most entries need not be parsed."""
-    found = Excerpt(order)
+    collected = Excerpt(order)
     for path in paths:
         for _, record in entry_records(out, path):
-            if order["counted"] or any(key in record for key in found.keys["put"]) or MAY_DELETE.search(record):
+            if order["counted"] or any(key in record for key in collected.keys["put"]) or MAY_DELETE.search(record):
                 request = Request(record)
                 if 0 < request.index <= order["last"]:
-                    found.take(request)
-    yield from found.entries
-    yield ["entry", order["last"], found.writes, found.lasting, b"", b"", b""]
-    yield from (["revision", write, revision] for write, revision in found.revisions.items() if revision)
+                    collected.take(request)
+    yield from collected.entries
+    yield ["entry", order["last"], collected.writes, collected.lasting, b"", b"", b""]
+    yield from (["revision", write, revision] for write, revision in collected.revisions.items() if revision)
 
 
 def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple[bytes, bytes]]:
@@ -258,38 +271,38 @@ def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple
     with open(path, "rb") as file:
         fd = file.fileno()
         (size,) = struct.unpack("<I", os.pread(fd, 4, 24))
-        left = os.fstat(fd).st_size // size
+        pages_left = os.fstat(fd).st_size // size
 
         def meta() -> tuple[int, ...]:
             return max(struct.unpack("<Q24xQ", os.pread(fd, 40, at + 32))[::-1] for at in (0, size))
 
         def page(number: int) -> bytes:
-            nonlocal left
+            nonlocal pages_left
             out.tick()
             data = os.pread(fd, size, number * size)
-            claims, overflow = struct.unpack_from("<Q4xI", data)
-            left -= 1 + overflow
-            if claims != number or left < 0 or overflow * size > 64 * BLOCK:
+            stored_number, overflow = struct.unpack_from("<Q4xI", data)
+            pages_left -= 1 + overflow
+            if stored_number != number or pages_left < 0 or overflow * size > 64 * BLOCK:
                 raise ValueError
             return data + os.pread(fd, overflow * size, (number + 1) * size)
 
-        def below(data: bytes) -> Iterator[tuple[bytes, bytes]]:
+        def walk(data: bytes) -> Iterator[tuple[bytes, bytes]]:
             flags, count = struct.unpack_from("<HH", data, 8)
             for at in range(16 * count, 0, -16):
                 if flags == 1:
-                    yield from below(page(*struct.unpack_from("<Q", data, at + 8)))
+                    yield from walk(page(*struct.unpack_from("<Q", data, at + 8)))
                 else:
                     distance, key, value = struct.unpack_from("<III", data, at + 4)
                     start = at + distance + key
                     yield data[start - key : start], data[start : start + value]
 
         before = meta()
-        buckets = dict(below(page(before[1])))
+        buckets = dict(walk(page(before[1])))
         if name not in buckets and b"key" in buckets:
             return
         bucket = buckets[name]
         root = int.from_bytes(bucket[:8], "little")
-        yield from below(page(root) if root else bucket[16:])
+        yield from walk(page(root) if root else bucket[16:])
         if meta() != before:
             raise ValueError
 
@@ -335,7 +348,8 @@ def position(_out: Output, _: object, path: str) -> list[list[Any]]:
 
 def newest(out: Output, _: object, path: str, prefix: str) -> Iterator[list[Any]]:
     """Yield the last change of each key with this prefix, the newest first."""
-    seen, wanted = set(), prefix.encode()
+    seen = set()
+    wanted = prefix.encode()
     for revision, stored in newest_first(out, path):
         key = next(fields(stored))[1] if stored else b""
         if key.startswith(wanted) and key not in seen:
@@ -375,9 +389,9 @@ def log_end(out: Output, _: object, *paths: str) -> Iterator[list[Any]]:
         for _ in ("checksum", "metadata"):
             size = int.from_bytes(file.read(8)[:7], "little") % BLOCK
             record = file.read(size + -size % 8)[:size]
-    last = collections.deque((found for path in paths for _, found in entry_records(out, path)), 20)
-    requests = [Request(found) for found in last]
-    writes = [one.index for one in requests if one.kind in (PUT, DELETE, TXN, REVOKE)]
+    last = collections.deque((entry for path in paths for _, entry in entry_records(out, path)), 20)
+    requests = [Request(entry) for entry in last]
+    writes = [request.index for request in requests if request.kind in (PUT, DELETE, TXN, REVOKE)]
     yield [dict(fields(dict(fields(record))[3]))[2], requests[-1].index, max([requests[0].index, *writes])]
 
 
@@ -391,20 +405,21 @@ TASKS: dict[str, Any] = {
 }
 
 
-def main(packer: str, task: str, *words: str) -> None:
+def main(packer: str, task: str, *arguments: str) -> None:
     """Carry out a task. An error is named only by its kind, because its text might quote a Secret."""
-    order, out = json.loads(sys.stdin.readline()), Output(packer, sys.stdin.readline())
+    order = json.loads(sys.stdin.readline())
+    out = Output(packer, sys.stdin.readline())
     try:
         if task == "file":
-            with open(words[0], "rb") as file:
-                for at in range(file.seek(int(words[1])), int(words[2]), BLOCK):
-                    out.block(file.read(min(BLOCK, int(words[2]) - at)), order.get(str(at), ()))
+            with open(arguments[0], "rb") as file:
+                for at in range(file.seek(int(arguments[1])), int(arguments[2]), BLOCK):
+                    out.block(file.read(min(BLOCK, int(arguments[2]) - at)), order.get(str(at), ()))
         elif task == "snapshot":
             with open(3, "rb") as stream:
                 while block := stream.read(BLOCK):
                     out.block(block)
         else:
-            out.rows(TASKS[task](out, order, *words))
+            out.rows(TASKS[task](out, order, *arguments))
     except Exception as error:
         out.write(f"!{getattr(error, 'strerror', '') or type(error).__name__}\n".encode())
     else:

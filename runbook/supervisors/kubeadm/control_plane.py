@@ -49,8 +49,8 @@ class ControlPlane:
         """``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
         named = self.named_endpoint
         named = f"[{named}]" if ":" in named and parse_ip_address(named) else named
-        found = host_and_port(f"https://{named}", self.listens.secure_port)
-        return ApiServer(*found).socket if named and found else self.own_endpoint
+        address = host_and_port(f"https://{named}", self.listens.secure_port)
+        return ApiServer(*address).socket if named and address else self.own_endpoint
 
     @property
     def paths(self) -> Paths:
@@ -66,43 +66,45 @@ class ControlPlane:
     @property
     def files(self) -> tuple[str, ...]:
         """The paths at which a new machine gets the bundle's files, without kubeadm's four manifests."""
-        own = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
-        return (*own, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
+        plain_files = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
+        return (*plain_files, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
 
     @property
     def images(self) -> list[str]:
         """The images of all static pods."""
-        return sorted({one.image for pod in self.pods.values() for one in (*pod.before, *pod.containers)})
+        return sorted({container.image for pod in self.pods.values() for container in (*pod.before, *pod.containers)})
 
     @property
     def expected(self) -> list[str]:
         """The volumes and the vital files that the kubelet, the bundle and kubeadm do not provide."""
-        coming = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
-        volumes = (pair for pod in self.pods.values() for pair in pod.volumes.values())
+        provided = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
+        volumes = (volume for pod in self.pods.values() for volume in pod.volumes.values())
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
         paths |= {need.path for need in needs.missing(self.bundle) if need.is_vital}
-        return sorted(path for path in paths if not any(f"{one}/".startswith(f"{path}/") for one in coming))
+        return sorted(path for path in paths if not any(needs.is_within(file, path) for file in provided))
 
     def naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
-        words = [edits.whole_word(address) for address in addresses]
+        patterns = [edits.whole_word(address) for address in addresses]
         others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
-        return [file.path for file in others if any(word.search(file.text) for word in words)]
+        return [file.path for file in others if any(pattern.search(file.text) for pattern in patterns)]
 
-    def on(self, place: Node, address: str) -> Node:
+    def on(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
-        old, new = (f"//{ApiServer(one).socket.rpartition(':')[0]}:" for one in (self.address, address))
-        peers, clients = (
-            tuple(url.replace(old, new) for url in urls) for urls in (self.member.peer_urls, self.member.client_urls)
-        )
-        listens = self.listens
-        listens = replace(listens, bind_address=address) if listens.bind_address == self.address else listens
-        paths = replace(self.paths, workspace=place.paths.workspace)
-        return replace(place, peer_urls=peers, client_urls=clients, paths=paths, api_server=listens)
+        old = _url_host_part(self.address)
+        new = _url_host_part(address)
+        peer_urls = tuple(url.replace(old, new) for url in self.member.peer_urls)
+        client_urls = tuple(url.replace(old, new) for url in self.member.client_urls)
+        api_server = self.listens
+        if api_server.bind_address == self.address:
+            api_server = replace(api_server, bind_address=address)
+        paths = replace(self.paths, workspace=node.paths.workspace)
+        return replace(node, peer_urls=peer_urls, client_urls=client_urls, paths=paths, api_server=api_server)
 
     def obstacles(self) -> Iterator[str]:
         """Yield why the manifests would not work at another address."""
-        member, api = self.member, self.api
+        member = self.member
+        api = self.api
         yield from (*member.unclear, *member.dangers, *api.unclear)
         if member.config_file:
             yield f"etcd has the configuration file {member.config_file}"
@@ -113,10 +115,10 @@ class ControlPlane:
         if posixpath.dirname(self.pki) != blank_host.KUBEADMS_OWN:
             yield f"the certificates are not below {blank_host.KUBEADMS_OWN}"
         urls = (*member.peer_urls, *member.client_urls)
-        if not member.peer_urls or {_host(url) for url in urls} != {self.address}:
+        if not member.peer_urls or {_url_host(url) for url in urls} != {self.address}:
             yield f"etcd does not advertise the API server's address {self.address}, but {','.join(urls)}"
         servers = api.urls("etcd-servers")
-        if len(servers) != 1 or not (is_loopback(_host(servers[0])) or _host(servers[0]) == self.address):
+        if len(servers) != 1 or not (is_loopback(_url_host(servers[0])) or _url_host(servers[0]) == self.address):
             yield f"{API_SERVER} does not use only its own host's etcd, but {','.join(servers)}"
 
     def with_endpoint(self, endpoint: str) -> Bundle:
@@ -129,10 +131,13 @@ def of(bundle: Bundle) -> ControlPlane:
     """Read the bundle. Raises ParseError."""
     pods: dict[str, StaticPod] = {}
     for file in bundle.files:
-        if (name := bundle.pod_name(file.path)) in pods:
+        name = bundle.pod_name(file.path)
+        if name in pods:
             raise ParseError(f"{bundle.manifests} has two manifests with the name {name}")
+        if not name:
+            continue
         try:
-            pods |= {name: pod_manifest.manifest(file.text)} if name else {}
+            pods[name] = pod_manifest.manifest(file.text)
         except ParseError as error:
             raise ParseError(f"{file.path}: {error}") from None
     if lacking := [name for name in COMPONENTS if name not in pods]:
@@ -152,5 +157,12 @@ def address_of(node: Node) -> str:
     return node.address
 
 
-def _host(url: str) -> str:
-    return (host_and_port(url, 0) or ("", 0))[0]
+def _url_host(url: str) -> str:
+    host, _ = host_and_port(url, 0) or ("", 0)
+    return host
+
+
+def _url_host_part(address: str) -> str:
+    """Return ``//HOST:``, as a URL has the address."""
+    host, _, _ = ApiServer(address).socket.rpartition(":")
+    return f"//{host}:"

@@ -32,7 +32,8 @@ def written(plan: Plan) -> list[str]:
     """Return every file that the run writes on a new machine, besides etcd's data and the run's own files."""
     node = plan.nodes[0]
     manifests = (f"{node.paths.manifests}/{name}.yaml" for name in COMPONENTS)
-    issued = blank_host.issued(repair_files.certificate_places(node)[1])
+    _, pki, _ = repair_files.certificate_places(node)
+    issued = blank_host.issued(pki)
     if other_pods(plan):  # one of them may mount it
         issued.append(blank_host.SUPER_ADMIN)
     return sorted({*plan.required_fresh_hosts.files, *manifests, *issued, *blank_host.OF_KUBELET})
@@ -54,66 +55,80 @@ def images() -> Command:
     return Command(("crictl", "images", "-o", "json"), ASKING, changes=False)
 
 
-def _places(target: Target) -> tuple[str, str]:
+def _manifest_directories(target: Target) -> tuple[str, str]:
     return target.node.paths.manifests, path_in_run_dir(target, "manifests")
 
 
-def _names(target: Target) -> list[str]:
+def _manifest_names(target: Target) -> list[str]:
     return [f"{name}.yaml" for name in (*COMPONENTS, *other_pods(target.plan))]
 
 
 def write_files(target: Target) -> list[Action]:
     """Write the bundle's files, and let kubeadm issue the rest. The manifests stay out of the kubelet's sight."""
-    wait, pack, places = target.plan.timeouts.command, path_in_run_dir(target, "bundle"), blank_host.places(target.node)
-    what = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
-    runtime = script(scripts.FIND_RUNTIME, timeout=wait, changes=False)
+    timeout = target.plan.timeouts.command
+    pack = path_in_run_dir(target, "bundle")
+    directories = blank_host.places(target.node)
+    description = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
+    runtime = script(scripts.FIND_RUNTIME, timeout=timeout, changes=False)
     return [
-        Upload(pack, "", what, source_command=runtime, transform=partial(_pack, target)),
+        Upload(pack, "", description, source_command=runtime, transform=partial(_pack, target)),
         script(
             scripts.MAKE_WAY,
-            *places,
+            *directories,
             pack,
             work(target),
             path_in_run_dir(target, "in-the-way"),
             *target.plan.required_fresh_hosts.files,
-            timeout=wait,
+            timeout=timeout,
         ),
-        script(blank_host.ISSUE_FILES, *places, pack, work(target), timeout=3 * wait),
-        Command(("test", "-e", f"{work(target)}/done"), wait),  # on a host that is not new any more, nothing was issued
-        script(repair_scripts.KEEP, *_places(target), "", *_names(target), timeout=wait),
+        script(blank_host.ISSUE_FILES, *directories, pack, work(target), timeout=3 * timeout),
+        Command(
+            ("test", "-e", f"{work(target)}/done"), timeout
+        ),  # on a host that is not new any more, nothing was issued
+        script(repair_scripts.KEEP, *_manifest_directories(target), "", *_manifest_names(target), timeout=timeout),
     ]
 
 
 def _pack(target: Target, runtime: str) -> str:
-    if not (bundle := target.plan.restore.snapshot.bundle):
+    bundle = target.plan.restore.snapshot.bundle
+    if not bundle:
         raise ParseError("the bundle was not fetched")
-    plane, how, port = control_plane.of(bundle), target.plan.required_fresh_hosts, target.node.api_server.secure_port
-    given = plane.with_endpoint(how.endpoint)
-    return Newcomer(
-        given, plane.address, target.node, target.plan.initial_cluster, port, socket_in(runtime), how.taint
-    ).pack()
+    plane = control_plane.of(bundle)
+    fresh_hosts = target.plan.required_fresh_hosts
+    port = target.node.api_server.secure_port
+    given = plane.with_endpoint(fresh_hosts.endpoint)
+    newcomer = Newcomer(
+        given, plane.address, target.node, target.plan.initial_cluster, port, socket_in(runtime), fresh_hosts.taint
+    )
+    return newcomer.pack()
 
 
 def socket_in(answer: str) -> str:
     """Return the endpoint that crictl uses, from the output of find_runtime.sh. The kubelet must use the same one."""
-    found, _, configuration = answer.partition("\n")
-    endpoint = kubelet.setting(configuration, "runtime-endpoint") or found
+    default_socket, _, configuration = answer.partition("\n")
+    endpoint = kubelet.setting(configuration, "runtime-endpoint") or default_socket
     return f"unix://{endpoint}" if endpoint.startswith("/") else endpoint
 
 
 def has_files(target: Target) -> Probe:
     """The last manifest is saved."""
-    ask = Command(("test", "-e", f"{_places(target)[1]}/{_names(target)[-1]}"), target.plan.timeouts.command)
-    return probe("the host has kubeadm's files", ask, lambda r: "" if r.ok else "this run has not written the files")
+    _, saved = _manifest_directories(target)
+    command = Command(("test", "-e", f"{saved}/{_manifest_names(target)[-1]}"), target.plan.timeouts.command)
+    return probe(
+        "the host has kubeadm's files",
+        command,
+        lambda result: "" if result.ok else "this run has not written the files",
+    )
 
 
 def remove_files(target: Target) -> list[Action]:
     """Undo :func:`write_files`."""
-    wait, (manifests, saved) = target.plan.timeouts.command, _places(target)
+    timeout = target.plan.timeouts.command
+    manifests, saved = _manifest_directories(target)
     return [
-        script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=wait),
+        script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=timeout),
         script(
-            scripts.PUT_BACK, path_in_run_dir(target, "bundle"), path_in_run_dir(target, "in-the-way"), timeout=wait
+            scripts.PUT_BACK, path_in_run_dir(target, "bundle"), path_in_run_dir(target, "in-the-way"), timeout=timeout
         ),
     ]
 
@@ -126,18 +141,20 @@ KUBELET_FOUND = "kubelet-found"
 
 def start_kubelet(target: Target) -> list[Action]:
     """Let kubeadm write the kubelet's settings, and start it."""
-    wait = target.plan.timeouts.command
+    timeout = target.plan.timeouts.command
     return [
-        script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=wait),
-        script(blank_host.CONFIGURE_KUBELET, work(target), repair_files.kubelet_started(target), timeout=wait),
-        Command(("systemctl", "start", "kubelet"), wait),
+        script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=timeout),
+        script(blank_host.CONFIGURE_KUBELET, work(target), repair_files.kubelet_started(target), timeout=timeout),
+        Command(("systemctl", "start", "kubelet"), timeout),
     ]
 
 
 def kubelet_configured(target: Target) -> Probe:
     """Kubeadm has written the kubelet's settings."""
-    ask = Command(("test", "-e", f"{work(target)}/kubelet"), target.plan.timeouts.command)
-    return probe("the kubelet has its settings", ask, lambda r: "" if r.ok else "the kubelet has no settings")
+    command = Command(("test", "-e", f"{work(target)}/kubelet"), target.plan.timeouts.command)
+    return probe(
+        "the kubelet has its settings", command, lambda result: "" if result.ok else "the kubelet has no settings"
+    )
 
 
 def empty_kubelet(target: Target) -> Command:
@@ -152,7 +169,7 @@ def start_other_pods(target: Target) -> Command:
     """Put their manifests in place."""
     return script(
         pods.START,
-        *_places(target),
+        *_manifest_directories(target),
         target.inputs.run,
         "",
         "",
@@ -163,14 +180,18 @@ def start_other_pods(target: Target) -> Command:
 
 def other_pods_enabled(target: Target) -> Probe:
     """Their manifests are in place."""
-    files = _names(target)[len(COMPONENTS) :]
-    says = f"{', '.join(files)} in the kubelet's directory"
-    return script_probe(says, pods.IN_PLACE, *_places(target), *files, timeout=target.plan.timeouts.command)
+    files = _manifest_names(target)[len(COMPONENTS) :]
+    description = f"{', '.join(files)} in the kubelet's directory"
+    return script_probe(
+        description, pods.IN_PLACE, *_manifest_directories(target), *files, timeout=target.plan.timeouts.command
+    )
 
 
 def remove_other_pods(target: Target) -> Command:
     """Remove their manifests. :func:`empty_kubelet` ends the pods."""
-    return script(pods.PARK, *_places(target), "", *other_pods(target.plan), timeout=target.plan.timeouts.command)
+    return script(
+        pods.PARK, *_manifest_directories(target), "", *other_pods(target.plan), timeout=target.plan.timeouts.command
+    )
 
 
 def remove_hidden(target: Target) -> Command:

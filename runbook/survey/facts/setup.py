@@ -24,7 +24,7 @@ STILL_TRUE = 15
 
 @dataclass(frozen=True)
 class HostSetup:
-    """``silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
+    """``why_silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
 
     silent: str = ""
     trouble: HostFailure | None = None
@@ -100,8 +100,8 @@ class HostSetup:
     @property
     def runs_as(self) -> RunsAs:
         """The supervisors of its services. Without an API server, a host needs no static pods beside a unit."""
-        pods = not self.api.unit if self.api else not self.unit
-        return RunsAs(SYSTEMD if self.unit else STATIC_POD, STATIC_POD if pods else SYSTEMD, self.unit)
+        has_static_pods = not self.api.unit if self.api else not self.unit
+        return RunsAs(SYSTEMD if self.unit else STATIC_POD, STATIC_POD if has_static_pods else SYSTEMD, self.unit)
 
     @property
     def api_server(self) -> ApiServer:
@@ -136,7 +136,7 @@ class HostSetup:
 
 @dataclass(frozen=True)
 class Roster:
-    """Whom a member knows. ``said`` is why it has listed nobody."""
+    """Whom a member knows. ``error`` is why it has listed nobody."""
 
     members: tuple[etcd.Member, ...] = ()
     said: str = ""

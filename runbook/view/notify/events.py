@@ -12,6 +12,7 @@ from typing import Any
 
 from runbook.base.text import duration
 from runbook.guidance.outage import describe_controller_stop
+from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.model.run_status import RunStatus
 from runbook.model.step import Effect
 from runbook.model.webhook import Webhook
@@ -96,37 +97,38 @@ class Events:
     """Follows a run's journal. ``earlier_lines`` has the lines of earlier engines, which have posted their events."""
 
     def __init__(self, plan: str, run: str, effects: Mapping[Effect, str], earlier_lines: Iterable[Line]) -> None:
-        self._plan, self._run = plan, run
+        self._plan = plan
+        self._run = run
         self._lines: list[Line] = []
-        self._past = RunHistory(effects, lines=self._lines)
+        self._history = RunHistory(effects, lines=self._lines)
         self._seen: set[tuple[str, int, datetime | None]] = set()
         for line in earlier_lines:
             self.take(line)
 
     def take(self, line: Line) -> Notification | None:
         """Add one line of the journal. Return the notification for a new event."""
-        earlier_pause = self._past.pause
+        earlier_pause = self._history.pause
         self._lines.append(line)
-        apply_line(self._past, line)
+        apply_line(self._history, line)
         entry = entry_of(line)
-        pause = self._past.pause
+        pause = self._history.pause
         if pause != earlier_pause:
-            return self._notification(PAUSED if pause else PAUSE_ENDED, entry, pause or earlier_pause)
-        event = self._event(entry)
-        key = (event, len(self._past.outages), self._past.outage_start)
+            return self._make_notification(PAUSED if pause else PAUSE_ENDED, entry, pause or earlier_pause)
+        event = self._find_event(entry)
+        key = (event, len(self._history.outages), self._history.outage_start)
         if not event or (key in self._seen and event != "halted"):  # each halt needs a new decision
             return None
         self._seen.add(key)
-        return self._notification(event, entry)
+        return self._make_notification(event, entry)
 
-    def _event(self, entry: Entry) -> str:
-        history = self._past
+    def _find_event(self, entry: Entry) -> str:
+        history = self._history
         if isinstance(entry, StateChange):  # a run that a check refused has changed nothing
             return "" if history.was_refused else BY_STATE.get(history.status, "")
         return OUTAGE if history.in_outage else ""
 
-    def _notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
-        history = self._past
+    def _make_notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
+        history = self._history
         seconds = history.outage_seconds(entry.time)
         summary = _describe_event(event, history)
         if seconds:
@@ -154,6 +156,8 @@ def _describe_event(event: str, history: RunHistory) -> str:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:
         messages[OUTAGE] = "the outage begins: the control plane is being stopped for a rollback"
+    if leaves_cluster_down(history):
+        messages["complete"] = f"{STILL_DOWN}, although the repair's steps are done"
     messages |= _with_own_steps(history, messages)
     return messages[event]
 

@@ -91,7 +91,9 @@ class Chart:
     def names(self) -> str:
         """Return how much room the hosts' names need: short; wide, too much for a phone; or long, always too much."""
         room = max(map(len, self.hosts), default=0) * len(self.hosts)
-        return "long" if room > 28 else "wide" if room > 5 else "short"
+        if room > 28:
+            return "long"
+        return "wide" if room > 5 else "short"
 
 
 def chart(report: Mapping[str, Any]) -> Chart | None:
@@ -99,7 +101,7 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
     if not report["began"]:
         return None
     hosts = list(report["hosts"])
-    rows = sorted(_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
+    rows = sorted(_list_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
     scale = Scale(report, len(rows) * ROW)
     classes = [f"{row.kind}{' bad' if row.is_failure else ''}" for row in rows]
     links = [
@@ -110,12 +112,13 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
     for outage in report["outages"]:
         inside = [number for number, row in enumerate(rows) if row.data is outage]
         last = inside[-1] if outage["to"] else len(rows) - 1
-        top, bottom = scale(moment(outage["from"])), scale(moment(outage["to"] or report["ended"]))
+        top = scale(moment(outage["from"]))
+        bottom = scale(moment(outage["to"] or report["ended"]))
         outages.append(Link(top, bottom, inside[0] * ROW, (last + 1) * ROW, "outage"))
         for number in range(inside[0], last + 1):
             classes[number] += " outage"
     pauses = [Box(0, top, LANE * max(1, len(hosts)), PAUSE, "pause") for top in scale.pauses]
-    bars = list(_bars(report, hosts, scale))
+    bars = list(_draw_bars(report, hosts, scale))
     return Chart(hosts, list(zip(rows, classes, strict=True)), scale.height, bars, links, outages, pauses)
 
 
@@ -128,19 +131,22 @@ class Scale:
     """From times to pixels. Time in which no command of runbook worked on the run is shortened."""
 
     def __init__(self, report: Mapping[str, Any], height: float) -> None:
-        spans = [(moment(e["at"]), moment(e["last"])) for e in report["engines"]]
-        whole = sum(between(*span) for span in spans)
-        began, ended = moment(report["began"]), moment(report["ended"])
-        gaps = [(a[1], b[0]) for a, b in pairwise(spans) if between(a[1], b[0]) > whole / 10]
-        kept = between(began, ended) - sum(between(*gap) for gap in gaps)
+        spans = [(moment(engine["at"]), moment(engine["last"])) for engine in report["engines"]]
+        working_seconds = sum(between(*span) for span in spans)
+        began = moment(report["began"])
+        ended = moment(report["ended"])
+        gaps = [(end, start) for (_, end), (start, _) in pairwise(spans) if between(end, start) > working_seconds / 10]
+        scaled_seconds = between(began, ended) - sum(between(*gap) for gap in gaps)
         self.height = height
-        self._unit = max(0.0, height - PAUSE * len(gaps)) / kept if kept else 0.0
-        self._began, self._gaps = began, gaps
+        self._unit = max(0.0, height - PAUSE * len(gaps)) / scaled_seconds if scaled_seconds else 0.0
+        self._began = began
+        self._gaps = gaps
         self.pauses = [self(start) for start, _ in gaps]
 
     def __call__(self, time: datetime) -> float:
         """Return the place of a moment."""
-        seconds, pauses = between(self._began, time), 0.0
+        seconds = between(self._began, time)
+        pauses = 0.0
         for start, end in self._gaps:
             if time > start:
                 inside = between(start, min(time, end))
@@ -149,29 +155,33 @@ class Scale:
         return round(min(self.height, seconds * self._unit + pauses), 1)
 
 
-def _rows(report: Mapping[str, Any]) -> Iterator[Row]:
+def _list_rows(report: Mapping[str, Any]) -> Iterator[Row]:
     for engine in report["engines"]:
         yield Row(moment(engine["at"]), "engine", engine)
     for state in report["states"]:
         if state["to"] in ENDS:
             yield Row(moment(state["at"]), "state", state)
-    steps = [s for s in report["steps"] if s["result"] in FAILED or s["what"] == "do" or s["commands"]]
+    steps = [step for step in report["steps"] if step["result"] in FAILED or step["what"] == "do" or step["commands"]]
     for step in steps:
         yield Row(moment(step["began"]), "step", step, moment(step["ended"] or step["began"]))
     for outage in report["outages"]:
-        yield Row(_begin(outage, steps), "down", outage)
+        yield Row(_place_outage_start(outage, steps), "down", outage)
         if outage["to"]:
             yield Row(moment(outage["to"]), "up", outage)
 
 
-def _begin(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
+def _place_outage_start(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
     """Return the place of the outage's start in the list: before the step that stops the first API server."""
     start = moment(outage["from"])
-    during = [moment(s["began"]) for s in steps if moment(s["began"]) <= start <= moment(s["ended"] or outage["from"])]
+    during = []
+    for step in steps:
+        began = moment(step["began"])
+        if began <= start <= moment(step["ended"] or outage["from"]):
+            during.append(began)
     return max(during, default=start)
 
 
-def _bars(report: Mapping[str, Any], hosts: Sequence[str], scale: Scale) -> Iterator[Box]:
+def _draw_bars(report: Mapping[str, Any], hosts: Sequence[str], scale: Scale) -> Iterator[Box]:
     """Yield a bar for each command in the column of its host."""
     for command in report["commands"]:
         if command["host"] in hosts and command["began"]:

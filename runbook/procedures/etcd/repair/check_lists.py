@@ -9,6 +9,7 @@ from runbook.checks.preflight.cluster_api import ClusterApi
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.data_disk import DataDisk, DisksWork
+from runbook.checks.preflight.data_in_place import DataInPlace
 from runbook.checks.preflight.etcd_tools import NewerVersions
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.login_address import LoginAddress
@@ -58,6 +59,7 @@ REPAIR = CheckList(
         BlankHosts(),
         OwnData(),
         WholeLog(),
+        DataInPlace(),
         RepairSettings(),
         RepairUnit(),
         ServicesStart(),
@@ -120,6 +122,7 @@ REVERT = CheckList(
         ToolArchitecture(),
         LoginAddress(),
         WholeLog(),
+        DataInPlace(),
         AlarmsBefore(),
         SudoRecords(),
         ClusterApi(),

@@ -14,7 +14,8 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-FUNCTIONS, TAKE_BACK = load(__file__, "blank_host"), load(__file__, "take_back")
+FUNCTIONS = load(__file__, "blank_host")
+TAKE_BACK = load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)
@@ -46,5 +47,5 @@ def places(node: Node) -> tuple[str, ...]:
 
 def donor(plan: Plan, absent: Collection[str]) -> str:
     """Return the witness of the first change of the member list, because the files are issued before that."""
-    first = next(at for at, repair in enumerate(plan.repair) if repair.changes_members)
+    first = next(index for index, repair in enumerate(plan.repair) if repair.changes_members)
     return repair_order.witness_of(plan, first, absent)

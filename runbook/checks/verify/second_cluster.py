@@ -1,0 +1,38 @@
+"""After the restore, look once more for members outside the plan: their hosts may have booted during the outage."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from runbook.checks.preflight.unlisted_members import Peers
+from runbook.model.check import UNVERIFIED_RESULT, Answers
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+
+STOP_ONE = (
+    "that cluster may have newer data: type `runbook triage` with all hosts; to keep the restored one, stop etcd and "
+    "the API server on that host for good, then type `runbook resume`"
+)
+
+
+class NoSecondCluster(Peers, id="NoSecondCluster"):
+    """No member of the old cluster runs beside the restored one."""
+
+    advice = "Ask `runbook triage` with all hosts, which shows what each cluster has. Stop one, then resume the run."
+    guards = UNVERIFIED_RESULT
+    slow = False
+    fetches_snapshot = False
+
+    def look(self, plan: Plan, inputs: RunInputs) -> None:
+        """The journal has the members that the snapshot and the old data have named."""
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Block where ``Peers`` would. Its warnings, of silent hosts and of a copy's original, were given before."""
+        blocking = [finding for finding in super().judge(plan, inputs, answers) if finding.is_blocking]
+        for finding in blocking:
+            saw = f"there may be two clusters now: {finding.saw}"
+            yield replace(finding, saw=saw, do=STOP_ONE, data={}, for_triage=None)
+        if not blocking:
+            yield self.ok("", "no member of the old cluster runs outside the plan")
