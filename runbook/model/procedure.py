@@ -13,6 +13,19 @@ from runbook.model.step import EMPTY_PROBE, Command, Effect, Probe, Step, Target
 
 
 @dataclass(frozen=True)
+class OutageQuestions:
+    """What is asked to see whether an outage still holds."""
+
+    probe_swapped: Callable[[Target], Probe]
+    """The incoming data is in the place that etcd reads."""
+    probe_api_ready: Callable[[Target], Probe]
+    log_position_command: Callable[[Target], Command]
+    """Prints where the member's log ends."""
+    probe_clients_wrote: Callable[[Target, str, bool], Probe]
+    """The log has a client's write after this position. The flag says whether the member has swapped its data."""
+
+
+@dataclass(frozen=True)
 class Procedure:
     """A restore or a repair: its steps with their checks, and related probes and commands."""
 
@@ -25,6 +38,7 @@ class Procedure:
     """Asked before a generation begins."""
     sweep: Callable[[Target], Sequence[Command]]
     """Removes the run's traces for ``finish``."""
+    outage_questions: OutageQuestions
     rollback_steps: tuple[Step, ...] = ()
     """The steps of a generation, which is a rollback that restores. Those that are also in ``steps`` and come before
     the snapshot are done once per run."""

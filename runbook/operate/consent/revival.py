@@ -13,16 +13,13 @@ from dataclasses import dataclass
 
 from runbook.base.errors import Halted
 from runbook.base.text import listed
-from runbook.cluster.commands import path_in_run_dir, script
+from runbook.cluster.commands import path_in_run_dir
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import run_commands
-from runbook.model import data_directories
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Command, Effect, Probe, Target, probe
-from runbook.procedures.etcd import cluster, data, scripts
-from runbook.procedures.kept_data import current_wal_dir
 from runbook.runs.entries import HostCommand, StepChange
 from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
 from runbook.runs.run_history import RunHistory
@@ -56,10 +53,8 @@ class Signs:
 
 def read_log_positions(run: RunHandle) -> dict[str, str]:
     """Return where each member's log ends now, for the line that proves the stop of the API servers."""
-    commands = {
-        target.name: [_log_question(target, scripts.LOG_POSITION, current_wal_dir(target))]
-        for target in run.executor.members
-    }
+    questions = run.procedure.outage_questions
+    commands = {target.name: [questions.log_position_command(target)] for target in run.executor.members}
     answers = run.hosts.ask(commands)
     return {host: " ".join(answer.out.split()[-MAX_LOG_FILES:]) for host, (answer,) in answers.items() if answer.ok}
 
@@ -75,7 +70,7 @@ def find_revival(run: RunHandle) -> dict[str, object] | None:
     return {
         "saw": signs.describe_hosts(),
         "served": _name_served_data(run, signs),
-        "api_ready": bool(_find_confirming(run, api_hosts, cluster.probe_api_ready)),
+        "api_ready": bool(_find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready)),
         "repeats": _list_steps_to_repeat(run, signs),
     }
 
@@ -88,7 +83,7 @@ def require_swap_completable(run: RunHandle) -> None:
     if not any(change.step == swap_id and change.to in UNDO_STATES for change in changes):
         return
     members = run.executor.members
-    swapped = _find_confirming(run, members, data.probe_swapped)
+    swapped = _find_confirming(run, members, run.procedure.outage_questions.probe_swapped)
     swapped_back = [target.name for target in members if target.name not in swapped]
     if not swapped_back:
         return
@@ -117,9 +112,10 @@ def _is_within_outage(history: RunHistory) -> bool:
 def _ask_for_signs(run: RunHandle) -> Signs:
     history = run.history
     members = run.executor.members
+    questions = run.procedure.outage_questions
     swapped = []
     if history.has_effect_begun(Effect.REPLACES_DATA):
-        swapped = _find_confirming(run, members, data.probe_swapped)
+        swapped = _find_confirming(run, members, questions.probe_swapped)
 
     etcd_started = []
     if history.state_of_effect(Effect.STOPS_ETCD) in FINISHED and not history.has_effect_begun(Effect.STARTS_ETCD):
@@ -129,11 +125,11 @@ def _ask_for_signs(run: RunHandle) -> Signs:
     positions = proof.log_positions if proof else {}
     # Restored data begins a new log, so every write in it counts.
     comparable = [target for target in members if target.name in swapped or target.name in positions]
-    written = _find_confirming(
-        run,
-        comparable,
-        lambda target: _probe_written(target, str(positions.get(target.name, "")), is_swapped=target.name in swapped),
-    )
+
+    def probe_clients_wrote(target: Target) -> Probe:
+        return questions.probe_clients_wrote(target, str(positions.get(target.name, "")), target.name in swapped)
+
+    written = _find_confirming(run, comparable, probe_clients_wrote)
     return Signs(_find_started(run, _find_proven_stops(run), API_SERVER), etcd_started, written, swapped)
 
 
@@ -204,18 +200,6 @@ def _find_started(run: RunHandle, targets: Sequence[Target], service: str) -> li
 
 def _find_running(run: RunHandle, targets: Sequence[Target], service: str) -> list[str]:
     return _find_confirming(run, targets, lambda target: supervisor(target).running(service))
-
-
-def _probe_written(target: Target, position: str, *, is_swapped: bool) -> Probe:
-    wal_dir = current_wal_dir(target)
-    if is_swapped:
-        wal_dir = target.node.paths.wal_dir or f"{data_directories.data_dir_after_swap(target)}/member/wal"
-    question = _log_question(target, scripts.LOG_WRITES, wal_dir, *position.split())
-    return probe("clients have written", question, lambda result: "" if result.out == "written\n" else "they have not")
-
-
-def _log_question(target: Target, script_text: str, *arguments: str) -> Command:
-    return script(script_text, *arguments, timeout=target.plan.timeouts.command, changes=False)
 
 
 def _find_confirming(run: RunHandle, targets: Sequence[Target], build_probe: Callable[[Target], Probe]) -> list[str]:

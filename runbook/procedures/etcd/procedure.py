@@ -10,6 +10,7 @@ from runbook.model.services import ETCD
 from runbook.model.step import EMPTY_PROBE, Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
 from runbook.procedures.etcd.host import probe_large_file
+from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
 from runbook.procedures.etcd.steps import ROLLBACK_STEPS, STEPS
 from runbook.procedures.etcd.steps.units import adapt_for_units
 from runbook.supervisors.registry import supervisor
@@ -56,6 +57,7 @@ PROCEDURE = Procedure(
     probe_may_swap_back=probe_may_roll_back,
     probe_may_begin_generation=probe_may_restore_old_data,
     sweep=data.remove_run_files,
+    outage_questions=OUTAGE_QUESTIONS,
     manual_commands=manual.manual_rollback_lines,
     probe_old_data_present=_probe_old_data_kept,
     data_repair_commands=manual.recover_old_data_lines,

@@ -6,6 +6,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.services import ETCD
 from runbook.procedures.etcd import data, serving
 from runbook.procedures.etcd.fresh.steps import STEPS
+from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
 from runbook.procedures.etcd.procedure import (
     FRESH_HOSTS_NAME,
     probe_may_restore_old_data,
@@ -25,6 +26,7 @@ ON_FRESH_HOSTS = Procedure(
         *data.remove_run_files(target),
     ],
     probe_snapshot_staged=probe_snapshot_staged,
+    outage_questions=OUTAGE_QUESTIONS,
     probe_swept=data.probe_no_run_files,
     probe_no_data_copies=data.probe_no_data_copies,
     probe_serving=serving.probe_serves_restored,

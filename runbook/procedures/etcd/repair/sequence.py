@@ -29,6 +29,7 @@ from runbook.model.repairs import (
 )
 from runbook.model.step import EMPTY_PROBE, Action, Command, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
+from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
 from runbook.procedures.etcd.repair import (
     alarms,
     etcd,
@@ -195,6 +196,7 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
         probe_may_swap_back=lambda _: EMPTY_PROBE,
         probe_may_begin_generation=lambda _: EMPTY_PROBE,
         sweep=_remove_run_files,
+        outage_questions=OUTAGE_QUESTIONS,
         probe_swept=data.probe_no_run_files,
         probe_no_data_copies=data.probe_no_data_copies,
         probe_serving=_probe_serves,

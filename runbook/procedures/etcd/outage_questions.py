@@ -1,0 +1,34 @@
+"""The read-only questions that show whether somebody has revived the cluster during an outage."""
+
+from __future__ import annotations
+
+from runbook.cluster.commands import script
+from runbook.model import data_directories
+from runbook.model.procedure import OutageQuestions
+from runbook.model.step import Command, Probe, Target, probe
+from runbook.procedures.etcd import cluster, data, scripts
+from runbook.procedures.kept_data import current_wal_dir
+
+
+def _log_position_command(target: Target) -> Command:
+    return _log_question(target, scripts.LOG_POSITION, current_wal_dir(target))
+
+
+def _probe_clients_wrote(target: Target, position: str, is_swapped: bool) -> Probe:
+    wal_dir = current_wal_dir(target)
+    if is_swapped:
+        wal_dir = target.node.paths.wal_dir or f"{data_directories.data_dir_after_swap(target)}/member/wal"
+    question = _log_question(target, scripts.LOG_WRITES, wal_dir, *position.split())
+    return probe("clients have written", question, lambda result: "" if result.out == "written\n" else "they have not")
+
+
+def _log_question(target: Target, script_text: str, *arguments: str) -> Command:
+    return script(script_text, *arguments, timeout=target.plan.timeouts.command, changes=False)
+
+
+OUTAGE_QUESTIONS = OutageQuestions(
+    probe_swapped=data.probe_swapped,
+    probe_api_ready=cluster.probe_api_ready,
+    log_position_command=_log_position_command,
+    probe_clients_wrote=_probe_clients_wrote,
+)
