@@ -27,8 +27,8 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view.progress import activity
 from runbook.view.progress import live as live_view
-from runbook.view.progress.listener import Start
-from runbook.view.progress.live import Live
+from runbook.view.progress.listener import RunStart
+from runbook.view.progress.live import LiveView
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
 
 SCREENS = Path(__file__).parent / "unit/view/screens"
@@ -101,12 +101,12 @@ def drawn(scene: Scene, width: int, height: int) -> tuple[list[str], list[str]]:
     """Return the lines on a terminal of this size after the scene, and those that have left it at the top."""
     terminal = Terminal(width, height)
     console = Console(file=terminal, force_terminal=True, width=width, height=height, _environ={})
-    live = Live(terminal, console)
+    live = LiveView(terminal, console)
     live.time = clock = StoppedTime(_at(scene.earlier_lines[-1]) if scene.earlier_lines else START)
     frozen = mock.patch.multiple(activity, active_uploads=lambda: scene.uploads, silence_by_host=dict)
     with frozen, mock.patch.object(live_view, "PER_SECOND", PER_SECOND):
-        live.start(Start(plan(3), PROCEDURE, RUN, scene.earlier_lines))
-        live.listens = True
+        live.start(RunStart(plan(3), PROCEDURE, RUN, scene.earlier_lines))
+        live.reads_keys = True
         for line in scene.lines:
             clock.moment = _at(line)
             live(line)

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked, on_path
 
 LONGEST = 1800
@@ -68,10 +68,10 @@ def environment(
 ) -> Iterator[Path]:
     """Yield a temporary environment in the folder, with exactly these packages. Raises Missing."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
-        raise Missing(f"{what} is pinned for Linux on x86-64 only: {otherwise}")
+        raise MissingProgram(f"{what} is pinned for Linux on x86-64 only: {otherwise}")
     micromamba = on_path("micromamba")
     if micromamba is None:
-        raise Missing(
+        raise MissingProgram(
             f"{what} comes from conda-forge, and there is no micromamba on PATH: "
             f"install micromamba (a single program), or {otherwise}"
         )
@@ -84,7 +84,7 @@ def environment(
         for one in packages:
             record = json.loads((prefix / f"conda-meta/{one.name}-{one.version}-{one.build}.json").read_text())
             if record["sha256"] != one.sha256:
-                raise Missing(f"{one.name} {one.version} has the SHA-256 {record['sha256']}, not {one.sha256}")
+                raise MissingProgram(f"{one.name} {one.version} has the SHA-256 {record['sha256']}, not {one.sha256}")
         yield prefix
 
 
@@ -92,6 +92,6 @@ def _run(argv: list[str]) -> None:
     try:
         done = subprocess.run(argv, capture_output=True, text=True, timeout=LONGEST, check=False)
     except subprocess.TimeoutExpired:
-        raise Missing(f"`micromamba create` did not end within {LONGEST // 60} minutes") from None
+        raise MissingProgram(f"`micromamba create` did not end within {LONGEST // 60} minutes") from None
     if done.returncode != 0:
-        raise Missing(f"`micromamba create` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
+        raise MissingProgram(f"`micromamba create` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import sys
 
 from runbook.lab import etcdbuild
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from tools import condaforge
 
 if __name__ == "__main__":
     try:
         condaforge.provide_go()
-    except Missing as missing:
+    except MissingProgram as missing:
         sys.exit(str(missing))
     sys.exit(etcdbuild.main())

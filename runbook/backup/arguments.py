@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from runbook.base.age_keys import IDENTITY, NoKey, identities_of
+from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
 from runbook.base.errors import NextStep, Refused, UsageError
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup, StoreLocation
 from runbook.model.plan import Plan
@@ -34,11 +34,11 @@ Tell = Callable[[str], None]
 
 
 @dataclass(frozen=True)
-class Where:
+class StoreArgument:
     """A store that was named by a backup plan or by its URL."""
 
-    word: str
-    place: StoreLocation
+    argument: str
+    location: StoreLocation
     store: Store
     backup: Backup | None = None
 
@@ -47,39 +47,45 @@ class Where:
         """The cluster to select snapshots of, "" without a plan."""
         return self.backup.name if self.backup else ""
 
-    def typed(self, command: str) -> str:
+    def command_line(self, command: str) -> str:
         """Return a ``runbook snapshot`` command for this store."""
-        return typed(command, self.word) if self.backup else store_command(command, self.place)
+        return snapshot_command(command, self.argument) if self.backup else store_command(command, self.location)
 
 
 @contextlib.contextmanager
-def translate_errors(next_steps: Sequence[str], means: str = "the stored snapshots are unchanged") -> Iterator[None]:
+def translate_errors(next_steps: Sequence[str], meaning: str = "the stored snapshots are unchanged") -> Iterator[None]:
     """Convert errors of stores and snapshots to Refused (exit code 3), invalid keys to UsageError (exit code 2)."""
-    true = "no incomplete file is left behind, and no host was changed"
+    facts = "no incomplete file is left behind, and no host was changed"
     try:
         yield
     except StoreTrouble as error:
         if error.reason == "later-release":
-            raise Refused(str(error), reference="later-release", true=true, means=means, next=next_steps) from error
-        raise Refused(str(error), reference="store-failed", true=true, means=means, next=next_steps) from error
+            raise Refused(
+                str(error), reference="later-release", facts=facts, meaning=meaning, next=next_steps
+            ) from error
+        raise Refused(str(error), reference="store-failed", facts=facts, meaning=meaning, next=next_steps) from error
     except NotASnapshot as error:
-        raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_steps) from error
+        raise Refused(
+            str(error), reference="snapshot-invalid", facts=facts, meaning=meaning, next=next_steps
+        ) from error
     except Locked as error:
         give_key = NextStep(
-            f"export {IDENTITY}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it"
+            f"export {IDENTITY_VARIABLE}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it"
         )
         raise Refused(
-            str(error), reference="snapshot-locked", true=true, means=means, next=(give_key, *next_steps)
+            str(error), reference="snapshot-locked", facts=facts, meaning=meaning, next=(give_key, *next_steps)
         ) from error
     except Unsealable as error:
-        raise Refused(str(error), reference="snapshot-altered", true=true, means=means, next=next_steps) from error
+        raise Refused(
+            str(error), reference="snapshot-altered", facts=facts, meaning=meaning, next=next_steps
+        ) from error
     except NoKey as error:
         raise UsageError(
-            str(error), reference="identity-invalid", true="nothing was changed", means=means, next=next_steps
+            str(error), reference="identity-invalid", facts="nothing was changed", meaning=meaning, next=next_steps
         ) from error
 
 
-def backup_of(path: Path, tell: Tell) -> Backup:
+def load_backup_plan(path: Path, tell: Tell) -> Backup:
     """Load a backup plan and print its warnings. Raises PlanErrors."""
     backup, warnings = planfile.load_backup(path)
     for warning in warnings:
@@ -87,109 +93,111 @@ def backup_of(path: Path, tell: Tell) -> Backup:
     return backup
 
 
-def where(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
+def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
     """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors."""
     if argument and "://" not in argument and os.path.isdir(argument):
         argument = Path(argument).resolve().as_uri()
     if "://" not in argument:
-        backup = backup_of(Path(argument), tell)
+        backup = load_backup_plan(Path(argument), tell)
         with translate_errors([f"runbook validate {shlex.quote(argument)}"]):
-            return Where(argument, backup.store, open_store(backup.store, backup.hosts, tell), backup)
+            return StoreArgument(argument, backup.store, open_store(backup.store, backup.hosts, tell), backup)
     fault = check_store_url(argument)
     if argument.startswith("host://"):
         fault = fault or "needs the SSH settings in a backup plan: give the plan instead of the URL"
     if fault:
         raise UsageError(
-            f"{masked(argument)} {fault}",
+            f"{mask_input(argument)} {fault}",
             reference="store-url-invalid",
-            true="nothing was changed",
-            means="give a backup plan, or the URL of a store: file:///DIRECTORY, s3://, gs:// or az://BUCKET/PREFIX",
+            facts="nothing was changed",
+            meaning="give a backup plan, or the URL of a store: file:///DIRECTORY, s3://, gs:// or az://BUCKET/PREFIX",
             next=("runbook snapshot list --help",),
         )
     location = StoreLocation(argument, endpoint, region)
     with translate_errors([NextStep(store_command("list", location), "once the problem is fixed")]):
-        return Where(argument, location, open_store(location, None, tell))
+        return StoreArgument(argument, location, open_store(location, None, tell))
 
 
 @dataclass(frozen=True)
-class Source:
+class SnapshotRequest:
     """A snapshot as named on the command line, with access to its store and the identities to decrypt it."""
 
-    word: str
-    place: StoreLocation
+    argument: str
+    location: StoreLocation
     hosts: Plan | None
     identities: Sequence[Any]
     tell: Tell
     cluster: str = ""
 
-    def listing(self) -> str:
+    def list_command(self) -> str:
         """Return the command that lists the snapshot's store, or the directory of a local file."""
-        if self.word.startswith("host://") and self.hosts:
-            return typed("list", str(self.hosts.file))
-        url = f"file://{quote(str(Path(self.word).absolute().parent))}"
-        directory = self.word.partition("?")[0]
+        if self.argument.startswith("host://") and self.hosts:
+            return snapshot_command("list", str(self.hosts.file))
+        url = f"file://{quote(str(Path(self.argument).absolute().parent))}"
+        directory = self.argument.partition("?")[0]
         if os.path.isdir(directory):
             url = Path(directory).resolve().as_uri()
-        if "://" in self.word:
-            routed = route_through_store(self.word, Path.cwd())
+        if "://" in self.argument:
+            routed = route_through_store(self.argument, Path.cwd())
             url = routed.partition("?")[0] if "?" in routed else routed.rpartition("/")[0]
-        return store_command("list", replace(self.place, url=url))
+        return store_command("list", replace(self.location, url=url))
 
-    def store(self, url: str) -> Store:
+    def open_store(self, url: str) -> Store:
         """Open the store at that URL. Raises StoreTrouble."""
-        return open_store(replace(self.place, url=url), self.hosts, self.tell)
+        return open_store(replace(self.location, url=url), self.hosts, self.tell)
 
 
-def source(
+def resolve_snapshot_argument(
     argument: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str, tell: Tell
-) -> Source:
+) -> SnapshotRequest:
     """Resolve options; the command line overrides the plan."""
-    backup = backup_of(plan, tell) if plan else None
+    backup = load_backup_plan(plan, tell) if plan else None
     planned = backup.store if backup else StoreLocation("")
     location = replace(planned, endpoint=endpoint or planned.endpoint, region=region or planned.region)
-    keys = identities(identity_file)
+    keys = load_identities(identity_file)
     hosts = backup.hosts if backup else None
     cluster = backup.name if backup else ""
-    return Source(argument, location, hosts, keys, tell, cluster)
+    return SnapshotRequest(argument, location, hosts, keys, tell, cluster)
 
 
-def identities(file: Path | None) -> list[Any]:
+def load_identities(file: Path | None) -> list[Any]:
     """Return the identities in that file, or in the file that the environment variable names; [] without either."""
-    file_name = file or os.environ.get(IDENTITY)
+    file_name = file or os.environ.get(IDENTITY_VARIABLE)
     if not file_name:
         return []
     path = Path(file_name)
-    use_another = NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")
+    use_another = NextStep(
+        f"export {IDENTITY_VARIABLE}=FILE", "or --identity-file FILE: another file with a private key"
+    )
     try:
         with translate_errors([use_another]):
-            return identities_of(path.expanduser())
+            return read_identities(path.expanduser())
     except OSError as error:
         raise UsageError(
             f"cannot read the private keys in {path}: {error.strerror}",
             reference="identity-unreadable",
-            true="nothing was changed",
-            means="encrypted snapshots cannot be decrypted without a private key",
+            facts="nothing was changed",
+            meaning="encrypted snapshots cannot be decrypted without a private key",
             next=(f"ls -l {shlex.quote(str(path))}",),
         ) from error
 
 
-def plan_of(argument: str, command: str, tell: Tell) -> Backup:
+def load_plan_argument(argument: str, command: str, tell: Tell) -> Backup:
     """Load the named plan. Raises UsageError for a URL, because ``command`` needs more than a store; PlanErrors."""
     if "://" in argument:
-        raise _no_plan(argument, command)
-    return backup_of(Path(argument), tell)
+        raise plan_needed_error(argument, command)
+    return load_backup_plan(Path(argument), tell)
 
 
-def _no_plan(argument: str, command: str) -> UsageError:
+def plan_needed_error(argument: str, command: str) -> UsageError:
     return UsageError(
-        f"{masked(argument)} is the URL of a store, but {command} needs a backup plan",
+        f"{mask_input(argument)} is the URL of a store, but {command} needs a backup plan",
         reference="backup-plan-needed",
-        true="nothing was changed",
-        means="only a plan names the cluster and says which snapshots to keep",
+        facts="nothing was changed",
+        meaning="only a plan names the cluster and says which snapshots to keep",
         next=(NextStep(f"runbook snapshot {command} PLAN", "replace PLAN with the file of your backup plan"),),
     )
 
 
-def typed(command: str, argument: str) -> str:
+def snapshot_command(command: str, argument: str) -> str:
     """Return a ``runbook snapshot`` command for this plan or store."""
     return f"runbook snapshot {command} {shlex.quote(argument)}"

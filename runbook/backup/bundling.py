@@ -20,7 +20,7 @@ from runbook.supervisors.kubeadm import capture, comparison, control_plane, need
 
 
 @dataclass(frozen=True)
-class Read:
+class BundleReading:
     """What there is of a bundle. ``why`` says why it is incomplete, or why there is none."""
 
     bundle: Bundle | None = None
@@ -28,19 +28,21 @@ class Read:
     warnings: tuple[str, ...] = ()
 
 
-def read(target: Target, prefix: str = ETCD_PREFIX) -> Read:
+def read(target: Target, prefix: str = ETCD_PREFIX) -> BundleReading:
     """Read the files of all the plan's hosts. The bundle has those of ``target``, and what only the others have."""
     targets = [replace(target, host=node) for node in target.plan.members]
     with contextlib.closing(connect(targets, READ_ONLY_CLAIM)) as hosts:
-        answers = ask_with_sequels(hosts.ask, {host.name: [capture.question(host)] for host in targets})
+        answers = ask_with_sequels(hosts.ask, {host.name: [capture.bundle_question(host)] for host in targets})
         files = {name: result for name, (result,) in answers.items()}
-        reading = judge(target, files)
+        reading = assemble(target, files)
         if reading.bundle is None or reading.bundle.cluster_configuration:
             return reading
-        return judge(target, files, hosts.ask({target.name: kubeadm_settings.questions(target, prefix)})[target.name])
+        return assemble(
+            target, files, hosts.ask({target.name: kubeadm_settings.questions(target, prefix)})[target.name]
+        )
 
 
-def judge(target: Target, answers: Mapping[str, Result], etcd_answers: Sequence[Result] = ()) -> Read:
+def assemble(target: Target, answers: Mapping[str, Result], etcd_answers: Sequence[Result] = ()) -> BundleReading:
     """Make the bundle of the hosts' answers. Whatever it lacks, it is stored: the CAs are irreplaceable."""
     try:
         captured = capture.parse(target.node, answers[target.name])
@@ -54,27 +56,29 @@ def judge(target: Target, answers: Mapping[str, Result], etcd_answers: Sequence[
         except ParseError as error:
             warnings.append(f"the bundle was not compared with the files of {name}: {error}")
             continue
-        if comparison.same_cluster(captured.bundle, other):
+        if comparison.is_same_cluster(captured.bundle, other):
             bundles.append(other)
         else:
             warnings.append(f"the bundle has nothing from {name}, which does not have the same CA as {target.name}")
     # The four manifests have their host's address, so they all come from the first host that has them all.
     bundles.sort(key=lambda candidate: not needs.has_components(candidate))
-    if differences := "; ".join(comparison.differences(bundles)):
+    if differences := "; ".join(comparison.describe_differences(bundles)):
         warnings.append(
             f"the hosts differ, so the bundle has the files of {bundles[0].host} and what only others have: "
             f"{differences}"
         )
-    bundle = capture.within_limit(reduce(comparison.united, bundles))
+    bundle = capture.within_limit(reduce(comparison.unite, bundles))
     if etcd_answers:
-        bundle = kubeadm_settings.added(bundle, etcd_answers)
-    if missing := needs.lacks(bundle):
+        bundle = kubeadm_settings.with_settings(bundle, etcd_answers)
+    if missing := needs.describe_lacks(bundle):
         causes = f"; on {target.name}, {listed(captured.causes)}" if captured.causes else ""
-        return Read(replace(bundle, complete=False), f"the bundle lacks {listed(missing)}{causes}", tuple(warnings))
-    return Read(replace(bundle, complete=True), "", (*warnings, *_warn_if_unusable(bundle)))
+        return BundleReading(
+            replace(bundle, complete=False), f"the bundle lacks {listed(missing)}{causes}", tuple(warnings)
+        )
+    return BundleReading(replace(bundle, complete=True), "", (*warnings, *_warn_if_unusable(bundle)))
 
 
-def _assemble_from_others(target: Target, answers: Mapping[str, Result], why: str) -> Read:
+def _assemble_from_others(target: Target, answers: Mapping[str, Result], why: str) -> BundleReading:
     """Make the bundle without the files of ``target``. Only the others' agreement then shows the cluster's CA."""
     others = {name: answers[name] for name in sorted(answers) if name != target.name}
     bundles = {}
@@ -82,18 +86,18 @@ def _assemble_from_others(target: Target, answers: Mapping[str, Result], why: st
         with contextlib.suppress(ParseError):
             bundles[name] = capture.parse(target.plan.node(name), answer).bundle
     if not bundles:
-        return Read(why=why)
+        return BundleReading(why=why)
     first = min(bundles)
-    if not all(comparison.same_cluster(bundles[first], bundle) for bundle in bundles.values()):
-        return Read(why=f"{why}; no common CA was found on {listed(bundles)}")
-    reading = judge(replace(target, host=target.plan.node(first)), others)
+    if not all(comparison.is_same_cluster(bundles[first], bundle) for bundle in bundles.values()):
+        return BundleReading(why=f"{why}; no common CA was found on {listed(bundles)}")
+    reading = assemble(replace(target, host=target.plan.node(first)), others)
     return replace(reading, warnings=(f"{why}; it has the files of {listed(bundles)} instead", *reading.warnings))
 
 
 def _warn_if_unusable(bundle: Bundle) -> Iterator[str]:
     """A person can still use a complete bundle that runbook cannot."""
     try:
-        obstacles = "; ".join(control_plane.of(bundle).obstacles())
+        obstacles = "; ".join(control_plane.parse_control_plane(bundle).obstacles())
     except ParseError as error:
         obstacles = str(error)
     if obstacles:

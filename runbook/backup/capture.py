@@ -11,13 +11,13 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from runbook.backup.etcd_tools import Tool
+from runbook.backup.etcd_tools import LocalTool
 from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
 from runbook.base.shell import load
 from runbook.base.text import duration
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
-from runbook.cluster.tools import planned
+from runbook.cluster.tools import planned_program
 from runbook.hosts import remote_script, throughput
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Unreachable
@@ -26,14 +26,14 @@ from runbook.hosts.session import ExitedEarly, Frame, HostLost, Session
 from runbook.hosts.upload import SourceError
 from runbook.model.step import Target
 from runbook.stores.copying import progress, wire
-from runbook.stores.copying.host_files import LARGE
+from runbook.stores.copying.host_files import LARGE_FILE_BYTES
 
-RESERVE = 256 << 20
+RESERVED_BYTES = 256 << 20
 """Bytes that must stay free on the host, where etcd usually uses the same disk."""
 CHUNK = 1 << 20
-FAST = 25e6
+FAST_LINK_SPEED = 25e6
 """Bytes per second of a line on which the host's gzip would save no time, and only take a core from etcd."""
-STALL = 180
+STALL_TIMEOUT = 180
 """Seconds after which the host gives up if its stream is not read. A store may need a minute or two to restart."""
 
 TAKE = load(__file__, "capture", "capture.TAKE")
@@ -42,35 +42,39 @@ TIDY = load(__file__, "remove_leftovers", "capture.TIDY")
 """Removes the leftovers of a power cut, unless a snapshot is being taken on the host."""
 
 
-class Damaged(Refused):
-    """One member's snapshot is of no use, but another member's may be. ``stored`` names its files in the store."""
+class DamagedSnapshot(Refused):
+    """One member's snapshot is of no use, but another member's may be.
 
-    stored: tuple[str, ...] = ()
+    ``stored_files`` names its files in the store.
+    """
+
+    stored_files: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
-class Order:
-    """A snapshot to take: from ``target``, as ``name``. ``octets`` is the database size that etcd reports.
+class CaptureRequest:
+    """A snapshot to take: from ``target``, as ``name``. ``db_size`` is the database size that etcd reports.
 
-    ``tools`` are uploaded first, and removed together with the snapshot. ``found`` has the host's paths of the others.
+    ``tools`` are uploaded first, and removed together with the snapshot. ``host_tool_paths`` has the host's paths of
+    the others.
     """
 
     target: Target
     name: str
-    octets: int
-    tools: tuple[Tool, ...] = ()
-    found: Mapping[str, str] = field(default_factory=dict)
+    db_size: int
+    tools: tuple[LocalTool, ...] = ()
+    host_tool_paths: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def has_etcdutl(self) -> bool:
         """Whether the host can read the snapshot's revision. Otherwise this machine does, once the file is here."""
-        return "etcdutl" in self.found or any(tool.name == "etcdutl" for tool in self.tools)
+        return "etcdutl" in self.host_tool_paths or any(tool.name == "etcdutl" for tool in self.tools)
 
 
-class Taking:
+class Capture:
     """Takes one snapshot in one session. A context manager; at its end nothing is left on the host."""
 
-    def __init__(self, link: Link, request: Order) -> None:
+    def __init__(self, link: Link, request: CaptureRequest) -> None:
         self._link = link
         self._request = request
         self._session: Session | None = None
@@ -80,7 +84,7 @@ class Taking:
         self.status = ""
         """Output of ``etcdutl snapshot status -w json``; "" on a host without that program."""
 
-    def __enter__(self) -> Taking:
+    def __enter__(self) -> Capture:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -97,8 +101,8 @@ class Taking:
         nonce = new_nonce()
         target = self._request.target
         text = remote_script.streaming_script(nonce, self._script_arguments(), TAKE)
-        if self._request.octets >= LARGE and not self._link.address.is_local:
-            self._is_compressed = (throughput.measure(self._link) or 0) < FAST
+        if self._request.db_size >= LARGE_FILE_BYTES and not self._link.address.is_local:
+            self._is_compressed = (throughput.measure(self._link) or 0) < FAST_LINK_SPEED
         try:
             self._session = Session(
                 self._link,
@@ -108,7 +112,7 @@ class Taking:
             )
             self._session.send_script(text)
             self._session.next_frame(WAITS.shell_start)
-            frame = self._answer(target.plan.timeouts.restore)
+            frame = self._await_answer(target.plan.timeouts.restore)
         except ExitedEarly as error:
             raise self._failure(f"{self._link.address.label}: {no_shell_result(self._link, error).err}") from error
         except Unreachable as error:
@@ -117,7 +121,7 @@ class Taking:
             raise self._failure(f"{self._link.address.label}: {error}", lost=True) from error
         stderr = frame.err.decode(errors="replace").strip()
         stdout = frame.out.decode(errors="replace").strip()
-        size = whole(frame.code)
+        size = parse_digits(frame.code)
         if frame.name == "saved" and size is not None:
             self.size = size
             self.status = stdout
@@ -127,7 +131,7 @@ class Taking:
             detail = f": {stdout}" if stdout else ""
             raise self._failure(f"{self._link.address.label}: {stderr}{detail}")
 
-    def _answer(self, seconds: float) -> Frame:
+    def _await_answer(self, seconds: float) -> Frame:
         """Skip heartbeats, upload the tools that the host requests, and return the next frame."""
         if self._session is None:
             raise HostLost("not open")
@@ -151,13 +155,13 @@ class Taking:
         except OSError as error:
             raise self._failure(f"spec.tools.upload: cannot read {tool.path}: {error.strerror}") from error
 
-    def tool(self, name: str) -> str:
+    def tool_path(self, name: str) -> str:
         """Return the path or the command of ``etcdctl`` or ``etcdutl`` on the host."""
         target = self._request.target
         request = self._request
         if any(tool.name == name for tool in request.tools):
-            return f"{directory(target)}/{request.name}.taking/{name}"
-        return request.found.get(name) or planned(target.plan, name)
+            return f"{capture_directory(target)}/{request.name}.taking/{name}"
+        return request.host_tool_paths.get(name) or planned_program(target.plan, name)
 
     def _script_arguments(self) -> list[str]:
         target = self._request.target
@@ -165,7 +169,7 @@ class Taking:
         paths = target.node.paths
         # No --command-timeout: it would also end the save.
         etcdctl = (
-            self.tool("etcdctl"),
+            self.tool_path("etcdctl"),
             f"--endpoints={target.node.client_urls[0]}",
             f"--cacert={paths.etcd_ca}",
             f"--cert={paths.etcd_cert}",
@@ -173,16 +177,16 @@ class Taking:
             "--dial-timeout=5s",
         )
         limit = str(remote_script.whole_seconds(target.plan.timeouts.restore))
-        needed_bytes = str(request.octets + sum(tool.size for tool in request.tools) + RESERVE)
+        needed_bytes = str(request.db_size + sum(tool.size for tool in request.tools) + RESERVED_BYTES)
         return [
-            directory(target),
+            capture_directory(target),
             f"{request.name}.taking",
             needed_bytes,
             limit,
             str(WAITS.heartbeat),
-            str(STALL),
-            self.tool("etcdutl") if request.has_etcdutl else "true",
-            " ".join(tool.word for tool in request.tools),
+            str(STALL_TIMEOUT),
+            self.tool_path("etcdutl") if request.has_etcdutl else "true",
+            " ".join(tool.argument for tool in request.tools),
             *etcdctl,
         ]
 
@@ -193,10 +197,10 @@ class Taking:
         received = 0
         label = self._link.address.label
         try:
-            with progress.shown(self._link.address.name, self.size) as transfer:
+            with progress.track(self._link.address.name, self.size) as transfer:
                 for block in self._blocks(self._session):
                     received += len(block)
-                    transfer.reached(received)
+                    transfer.advance_to(received)
                     for offset in range(0, len(block), CHUNK):
                         yield block[offset : offset + CHUNK]
                     if received == self.size and self._request.tools:
@@ -212,7 +216,7 @@ class Taking:
         if self._is_compressed:
             waiting = bytearray()
             left = self.size
-            for piece in wire.unpacked(blocks, lambda _: b""):
+            for piece in wire.unpack(blocks, lambda _: b""):
                 waiting += piece
                 if len(waiting) > left:
                     raise SourceError("the host has sent more than it announced")
@@ -228,8 +232,8 @@ class Taking:
         return HostLocked(
             f"{label}: {stderr}{holder}",
             reference="host-locked",
-            true="no snapshot was taken, and nothing was changed",
-            means="existing snapshots are unchanged",
+            facts="no snapshot was taken, and nothing was changed",
+            meaning="existing snapshots are unchanged",
             next=(
                 NextStep(f"runbook snapshot save {self._plan_argument}", "again, once the other snapshot is complete"),
             ),
@@ -243,13 +247,13 @@ class Taking:
         """``lost``: the connection was lost, so the state of the host is unknown."""
         leftovers = "and nothing is left on the host"
         if lost:
-            leftovers = f"and the host removes incomplete files in {directory(self._request.target)} within"
-            leftovers += f" {duration(2 * STALL)}; if it lost power, the next snapshot removes them"
+            leftovers = f"and the host removes incomplete files in {capture_directory(self._request.target)} within"
+            leftovers += f" {duration(2 * STALL_TIMEOUT)}; if it lost power, the next snapshot removes them"
         return Refused(
             message,
             reference="snapshot-save-failed",
-            true=f"no snapshot was stored, {leftovers}",
-            means="the cluster is unchanged; the previous snapshot is still the newest",
+            facts=f"no snapshot was stored, {leftovers}",
+            meaning="the cluster is unchanged; the previous snapshot is still the newest",
             next=(
                 f"runbook snapshot list {self._plan_argument}",
                 NextStep(f"runbook snapshot save {self._plan_argument}", "once the problem is fixed"),
@@ -257,6 +261,6 @@ class Taking:
         )
 
 
-def directory(target: Target) -> str:
+def capture_directory(target: Target) -> str:
     """Return the host's directory for snapshots that are being taken: mode 0700, owned by root."""
     return f"{target.node.paths.workspace}/snapshots"

@@ -6,80 +6,80 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.cluster import clients, divergence, key_listing
-from runbook.cluster.divergence import Point
-from runbook.cluster.etcd import EndpointStatus, statuses
+from runbook.cluster.divergence import RevisionPoint
+from runbook.cluster.etcd import EndpointStatus, answering_endpoints
 from runbook.cluster.identity import setup_of
-from runbook.cluster.member_questions import own_status
+from runbook.cluster.member_questions import status_question
 from runbook.hosts.commands import read_only_script
 from runbook.members.recovery import dissent
 from runbook.members.recovery.dissent import Holdings, Version
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
-from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.copy import Copy, CopyKind
 from runbook.sources.copies.lineage import spans_a_bump
 from runbook.sources.copies.ranking import rank
 
-LISTING = 120
+LISTING_TIMEOUT = 120
 """Maximum seconds for listing a host's objects."""
 
 
 @dataclass(frozen=True)
-class Difference:
+class DataDifference:
     """``sides`` lists the members that agree, the best side first."""
 
     sides: Sequence[tuple[str, ...]] = ()
     evidence: str = ""
     is_confirmed: bool = True
 
-    def place_of(self, name: str) -> int:
+    def rank_of(self, name: str) -> int:
         """Return a sort key, which is the lowest for a member of the best side."""
         return next((position for position, side in enumerate(self.sides) if name in side), len(self.sides))
 
 
-def find(hosts: Hosts, nodes: Mapping[str, Target], member_statuses: Mapping[str, EndpointStatus]) -> Difference:
+def find(hosts: Hosts, nodes: Mapping[str, Target], member_statuses: Mapping[str, EndpointStatus]) -> DataDifference:
     """Compare the members' statuses. Only if they differ, one member of each side is asked for its keys."""
     silent = set(member_statuses)
 
     def ask_again() -> dict[str, EndpointStatus]:
-        answers = hosts.ask({name: [own_status(nodes[name])] for name in member_statuses})
-        again = {name: status for name, (answer,) in answers.items() for status in statuses(answer)}
+        answers = hosts.ask({name: [status_question(nodes[name])] for name in member_statuses})
+        again = {name: status for name, (answer,) in answers.items() for status in answering_endpoints(answer)}
         silent.difference_update(again)
         return again
 
-    confirmed = divergence.confirmed(member_statuses, ask_again)
+    confirmed = divergence.confirm_divergence(member_statuses, ask_again)
     points = confirmed
-    first = divergence.of_statuses(member_statuses)
-    if not confirmed and any(silent.issuperset(side) for side in divergence.sides(first)):
+    first = divergence.points_from_statuses(member_statuses)
+    if not confirmed and any(silent.issuperset(side) for side in divergence.group_into_sides(first)):
         points = first  # nothing has refuted it, so pruning must wait
-    sides = {side[0]: side for side in divergence.sides(points)}
+    sides = {side[0]: side for side in divergence.group_into_sides(points)}
     if not sides:
-        return Difference()
+        return DataDifference()
     listings = hosts.ask({name: [_listing_command(nodes[name])] for name in sides})
     holdings_by_name = {name: _parse_holdings(nodes[name], points[name], listings[name][0]) for name in sides}
     ranking = rank([_as_copy(holdings, holdings_by_name) for holdings in holdings_by_name.values()])
     best, *others = (copy.source for copy in ranking.copies)
-    lacking = (dissent.described(holdings_by_name[name], holdings_by_name[best]) for name in others)
-    evidence = "; ".join([divergence.described(points), *lacking])
-    return Difference([sides[name] for name in (best, *others)], evidence, bool(confirmed))
+    lacking = (dissent.describe_difference(holdings_by_name[name], holdings_by_name[best]) for name in others)
+    evidence = "; ".join([divergence.describe_points(points), *lacking])
+    return DataDifference([sides[name] for name in (best, *others)], evidence, bool(confirmed))
 
 
 def _listing_command(target: Target) -> Command:
     arguments = (
         target.node.client_urls[0],
         "",
-        str(LISTING),
+        str(LISTING_TIMEOUT),
         "0",
-        key_listing.RESTLESS,
+        key_listing.CONSTANTLY_WRITTEN_KINDS,
         *clients.etcdctl_words(target, 30),
     )
-    return replace(read_only_script(key_listing.LIST, *arguments, timeout=LISTING + 30), large_output=True)
+    return replace(read_only_script(key_listing.LIST, *arguments, timeout=LISTING_TIMEOUT + 30), large_output=True)
 
 
-def _parse_holdings(target: Target, point: Point, listing: Result) -> Holdings:
-    rows, _ = key_listing.lines(listing)
-    if not key_listing.is_whole(rows):
+def _parse_holdings(target: Target, point: RevisionPoint, listing: Result) -> Holdings:
+    rows, _ = key_listing.parse_lines(listing)
+    if not key_listing.is_complete(rows):
         return Holdings(target.name, point)
-    objects = {key: Version(changed) for key, _, changed in key_listing.keys(rows)}
+    objects = {key: Version(changed) for key, _, changed in key_listing.listed_keys(rows)}
     return Holdings(target.name, point, objects, any(map(setup_of(target.plan).is_shown_by, objects)))
 
 
@@ -88,17 +88,17 @@ def _as_copy(holdings: Holdings, holdings_by_name: Mapping[str, Holdings]) -> Co
         _pick_better(holdings, other) is other for other in holdings_by_name.values() if other is not holdings
     )
     withheld = "another member has more of the cluster's writes" if is_poorer else ""
-    return Copy(holdings.name, Kind.MEMBER, revision=holdings.point.revision, history="one log", withheld=withheld)
+    return Copy(holdings.name, CopyKind.MEMBER, revision=holdings.point.revision, history="one log", withheld=withheld)
 
 
 def _pick_better(first: Holdings, second: Holdings) -> Holdings:
     if first.lacks_setup != second.lacks_setup:
         return second if first.lacks_setup else first
     ahead, behind = (first, second) if first.point.is_ahead_of(second.point) else (second, first)
-    gained = ahead.beyond(behind)
-    lost = behind.beyond(ahead)
+    gained = ahead.find_objects_beyond(behind)
+    lost = behind.find_objects_beyond(ahead)
     if spans_a_bump(ahead.point.revision, behind.point.revision):  # it comes from a backup, so it must show more
         return ahead if len(gained) > len(lost) else behind
-    if ahead.set_up and set(lost).isdisjoint(ahead.objects or ()):  # these may have been deleted
+    if ahead.is_set_up and set(lost).isdisjoint(ahead.objects or ()):  # these may have been deleted
         return ahead
     return behind if len(lost) > len(gained) else ahead

@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
-from runbook.cluster.tools import ETCD_TOOLS, in_directory
+from runbook.cluster.tools import ETCD_TOOLS, tools_in_directory
 from runbook.model.plan import Plan
 
 
 @dataclass(frozen=True)
-class Tool:
+class LocalTool:
     """One tool on this machine; ``size`` in bytes."""
 
     name: str
@@ -28,7 +28,7 @@ class Tool:
     sha256: str
 
     @property
-    def word(self) -> str:
+    def argument(self) -> str:
         """The tool as an argument for the script on the host: ``NAME:SIZE:SHA256``."""
         return f"{self.name}:{self.size}:{self.sha256}"
 
@@ -43,31 +43,31 @@ class Tool:
             raise OSError(errno.EIO, "the file became shorter after its checksum was calculated; is it being replaced?")
 
 
-def brought(plan: Plan) -> tuple[Tool, ...]:
+def read_uploads(plan: Plan) -> tuple[LocalTool, ...]:
     """Return the tools in ``spec.tools.upload``, () if it is empty. Raises Refused if one cannot be read."""
     if not plan.tools.upload:
         return ()
-    return tuple(_read_tool(plan, plan.tools.upload / name) for name in offered(plan) if name in ETCD_TOOLS)
+    return tuple(_read_tool(plan, plan.tools.upload / name) for name in upload_names(plan) if name in ETCD_TOOLS)
 
 
-def offered(plan: Plan) -> tuple[str, ...]:
+def upload_names(plan: Plan) -> tuple[str, ...]:
     """Return the tools in ``spec.tools.upload``; etcd's two if it has none, so that they are reported as missing."""
     if not plan.tools.upload:
         return ()
-    return in_directory(plan.tools.upload) or ETCD_TOOLS
+    return tools_in_directory(plan.tools.upload) or ETCD_TOOLS
 
 
-def _read_tool(plan: Plan, path: Path) -> Tool:
+def _read_tool(plan: Plan, path: Path) -> LocalTool:
     try:
         with path.open("rb") as file:
             size = os.fstat(file.fileno()).st_size
-            return Tool(path.name, path, size, hashlib.file_digest(file, "sha256").hexdigest())
+            return LocalTool(path.name, path, size, hashlib.file_digest(file, "sha256").hexdigest())
     except OSError as error:
         raise Refused(
             f"spec.tools.upload: {path}: {error.strerror}; put etcdctl and etcdutl, in the same version as the "
             f"cluster's etcd, into {path.parent}, or leave spec.tools.upload empty",
             reference="tools-upload-unreadable",
-            true="no host was asked, and no snapshot was taken",
-            means="the previous snapshot is still the newest",
+            facts="no host was asked, and no snapshot was taken",
+            meaning="the previous snapshot is still the newest",
             next=(NextStep(f"runbook snapshot save {shlex.quote(str(plan.file))}", "once the problem is fixed"),),
         ) from error

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO
 
-from runbook.backup.arguments import Source, Tell
-from runbook.backup.verify import Proof, marked_if_damaged, naming, reference_of, select
+from runbook.backup.arguments import SnapshotRequest, Tell
+from runbook.backup.verify import VerifiedSnapshot, marking_if_damaged, parse_argument, select, translating_errors_for
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.text import size
@@ -22,22 +22,26 @@ from runbook.sources.opening.held_copy import HeldCopy
 from runbook.sources.opening.opener import Download, open_snapshot
 
 
-def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
+def fetch(source: SnapshotRequest, into: Path | None, tell: Tell) -> tuple[Path, VerifiedSnapshot]:
     """Download a stored snapshot to a plain file with mode 0600. Raises UsageError if the file exists.
 
     The file gets its name only when it is complete, so an interrupted download leaves nothing.
     """
-    reference = reference_of(source)
-    with naming(source.word, source.listing()):
-        store = source.store(reference.store_url)
+    reference = parse_argument(source)
+    with translating_errors_for(source.argument, source.list_command()):
+        store = source.open_store(reference.store_url)
         snapshot = select(store, reference, source.cluster, tell)
         file = into or _plain_name(snapshot.name)
         require_free(file)
         tell(f"fetching {snapshot.name} from {store.url} ({size(snapshot.size)}) to {file}")
-        with marked_if_damaged(store, snapshot, tell), contextlib.ExitStack() as stack, _translating_write_errors(file):
+        with (
+            marking_if_damaged(store, snapshot, tell),
+            contextlib.ExitStack() as stack,
+            _translating_write_errors(file),
+        ):
             out, path = stack.enter_context(_unnamed_file(file.parent))
-            download = Download(source.identities, into=HeldCopy(out, path), where=str(file.parent))
-            proof = Proof.of(
+            download = Download(source.identities, into=HeldCopy(out, path), directory=str(file.parent))
+            proof = VerifiedSnapshot.from_opened(
                 open_snapshot(backup_of(store, snapshot), Use.TRUST, name=snapshot.name, download=download)
             )
             flush_to_disk(out.fileno())
@@ -114,7 +118,7 @@ def require_free(file: Path) -> None:
         raise UsageError(
             f"{file} already exists",
             reference="file-exists",
-            true="nothing was changed",
-            means="files are never overwritten",
+            facts="nothing was changed",
+            meaning="files are never overwritten",
             next=(NextStep(f"ls -l {shlex.quote(str(file))}", "then choose another file with -o"),),
         )

@@ -12,7 +12,7 @@ from runbook.sources.opening.opener import open_snapshot
 
 
 class Inspection:
-    """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``unchecked`` says why they are not.
+    """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``why_unchecked`` says why they are not.
 
     No trouble with this machine's disk stops the backup, unless the look is ``required``, because nothing else shows
     the ``revision``. With ``off_disk``, the copy is in memory if it fits there.
@@ -24,13 +24,13 @@ class Inspection:
         self._size = size
         self._off_disk = off_disk
         self.flaws: tuple[Flaw, ...] = ()
-        self.unchecked = ""
+        self.why_unchecked = ""
         self.revision = 0
 
     def __iter__(self) -> Iterator[bytes]:
-        in_memory = scratch.in_memory(self._size) if self._off_disk else None
+        in_memory = scratch.create_in_memory(self._size) if self._off_disk else None
         try:
-            copy = in_memory or scratch.room(2 * self._size)  # etcd may need this disk too
+            copy = in_memory or scratch.create_file(2 * self._size)  # etcd may need this disk too
         except OSError as error:
             self._give_up(error)
             yield from self._pieces
@@ -38,11 +38,11 @@ class Inspection:
         try:
             for piece in self._pieces:
                 with self._recording_flaws():
-                    if not self.unchecked:
-                        scratch.write([piece], copy, "the memory" if in_memory else scratch.place())
+                    if not self.why_unchecked:
+                        scratch.write([piece], copy, "the memory" if in_memory else scratch.directory())
                 yield piece
             with self._recording_flaws():
-                if not self.unchecked:
+                if not self.why_unchecked:
                     snapshot = open_snapshot(copy, Use.READ, name="the snapshot")
                     self.flaws = snapshot.flaws
                     self.revision = snapshot.facts.revision
@@ -53,12 +53,12 @@ class Inspection:
     @property
     def damage(self) -> str:
         """Why the snapshot is no good backup; "" if nothing shows that."""
-        return next((flaw.found for flaw in self.flaws if flaw.rules_out(Use.TRUST)), "")
+        return next((flaw.saw for flaw in self.flaws if flaw.rules_out(Use.TRUST)), "")
 
     def warnings(self, name: str) -> list[str]:
         """Return what to say of the stored snapshot. An empty cluster is left to ``suspicion``."""
         flaws = (flaw for flaw in self.flaws if flaw.id not in (EMPTY_CLUSTER, NO_OBJECTS))
-        return [self.unchecked] if self.unchecked else [flaw.text(name) for flaw in flaws]
+        return [self.why_unchecked] if self.why_unchecked else [flaw.describe(name) for flaw in flaws]
 
     @contextlib.contextmanager
     def _recording_flaws(self) -> Iterator[None]:
@@ -74,7 +74,9 @@ class Inspection:
             raise Refused(
                 f"the host has no etcdutl, and this machine cannot read the snapshot in its place: {error}",
                 reference="snapshot-save-failed",
-                true="no snapshot was stored, and nothing is left on the host",
-                means="the previous snapshot is still the newest; make room in TMPDIR, or install etcdutl on the host",
+                facts="no snapshot was stored, and nothing is left on the host",
+                meaning=(
+                    "the previous snapshot is still the newest; make room in TMPDIR, or install etcdutl on the host"
+                ),
             ) from error
-        self.unchecked = f"only the snapshot's checksum was verified, and not its content: {error}"
+        self.why_unchecked = f"only the snapshot's checksum was verified, and not its content: {error}"

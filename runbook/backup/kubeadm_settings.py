@@ -15,12 +15,12 @@ from runbook.model.step import Command, Result, Target
 
 
 def questions(target: Target, prefix: str) -> list[Command]:
-    """Return the questions for :func:`added`. ``prefix`` is the API server's ``--etcd-prefix``."""
+    """Return the questions for :func:`with_settings`. ``prefix`` is the API server's ``--etcd-prefix``."""
     keys = (f"{prefix}/configmaps/kube-system/{name}" for name in ("kubeadm-config", "kubelet-config"))
     return [clients.etcdctl(target, "get", key, "--consistency=s", "-w", "json", early=True) for key in keys]
 
 
-def added(bundle: Bundle, answers: Sequence[Result]) -> Bundle:
+def with_settings(bundle: Bundle, answers: Sequence[Result]) -> Bundle:
     """Return the bundle with the settings that it lacks, as far as etcd has shown them."""
     kubeadm_answer, kubelet_answer = answers
     return replace(

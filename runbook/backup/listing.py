@@ -7,27 +7,27 @@ from datetime import datetime
 from typing import Any
 
 from runbook.backup import other_backups
-from runbook.backup.arguments import Where, translate_errors
+from runbook.backup.arguments import StoreArgument, translate_errors
 from runbook.base.errors import NextStep
-from runbook.base.text import columns, duration, size, stamp, utc
-from runbook.members.choice_warnings import passed_over
+from runbook.base.text import columns, duration, format_timestamp, size, utc
+from runbook.members.choice_warnings import warn_of_newer_suspects
 from runbook.model.cron import longest_gap
-from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
-from runbook.sources.selection import aged
+from runbook.sources.selection import describe_age
 from runbook.stores import catalogue
 from runbook.stores.sidecar import Sidecar
 
 
-def listed(store_argument: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
+def list_store(store_argument: StoreArgument, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     """List the store: a JSON document, a table, and warnings."""
-    with translate_errors([NextStep(store_argument.typed("list"), "once the problem is fixed")]):
+    with translate_errors([NextStep(store_argument.command_line("list"), "once the problem is fixed")]):
         contents = catalogue.read(store_argument.store, now)
-        shelf = Shelf.of(store_argument.store)
-        shown = {*shelf.at_home, *(backup for backup in shelf.backups if names.is_likely(backup.entry))}
+        shelf = StoreFiles.from_store(store_argument.store)
+        shown = {*shelf.top_level_backups, *(backup for backup in shelf.backups if names.is_likely(backup.entry))}
         deltas = [backup for backup in shelf.backups if names.delta_end(backup.entry.name)]
         shown.update(deltas[:1])  # the newest stands for all
-        others = other_backups.readings([backup for backup in shelf.backups if backup in shown])
+        others = other_backups.summarize([backup for backup in shelf.backups if backup in shown])
         disk_warnings = store_argument.store.missing_disks()
     newest = contents.newest(store_argument.cluster)
     document = {
@@ -46,27 +46,32 @@ def listed(store_argument: Where, now: datetime) -> tuple[dict[str, Any], str, l
         tables = [_format_table(contents, store_argument, now)]
         warnings = [*disk_warnings, *_warnings(contents, store_argument, now)]
     if others:
-        tables.append(other_backups.table(others, now, _verify_command(store_argument)))
+        tables.append(other_backups.format_table(others, now, _verify_command(store_argument)))
     return document, "\n\n".join(tables), warnings
 
 
-def _verify_command(store_argument: Where) -> str:
-    return store_argument.store.typed("verify", "NAME", store_argument.word if store_argument.backup else "")
+def _verify_command(store_argument: StoreArgument) -> str:
+    return store_argument.store.command_line("verify", "NAME", store_argument.argument if store_argument.backup else "")
 
 
-def _item_document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
-    document: dict[str, Any] = {"name": item.name, "good": item.good, "why": item.why, "stored_size": item.entry.size}
-    document["later_release"] = item.later
+def _item_document(item: catalogue.CatalogueItem, now: datetime) -> dict[str, Any]:
+    document: dict[str, Any] = {
+        "name": item.name,
+        "good": item.is_good,
+        "why": item.why,
+        "stored_size": item.entry.size,
+    }
+    document["later_release"] = item.is_from_later_release
     if item.sidecar:
         fields = item.sidecar.document()
         stored = fields.pop("stored")
-        document |= fields | {"age_seconds": round((now - item.sidecar.taken).total_seconds())}
+        document |= fields | {"age_seconds": round((now - item.sidecar.taken_at).total_seconds())}
         document |= {"compressed": stored["compressed"], "recipients": list(stored["recipients"])}
         document["encrypted"] = "age" if stored["recipients"] else ""
     return document
 
 
-def _format_table(contents: catalogue.Catalogue, store_argument: Where, now: datetime) -> str:
+def _format_table(contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime) -> str:
     if not contents.items:
         text = (
             f"{store_argument.store.url} has no snapshot. "
@@ -77,22 +82,22 @@ def _format_table(contents: catalogue.Catalogue, store_argument: Where, now: dat
         return text
     header = ("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")
     lines = list(columns([header, *(_format_row(item, now) for item in contents.items)]))
-    notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.good]
-    notes += [f"{base}: followed until {utc(log[-1].at)}" for base, log in contents.logs.items()]
+    notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.is_good]
+    notes += [f"{base}: followed until {utc(log[-1].modified_at)}" for base, log in contents.logs.items()]
     notes += _notes_about_bundles(contents)
     if notes:
         lines += ["", *notes]
     return "\n".join(lines)
 
 
-def _format_row(item: catalogue.Item, now: datetime) -> tuple[str, ...]:
-    mark = "+" if item.good else "-"
+def _format_row(item: catalogue.CatalogueItem, now: datetime) -> tuple[str, ...]:
+    mark = "+" if item.is_good else "-"
     stored_size = size(item.entry.size)
     sidecar = item.sidecar
     if sidecar is None:
         return mark, "?", "?", "?", stored_size, "never", "?", item.name
-    age = aged(sidecar.taken, now).removesuffix(" old")
-    verified = stamp(sidecar.verified) if sidecar.verified else "never"
+    age = describe_age(sidecar.taken_at, now).removesuffix(" old")
+    verified = format_timestamp(sidecar.verified) if sidecar.verified else "never"
     encrypted = "age" if sidecar.stored.recipients else "no"
     return mark, age, str(sidecar.revision), size(sidecar.size), stored_size, verified, encrypted, item.name
 
@@ -113,7 +118,7 @@ def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
         yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 
 
-def _warnings(contents: catalogue.Catalogue, store_argument: Where, now: datetime) -> list[str]:
+def _warnings(contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime) -> list[str]:
     warnings = []
     newest = contents.newest(store_argument.cluster)
     if contents.items and newest is None:
@@ -133,16 +138,16 @@ def _warnings(contents: catalogue.Catalogue, store_argument: Where, now: datetim
 
 
 def _warnings_about_newest(
-    newest: Sidecar, contents: catalogue.Catalogue, store_argument: Where, now: datetime
+    newest: Sidecar, contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime
 ) -> Iterator[str]:
-    if suspects := contents.suspects(newest.cluster, newest.taken):
-        yield str(passed_over(suspects))
-    if unreadable := contents.unreadable(newest.cluster, newest.taken):
+    if suspects := contents.suspects(newest.cluster, newest.taken_at):
+        yield str(warn_of_newer_suspects(suspects))
+    if unreadable := contents.unreadable(newest.cluster, newest.taken_at):
         yield f"?latest fails, because the metadata file of the newer {unreadable[0].name} cannot be read"
     if not store_argument.backup:
         return
     if store_argument.backup.bundle and (not newest.bundle or newest.bundle.is_incomplete):
         yield "the plan has `bundle: true`, but the newest good snapshot has no complete bundle"
     max_age = 2 * longest_gap(store_argument.backup.schedule.effective_cron)
-    if (now - newest.taken).total_seconds() > max_age:
+    if (now - newest.taken_at).total_seconds() > max_age:
         yield f"the newest good snapshot is older than twice the schedule's interval ({duration(max_age)})"

@@ -13,16 +13,16 @@ from datetime import UTC, datetime
 from functools import partial
 
 from runbook.backup import differing_members
-from runbook.backup.capture import TIDY, directory
-from runbook.backup.etcd_tools import offered
-from runbook.backup.unfinished_run import Ask, holder_in, lock_question, locked_error, require_no_outage
+from runbook.backup.capture import TIDY, capture_directory
+from runbook.backup.etcd_tools import upload_names
+from runbook.backup.unfinished_run import Ask, lock_question, locked_error, parse_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
-from runbook.cluster.member_questions import members_listing, own_status
+from runbook.cluster.member_questions import member_list_question, status_question
 from runbook.hosts.commands import read_only_script, runtime_command, ssh_command
 from runbook.model.backup_plan import Backup
 from runbook.model.host_lock import LockHolder
@@ -33,18 +33,18 @@ from runbook.model.timeouts import with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
 from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
-from runbook.survey.certificate_flaws import flaws
+from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.collectors import certificates
 from runbook.survey.facts.certificates import ETCD_CA, ETCD_CLIENT, Credential
 from runbook.survey.facts.member import MemberState
-from runbook.survey.requests import roster_in, state_in
+from runbook.survey.requests import parse_member_state, parse_roster
 
-SKEW = 60.0
+MAX_CLOCK_SKEW = 60.0
 """Seconds by which a host's clock may differ from this machine's without a warning; the login counts too."""
 
 
 @dataclass(frozen=True)
-class Chosen:
+class ChosenMember:
     """The chosen member and its status. ``fingerprints`` as in a sidecar; ``warnings`` are for the responder."""
 
     target: Target
@@ -59,7 +59,7 @@ class Chosen:
     members_differ: bool = False
     is_current: bool = True
     """Whether the member has caught up with a leader."""
-    spares: tuple[Chosen, ...] = ()
+    spares: tuple[ChosenMember, ...] = ()
     """The other usable members with the same data, for the case that this one's snapshot is damaged."""
     members_agree: bool = False
     """Every member is in the plan, is usable, has a leader, and has the same data."""
@@ -83,7 +83,7 @@ class _HostReport:
     """One host's answers. ``why``: the reason it is unusable, ``do``: how to fix that; both "" if it is usable."""
 
     target: Target
-    holder: LockHolder | None = None
+    lock_holder: LockHolder | None = None
     status: EndpointStatus | None = None
     kubernetes: str = ""
     prefix: str = ""
@@ -91,8 +91,8 @@ class _HostReport:
     now: datetime | None = None
     why: str = ""
     do: str = ""
-    warns: list[str] = field(default_factory=list)
-    unfit: str = ""
+    warnings: list[str] = field(default_factory=list)
+    certificate_fault: str = ""
     """Why a client cannot use its certificate."""
     tools: dict[str, str] = field(default_factory=dict)
     members: Sequence[etcd.Member] = ()
@@ -118,14 +118,14 @@ def targets(backup: Backup) -> list[Target]:
     return [Target(backup.hosts, RunInputs(run="snapshots"), node) for node in backup.hosts.nodes]
 
 
-def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
+def choose(backup: Backup, hosts: Hosts, now: datetime) -> ChosenMember:
     """Ask all hosts and choose a member. Raises Refused if none is usable, HostLocked if a run is in the way."""
     all_targets = targets(backup)
     reports = _ask_all(hosts, all_targets)
     current = [host for host in reports if host.is_usable and host.is_current]
     candidates = current or [host for host in reports if host.is_usable]
     if not candidates:
-        locks = (locked_error(host.target, host.holder) for host in reports if host.holder)
+        locks = (locked_error(host.target, host.lock_holder) for host in reports if host.lock_holder)
         raise next(locks, None) or _no_member_error(backup, reports)
     clusters = {host.status.cluster_id for host in candidates if host.status}
     if len(clusters) > 1:
@@ -133,15 +133,15 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
 
     statuses = {host.target.name: host.status for host in reports if host.status}
     difference = differing_members.find(hosts, {target.name: target for target in all_targets}, statuses)
-    candidates.sort(key=lambda host: (difference.place_of(host.target.name), _preference(host)))
+    candidates.sort(key=lambda host: (difference.rank_of(host.target.name), _preference(host)))
     best = candidates[0]
     members_differ = bool(difference.sides) or any(host.accused for host in reports)
     unplanned = _find_unplanned(best.members, reports)
     warnings = tuple(_warnings_about_choice(reports, best, difference, unplanned, now))
     prefix = next((host.prefix for host in (best, *reports) if host.prefix), ETCD_PREFIX)
-    best_side = difference.place_of(best.target.name)
+    best_side = difference.rank_of(best.target.name)
     first, *spares = (
-        Chosen(
+        ChosenMember(
             host.target,
             host.status,
             host.kubernetes,
@@ -153,7 +153,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
             host.is_current,
         )
         for host in candidates
-        if host.status and difference.place_of(host.target.name) == best_side
+        if host.status and difference.rank_of(host.target.name) == best_side
     )
     return replace(
         first,
@@ -162,19 +162,19 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
         unusable=len(reports) - len(current),
         unplanned=len(unplanned),
         hosts_time=max((host.now for host in reports if host.now), default=None),
-        locked_by=next((host.holder.run for host in reports if host.holder), ""),
+        locked_by=next((host.lock_holder.run for host in reports if host.lock_holder), ""),
     )
 
 
 def _warnings_about_choice(
     reports: Sequence[_HostReport],
     best: _HostReport,
-    difference: differing_members.Difference,
+    difference: differing_members.DataDifference,
     unplanned: Sequence[str],
     now: datetime,
 ) -> Iterator[str]:
     yield from (f"{host.target.name}: {host.why}; to fix it: {host.do}" for host in reports if host.why)
-    yield from (f"{host.target.name}: {text}" for host in reports for text in host.warns)
+    yield from (f"{host.target.name}: {text}" for host in reports for text in host.warnings)
     if difference.sides:
         differs = "differs" if difference.is_confirmed else "may differ, and not all have answered a second time"
         yield (
@@ -187,7 +187,7 @@ def _warnings_about_choice(
             "it may blame the wrong member. No old snapshot is removed. Run `runbook triage --deep` with all hosts"
         )
     skew = (best.now - now).total_seconds() if best.now else 0
-    if abs(skew) > SKEW:
+    if abs(skew) > MAX_CLOCK_SKEW:
         direction = "ahead of" if skew > 0 else "behind"
         yield f"the clock of {best.target.name} is {abs(skew):.0f} s {direction} this machine's clock"
     if unplanned:
@@ -204,17 +204,20 @@ def _ask_all(hosts: Hosts, all_targets: Sequence[Target]) -> list[_HostReport]:
     """
     questions = {target.name: _questions(target) for target in all_targets}
     results = hosts.ask(
-        {target.name: [*questions[target.name].values(), *etcd_tools.inventory(target)] for target in all_targets}
+        {
+            target.name: [*questions[target.name].values(), *etcd_tools.inventory_questions(target)]
+            for target in all_targets
+        }
     )
     reports = []
     for target in all_targets:
         answers = dict(zip(questions[target.name], results[target.name], strict=False))
         inventory = results[target.name][len(answers) :]
         reports.append(_evaluate_answers(target, answers, inventory))
-    serving_unlocked = [host for host in reports if host.is_current and not host.holder]
+    serving_unlocked = [host for host in reports if host.is_current and not host.lock_holder]
     for host in reports:
         try:
-            require_no_outage(host.target, host.holder, partial(_ask_one, hosts, host.target))
+            require_no_outage(host.target, host.lock_holder, partial(_ask_one, hosts, host.target))
         except HostLocked as error:
             if len(serving_unlocked) <= len(reports) // 2:
                 raise
@@ -236,7 +239,7 @@ def _find_unplanned(members: Sequence[etcd.Member], reports: Sequence[_HostRepor
     return [member.name for member in voters if member.id not in ids and member.name not in names]
 
 
-def described(target: Target, ask: Ask) -> tuple[str, dict[str, str]]:
+def describe_host(target: Target, ask: Ask) -> tuple[str, dict[str, str]]:
     """Return one host's Kubernetes version and CA fingerprints, as far as known."""
     questions = _questions(target)
     config, certs = ask([questions["config"], questions["certificates"]])
@@ -261,36 +264,36 @@ def _questions(target: Target) -> dict[str, Command]:
         "lock": lock_question(target),
         "config": supervisor(target).read_config(),
         "certificates": certificates.question(_certificate_files(target.node)),
-        "status": with_longer_timeout(own_status(target)),
-        "members": with_longer_timeout(members_listing(target)),
-        "tls": client_access.handshakes(target, client_access.pairs(paths)),
-        "tidy": read_only_script(TIDY, directory(target)),
-        "workspace": read_only_script(workspace.LOOK, paths.workspace),
+        "status": with_longer_timeout(status_question(target)),
+        "members": with_longer_timeout(member_list_question(target)),
+        "tls": client_access.handshake_question(target, client_access.candidate_key_pairs(paths)),
+        "tidy": read_only_script(TIDY, capture_directory(target)),
+        "workspace": read_only_script(workspace.OWNERS_SCRIPT, paths.workspace),
     }
 
 
 def _certificate_files(node: Node) -> list[Credential]:
     """Return the client certificate and its CA, and the CAs that distinguish one cluster from another."""
-    return [*certificates.authorities(node), Credential(role=ETCD_CLIENT, path=node.paths.etcd_cert)]
+    return [*certificates.list_authorities(node), Credential(role=ETCD_CLIENT, path=node.paths.etcd_cert)]
 
 
 def _evaluate_answers(target: Target, answers: Mapping[str, Result], inventory: Sequence[Result]) -> _HostReport:
     """Evaluate one host's answers; report only the first reason why it is unusable."""
-    report = _HostReport(target, holder_in(answers["lock"]))
+    report = _HostReport(target, parse_holder(answers["lock"]))
     needed = [answer for name, answer in answers.items() if name != "members"]
     unanswered = next((result for result in (*needed, *inventory) if result.unknown), None)
     if unanswered:
         report.why = unanswered.tail()
         report.do = ssh_command(target.node, "true")
         return report
-    report.members = roster_in(answers["members"]).members
-    uploads = offered(target.plan)
-    report.tools = {name: tool.path for name, tool in tools.found(inventory[-1]).items() if tool.path}
+    report.members = parse_roster(answers["members"]).members
+    uploads = upload_names(target.plan)
+    report.tools = {name: tool.path for name, tool in tools.parse_located(inventory[-1]).items() if tool.path}
     api = supervisor(target).parse_config(answers["config"]).api
     report.kubernetes = _kubernetes_version(api)
     report.prefix = api.etcd_prefix if api else ""
     path = target.node.paths.workspace
-    open_places = workspace.open_places(answers["workspace"], path)
+    open_places = workspace.find_writable_directories(answers["workspace"], path)
     if open_places is None:
         report.why = f"the owner of {path} cannot be read"
         report.do = ssh_command(target.node, "ls", "-ld", path)
@@ -304,10 +307,10 @@ def _evaluate_answers(target: Target, answers: Mapping[str, Result], inventory: 
     else:
         report.why, report.do = _check_certificates(report, answers["certificates"])
         if not report.why:
-            _check_etcd(report, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
+            _check_etcd(report, parse_member_state(answers["status"]), client_access.parse_handshakes(answers["tls"]))
     optional_tools = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
-    if lack := etcd_tools.lacks(inventory[:2], (*uploads, *optional_tools)):
-        report.warns.append(str(lack))
+    if lack := etcd_tools.find_missing_programs(inventory[:2], (*uploads, *optional_tools)):
+        report.warnings.append(str(lack))
     return report
 
 
@@ -323,22 +326,22 @@ def _check_certificates(report: _HostReport, result: Result) -> tuple[str, str]:
     """Return why the certificates prevent access to etcd, and the fix. Records the fingerprints of readable CAs."""
     node = report.target.node
     try:
-        host_certificates = certificates.read(_certificate_files(node), result)
+        host_certificates = certificates.parse_answer(_certificate_files(node), result)
     except untrusted.ParseError as error:
-        list_files = ssh_command(node, "ls", "-laR", kubeadm_certificates.pki(node))
+        list_files = ssh_command(node, "ls", "-laR", kubeadm_certificates.kubeadm_pki_directory(node))
         return f"the certificates cannot be read: {error}", list_files
     report.now = datetime.fromtimestamp(host_certificates.now, UTC)
     for file in host_certificates.files:
         if file.role == ETCD_CLIENT and not file.for_clients:
-            report.unfit = client_access.SERVER_ONLY
+            report.certificate_fault = client_access.SERVER_ONLY
     report.fingerprints = certificates.fingerprints(node, host_certificates)
-    for flaw in flaws(host_certificates):
+    for flaw in find_flaws(host_certificates):
         if flaw.file.role not in (ETCD_CA, ETCD_CLIENT):
             continue
         if flaw.cause is EXPIRED:
             return str(flaw), _renewal_advice(report.target, flaw.path)
         if flaw.cause is EXPIRES_SOON:
-            report.warns.append(f"{flaw}; to renew it: {_renewal_advice(report.target, flaw.path)}")
+            report.warnings.append(f"{flaw}; to renew it: {_renewal_advice(report.target, flaw.path)}")
     return "", ""
 
 
@@ -349,13 +352,13 @@ def _renewal_advice(target: Target, path: str) -> str:
     if path == node.paths.etcd_ca:
         return "kubeadm does not renew a CA: replace it by hand"
     restart = f"move its manifest out of {node.paths.manifests}, and back after 30 s"
-    if path != f"{kubeadm_certificates.beside(node)}/server.crt":
-        return ssh_command(node, "kubeadm", "certs", "renew", kubeadm_certificates.renewal(path))
+    if path != f"{kubeadm_certificates.etcd_certificate_directory(node)}/server.crt":
+        return ssh_command(node, "kubeadm", "certs", "renew", kubeadm_certificates.renewal_name(path))
     renew = ssh_command(node, "kubeadm", "certs", "renew", "etcd-server")
     return f"{renew}, then, on that host, restart etcd: {restart}"
 
 
-def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_access.Tried]) -> None:
+def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_access.HandshakeResult]) -> None:
     inspect_command = runtime_command(report.target.node, "crictl", "ps", "-a", "--name", "etcd")
     if unit := report.target.plan.runs_as.etcd_unit:
         inspect_command = ssh_command(report.target.node, "systemctl", "status", unit)
@@ -363,9 +366,9 @@ def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_
     is_refused = report.status is None and any(attempt.verdict in ("refused", "unusable") for attempt in tried[:1])
     if is_refused or client_access.is_denied(tried):
         path = report.target.node.paths.etcd_cert
-        why = report.unfit or tried[0].why
+        why = report.certificate_fault or tried[0].why
         report.why = f"etcd rejects {path}: {why}"
-        report.do = client_access.remedy(report.target.node, tried)
+        report.do = client_access.advise_on_refused_certificate(report.target.node, tried)
     elif report.status is None:
         report.why = f"etcd does not answer: {state.said}"
         report.do = inspect_command
@@ -379,11 +382,11 @@ def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_
         report.why = "etcd has the alarm CORRUPT, and nothing shows which member's data is damaged"
         report.do = "run `runbook triage --deep` with all hosts"
     elif not report.is_current:
-        report.warns.append(f"etcd follows no leader, so its data may be old; to look at it: {inspect_command}")
+        report.warnings.append(f"etcd follows no leader, so its data may be old; to look at it: {inspect_command}")
     elif state.lacks_space:
-        report.warns.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
+        report.warnings.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
     else:
-        report.warns += [f"etcd says: {error}" for error in report.status.errors]
+        report.warnings += [f"etcd says: {error}" for error in report.status.errors]
 
 
 def _no_member_error(backup: Backup, reports: Sequence[_HostReport]) -> Refused:
@@ -393,9 +396,9 @@ def _no_member_error(backup: Backup, reports: Sequence[_HostReport]) -> Refused:
     return Refused(
         "\n".join([f"no member of {backup.name} can provide a snapshot:", *members]),
         reference="no-member-fit",
-        true="no snapshot was taken, and nothing was changed",
-        means="the previous snapshot is still the newest",
-        next=(typed("list", backup), NextStep(typed("save", backup), "once one member is fixed")),
+        facts="no snapshot was taken, and nothing was changed",
+        meaning="the previous snapshot is still the newest",
+        next=(snapshot_command("list", backup), NextStep(snapshot_command("save", backup), "once one member is fixed")),
     )
 
 
@@ -404,12 +407,12 @@ def _several_clusters_error(backup: Backup, candidates: Sequence[_HostReport]) -
     return Refused(
         f"the members belong to different clusters: {', '.join(ids)}",
         reference="several-clusters",
-        true="no snapshot was taken, and nothing was changed",
-        means="a member was restored or started alone; only you can say which cluster to save",
-        next=(NextStep(typed("save", backup), "with a plan that has only the nodes of one cluster"),),
+        facts="no snapshot was taken, and nothing was changed",
+        meaning="a member was restored or started alone; only you can say which cluster to save",
+        next=(NextStep(snapshot_command("save", backup), "with a plan that has only the nodes of one cluster"),),
     )
 
 
-def typed(command: str, backup: Backup) -> str:
+def snapshot_command(command: str, backup: Backup) -> str:
     """Return a ``runbook snapshot`` command for this plan."""
     return f"runbook snapshot {command} {shlex.quote(str(backup.file))}"

@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from runbook.cluster.identity import lasting
+from runbook.cluster.identity import count_lasting
 from runbook.model.backup_plan import Backup
 from runbook.stores.sidecar import Sidecar
 from runbook.view.textfile import Textfile
@@ -17,7 +17,7 @@ from runbook.view.textfile import Textfile
 PREFIX = "runbook_snapshot_"
 _SUCCESS = "last_success_timestamp_seconds"
 _AGE = "age_seconds"
-KNOWN = {
+HELP_TEXTS = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
     "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
     _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
@@ -37,14 +37,14 @@ KNOWN = {
     "duration_seconds": "Time needed to take and store the newest snapshot.",
 }
 """Help text by metric. All are gauges with the label ``cluster``."""
-_METRICS = Textfile(PREFIX, KNOWN)
+_METRICS = Textfile(PREFIX, HELP_TEXTS)
 file = _METRICS.file
 read = _METRICS.read
 
 
-def objects(sidecar: Sidecar) -> dict[str, float]:
+def object_count(sidecar: Sidecar) -> dict[str, float]:
     """Return the number of lasting objects as a metric, if they were counted."""
-    return {"objects": lasting(sidecar.kinds)} if sidecar.kinds else {}
+    return {"objects": count_lasting(sidecar.kinds)} if sidecar.kinds else {}
 
 
 def write(directory: Path, cluster: str, values: Mapping[str, float], now: float) -> None:

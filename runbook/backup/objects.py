@@ -8,17 +8,17 @@ from pathlib import Path
 from typing import IO
 
 from runbook.backup import verify
-from runbook.backup.arguments import Source, Tell
+from runbook.backup.arguments import SnapshotRequest, Tell
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.disks import host_disks
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.disks import open_host_disks
+from runbook.members.recovery.rebuild import open_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
@@ -27,20 +27,20 @@ from runbook.sources.opening.flaws import Use
 
 
 @contextlib.contextmanager
-def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Iterator[Index]:
+def open_index(source: SnapshotRequest, wanted: WantedKeys, keys: Sequence[EncryptionKey]) -> Iterator[Index]:
     """Yield the wanted keys of a source. Copies have no name, and end with the block. Raises RunbookError."""
     with contextlib.ExitStack() as stack:
-        with verify.naming(source.word, source.listing()):
-            if is_plan(source.word):
-                file = stack.enter_context(scratch.room(0))
-                name = _copy_cluster(planfile.load_hosts(Path(source.word)), file, source.tell)
+        with verify.translating_errors_for(source.argument, source.list_command()):
+            if is_plan(source.argument):
+                file = stack.enter_context(scratch.create_file(0))
+                name = _copy_cluster(planfile.load_hosts(Path(source.argument)), file, source.tell)
             else:
-                snapshot = stack.enter_context(verify.open_typed(source, Use.READ))
+                snapshot = stack.enter_context(verify.open_argument(source, Use.READ))
                 for warning in snapshot.warnings():
                     source.tell(f"warning: {warning}")
                 name = snapshot.name
                 file = stack.enter_context(snapshot.path.open("rb"))
-        yield index_of(name, file, source, wanted, keys)
+        yield build_index(name, file, source, wanted, keys)
 
 
 def is_plan(argument: str) -> bool:
@@ -48,11 +48,13 @@ def is_plan(argument: str) -> bool:
     return "://" not in argument and argument.endswith((".yaml", ".yml"))
 
 
-def index_of(name: str, file: IO[bytes], source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Index:
+def build_index(
+    name: str, file: IO[bytes], source: SnapshotRequest, wanted: WantedKeys, keys: Sequence[EncryptionKey]
+) -> Index:
     """Return the wanted keys of a source's open database. Raises RunbookError."""
-    with verify.naming(source.word, source.listing()):
+    with verify.translating_errors_for(source.argument, source.list_command()):
         try:
-            index = Index(name, opened(file), wanted, keys)
+            index = Index(name, open_database(file), wanted, keys)
         except NotBolt as error:
             raise NotASnapshot(f"{name}: the database {error}") from error
     source.tell(f"{name}: revision {index.revision}")
@@ -63,7 +65,7 @@ def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
     """Copy the database of the member that is furthest ahead, and return its name for messages."""
     enter_lab(plan)
     failures = []
-    with host_disks([Target(plan, RunInputs(), node) for node in plan.members]) as disks:
+    with open_host_disks([Target(plan, RunInputs(), node) for node in plan.members]) as disks:
         for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
             try:
                 if disk.silent:

@@ -16,13 +16,13 @@ from runbook.base import untrusted
 from runbook.base.errors import UsageError
 from runbook.cluster import certificates
 
-CAS = ("etcd/ca.crt", "ca.crt", "front-proxy-ca.crt")
+CA_FILES = ("etcd/ca.crt", "ca.crt", "front-proxy-ca.crt")
 """CA certificates below the PKI directory, in kubeadm's layout."""
 _MAX_CA_BYTES = 1 << 20
 
 
 @dataclass(frozen=True)
-class Origin:
+class SnapshotOrigin:
     """Metadata for the sidecar: member name, etcd version, SHA-256 fingerprints by CA. Unknown values are empty."""
 
     member: str = ""
@@ -30,7 +30,7 @@ class Origin:
     fingerprints: dict[str, str] = field(default_factory=dict)
 
 
-def origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], None]) -> Origin:
+def read_origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], None]) -> SnapshotOrigin:
     """Validate the options and read the CA fingerprints. Raises UsageError for an invalid member name or version.
 
     An unreadable CA only causes a warning: it is no reason to go without a snapshot.
@@ -41,16 +41,16 @@ def origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], None]
         )
     if etcd and not re.fullmatch(r"\d+\.\d+\.\d+(-[A-Za-z0-9.]+)?", etcd):
         raise _invalid_option_error(f"--etcd {shlex.quote(etcd)} is not an etcd version, such as 3.5.21")
-    return Origin(member, etcd, _read_fingerprints(pki, tell) if pki else {})
+    return SnapshotOrigin(member, etcd, _read_fingerprints(pki, tell) if pki else {})
 
 
 def _read_fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]:
     fingerprints = {}
     faults = []
-    for name in CAS:
+    for name in CA_FILES:
         try:
             with (pki / name).open("rb") as file:
-                fingerprints[name] = certificates.certificate(
+                fingerprints[name] = certificates.parse_certificate(
                     file.read(_MAX_CA_BYTES).decode("utf-8", "replace")
                 ).fingerprint
         except FileNotFoundError:
@@ -60,7 +60,7 @@ def _read_fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]
         except untrusted.ParseError as error:
             faults.append(f"{pki / name}: {error}")
     if not fingerprints and not faults:
-        faults.append(f"{pki} has none of {', '.join(CAS)}")
+        faults.append(f"{pki} has none of {', '.join(CA_FILES)}")
     for fault in faults:
         tell(f"warning: --pki: {fault}; the metadata file will not have this CA's fingerprint")
     return fingerprints
@@ -70,7 +70,7 @@ def _invalid_option_error(message: str) -> UsageError:
     return UsageError(
         message,
         reference="origin-invalid",
-        true="nothing was changed",
-        means="the option only records where the snapshot is from; leave it out if you do not know",
+        facts="nothing was changed",
+        meaning="the option only records where the snapshot is from; leave it out if you do not know",
         next=("runbook snapshot push --help",),
     )

@@ -22,22 +22,22 @@ from runbook.base.state_directory import state_path
 from runbook.base.text import columns, printable, size
 from runbook.etcd_files.format.content import Content
 from runbook.runs.directory import state_dir
-from runbook.sources.copies.copy import Evidence, of_content
+from runbook.sources.copies.copy import SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
-from runbook.sources.copies.reading import Lead, Read, read
+from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
 from runbook.sources.foreign import names
 from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import aged
+from runbook.sources.selection import describe_age
 from runbook.stores.base import StoreTrouble
 from runbook.stores.upload import rfc3339
 
-AT_ONCE = 16 << 20
+READ_BUDGET = 16 << 20
 """Stored bytes of this machine's newest files that a listing reads by itself."""
 
 
 @dataclass(frozen=True)
-class Reading:
+class BackupSummary:
     """What a backup has shown. ``cluster`` is the UID of kube-system, and ``why`` its fault; either may be ""."""
 
     revision: int | None = None
@@ -46,22 +46,22 @@ class Reading:
     why: str = ""
 
     @staticmethod
-    def of(content: Content) -> Reading:
+    def from_content(content: Content) -> BackupSummary:
         """Describe an intact snapshot."""
         members = printable(",".join(member.name for member in content.members[:7]))
-        why = EMPTY if of_content("", content).evidence is Evidence.NONE else ""
-        return Reading(content.revision, printable(content.identity.uid), members, why)
+        why = EMPTY if copy_from_content("", content).evidence is SetupEvidence.NONE else ""
+        return BackupSummary(content.revision, printable(content.identity.uid), members, why)
 
     @staticmethod
-    def of_file(file: Read) -> Reading:
+    def from_file(file: ReadBackup) -> BackupSummary:
         """Describe a file by itself, whatever has spoken against it in one choice."""
         if not file.opened:
-            return Reading(why=file.copy.unusable)
-        flaw = file.opened.obstacle(flaws.Use.TRUST)
-        return Reading(why=flaw.found) if flaw else Reading.of(file.opened.content)
+            return BackupSummary(why=file.copy.unusable)
+        flaw = file.opened.find_obstacle(flaws.Use.TRUST)
+        return BackupSummary(why=flaw.saw) if flaw else BackupSummary.from_content(file.opened.content)
 
 
-def remember(backup: Backup, summary: Reading) -> None:
+def remember(backup: Backup, summary: BackupSummary) -> None:
     """Keep a result, if the state directory allows it."""
     with contextlib.suppress(OSError, RunbookError):
         file = state_dir() / _cache_file(backup)
@@ -69,29 +69,29 @@ def remember(backup: Backup, summary: Reading) -> None:
         replace_file(file, json.dumps(asdict(summary)).encode())
 
 
-def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
+def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
     """Return what is known of each backup, without the files that turn out to be none."""
     summaries = {}
-    budget = AT_ONCE
+    budget = READ_BUDGET
     for backup in backups:
         summary = _recall(backup)
         if end := names.delta_end(backup.entry.name):
-            summary = Reading(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
+            summary = BackupSummary(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
         if summary is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read
-                file = read(Lead(backup))
+                file = read_backup(BackupLead(backup))
                 held_copy.release(backup.place)
                 if file.unrelated:
                     continue
-                summary = Reading.of_file(file)
+                summary = BackupSummary.from_file(file)
         summaries[backup] = summary
     return summaries
 
 
-def document(backup: Backup, summary: Reading | None, now: datetime) -> dict[str, Any]:
+def document(backup: Backup, summary: BackupSummary | None, now: datetime) -> dict[str, Any]:
     """Return one backup for programs."""
-    taken = names.taken(backup.entry)
+    taken = names.time_taken(backup.entry)
     return {
         "name": backup.entry.name,
         "stored_size": backup.entry.size,
@@ -99,19 +99,19 @@ def document(backup: Backup, summary: Reading | None, now: datetime) -> dict[str
         "age_seconds": round((now - taken).total_seconds()),
         "read": summary is not None,
         "good": summary is not None and not summary.why,
-        **asdict(summary or Reading()),
+        **asdict(summary or BackupSummary()),
     }
 
 
-def table(summaries: dict[Backup, Reading | None], now: datetime, verify_command: str) -> str:
+def format_table(summaries: dict[Backup, BackupSummary | None], now: datetime, verify_command: str) -> str:
     """Return the backups for people. ``verify_command`` is the command that reads one."""
     rows = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")]
     notes = []
     for backup, summary in summaries.items():
-        known = summary or Reading()
+        known = summary or BackupSummary()
         entry = backup.entry
         mark = _mark_of(summary)
-        age = aged(names.taken(entry), now).removesuffix(" old")
+        age = describe_age(names.time_taken(entry), now).removesuffix(" old")
         cluster = f"{known.cluster[:8]} {known.members}".strip() or "?"
         rows.append((mark, age, str(known.revision or "?"), size(entry.size), cluster, entry.name))
         if known.why:
@@ -122,7 +122,7 @@ def table(summaries: dict[Backup, Reading | None], now: datetime, verify_command
     return "\n".join([*columns(rows), "", *notes])
 
 
-def _mark_of(summary: Reading | None) -> str:
+def _mark_of(summary: BackupSummary | None) -> str:
     if summary is None:
         return "?"
     return "-" if summary.why else "+"
@@ -130,12 +130,12 @@ def _mark_of(summary: Reading | None) -> str:
 
 def _cache_file(backup: Backup) -> Path:
     """The folder names the format, so that another release can use another."""
-    key = json.dumps([backup.store.endpoint, backup.place, backup.entry.size, backup.entry.at.timestamp()])
+    key = json.dumps([backup.store.endpoint, backup.place, backup.entry.size, backup.entry.modified_at.timestamp()])
     return Path("backups-read-v1", hashlib.sha256(key.encode()).hexdigest())
 
 
-def _recall(backup: Backup) -> Reading | None:
+def _recall(backup: Backup) -> BackupSummary | None:
     try:
-        return Reading(**untrusted.load((state_path() / _cache_file(backup)).read_bytes()))
+        return BackupSummary(**untrusted.load((state_path() / _cache_file(backup)).read_bytes()))
     except (OSError, ValueError, TypeError):
         return None

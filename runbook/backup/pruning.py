@@ -10,33 +10,33 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from runbook.backup import log_window
-from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
-from runbook.backup.removal import CHANGED, Removal
+from runbook.backup.arguments import StoreArgument, Tell, plan_needed_error, translate_errors
+from runbook.backup.removal import SIDECAR_CHANGED, Removal
 from runbook.base.state_directory import state_path
-from runbook.base.text import columns, plural, size, stamp, utc
+from runbook.base.text import columns, format_timestamp, plural, size, utc
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, LogShipping
 from runbook.model.retention import DatedSnapshot, RetentionCounts, decide_retention
 from runbook.stores import catalogue, hold
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.catalogue import Catalogue, Item
-from runbook.stores.sealing import Counted
+from runbook.stores.catalogue import Catalogue, CatalogueItem
+from runbook.stores.sealing import HashedStream
 from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of
 from runbook.stores.sidecar_cache import SidecarCache
 from runbook.stores.upload import rfc3339
 
-JUMP = timedelta(days=1)
+MAX_CLOCK_JUMP = timedelta(days=1)
 """Nothing is pruned if this machine's clock is further ahead of the hosts'."""
-TRUSTED = timedelta(hours=1)
+TRUST_PERIOD = timedelta(hours=1)
 """A snapshot that was stored or verified within this time is not read again, or each backup would travel twice."""
 
 
 @dataclass(frozen=True)
-class Verdict:
-    """The decision about one snapshot. ``why``: the reasons to keep it; () to remove it."""
+class RetentionVerdict:
+    """The decision about one snapshot. ``keep_reasons``: the reasons to keep it; () to remove it."""
 
     sidecar: Sidecar
-    why: tuple[str, ...]
+    keep_reasons: tuple[str, ...]
 
     @property
     def name(self) -> str:
@@ -50,11 +50,11 @@ class Verdict:
 
 
 @dataclass(frozen=True)
-class Pruning:
+class PruneDecision:
     """Snapshots to keep, snapshots to remove, sidecars without a snapshot, and log segments to remove."""
 
-    kept: tuple[Verdict, ...]
-    goes: tuple[Verdict, ...]
+    kept: tuple[RetentionVerdict, ...]
+    to_remove: tuple[RetentionVerdict, ...]
     orphans: tuple[str, ...] = ()
     segments: tuple[str, ...] = ()
     unreadable: tuple[str, ...] = ()
@@ -63,14 +63,14 @@ class Pruning:
     """The snapshots and orphans that have a bundle in the store."""
     to_read: Sidecar | None = None
     """The snapshot that must prove to be unchanged before any other is removed."""
-    held: str = ""
+    hold_reason: str = ""
     """Why nothing may be removed now."""
-    about_logs: str = ""
+    log_warning: str = ""
     """A warning that more or less of the log stays than a plan asks for."""
 
 
 @dataclass
-class Outcome:
+class PruneOutcome:
     """The result of pruning after a backup. ``is_blocked``: the store grows until a person acts."""
 
     removed: list[str] = field(default_factory=list)
@@ -93,46 +93,48 @@ class Pruner:
         self._may_go_on = may_go_on
         self._cache = SidecarCache(store, state_path() / "metadata")
 
-    def listed(self) -> Catalogue:
+    def read_catalogue(self) -> Catalogue:
         """Read the whole store. Raises StoreTrouble."""
         return catalogue.read(self._store, datetime.now(UTC), self._cache)
 
-    def judge(self, contents: Catalogue, hosts_time: datetime | None = None) -> Pruning:
+    def decide(self, contents: Catalogue, hosts_time: datetime | None = None) -> PruneDecision:
         """Decide what goes. ``hosts_time`` is a second opinion about the clock. Raises StoreTrouble."""
         backup = self._backup
         now = datetime.now(UTC)
-        held = hold.read(self._store, backup.name) or clock(self._store, contents, backup.name, now)
+        held = hold.describe(self._store, backup.name) or describe_clock_doubt(self._store, contents, backup.name, now)
         if hosts_time:
-            if not held and now - hosts_time > JUMP:
+            if not held and now - hosts_time > MAX_CLOCK_JUMP:
                 held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
-            now = min(now, hosts_time + log_window.LEAD)
-        window = log_window.of(backup, contents, now, is_clock_confirmed=bool(hosts_time))
-        decision = judge(contents, backup.name, backup.keep, now, window.seconds, held)
+            now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
+        window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
+        decision = decide(contents, backup.name, backup.keep, now, window.seconds, held)
         if window.doubt and contents.logs:
-            as_planned = judge(contents, backup.name, backup.keep, now, backup.follow.keep, held)
+            as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held)
             if len(as_planned.segments) > len(decision.segments):
-                return replace(decision, about_logs=f"old logs stay, because {window.doubt}")
-        return replace(decision, about_logs=log_window.shortened(backup, contents) if decision.segments else "")
+                return replace(decision, log_warning=f"old logs stay, because {window.doubt}")
+        return replace(
+            decision, log_warning=log_window.warn_if_shortened(backup, contents) if decision.segments else ""
+        )
 
-    def carry_out(self, decision: Pruning, locked: list[str]) -> Iterator[str]:
+    def carry_out(self, decision: PruneDecision, locked: list[str]) -> Iterator[str]:
         """Like :func:`carry_out`. A hold that appears meanwhile ends the removals."""
         try:
             yield from carry_out(self._store, decision, locked, self._tell, self._require_no_hold)
         except StoreTrouble as error:
-            if error.reason == CHANGED:
+            if error.reason == SIDECAR_CHANGED:
                 self._cache.clear()
             raise
 
-    def unattended(self, contents: Catalogue | None = None, hosts_time: datetime | None = None) -> Outcome:
+    def prune_unattended(self, contents: Catalogue | None = None, hosts_time: datetime | None = None) -> PruneOutcome:
         """Prune without a question. A failing store only adds a warning, because backups must go on."""
-        outcome = Outcome()
+        outcome = PruneOutcome()
         locked: list[str] = []
         try:
-            contents = contents or self.listed()
-            decision = self.judge(contents, hosts_time)
+            contents = contents or self.read_catalogue()
+            decision = self.decide(contents, hosts_time)
             outcome.warnings += _warnings(decision, contents, self._backup.name)
-            outcome.is_blocked = bool(decision.held)
-            outcome.made_room = bool(decision.goes or decision.segments)
+            outcome.is_blocked = bool(decision.hold_reason)
+            outcome.made_room = bool(decision.to_remove or decision.segments)
             for name in self.carry_out(decision, locked):
                 self._tell(f"pruned {name}")
                 outcome.removed.append(name)
@@ -143,25 +145,25 @@ class Pruner:
             self._tell(locked_note(locked))
         return outcome
 
-    def make_room(self, hosts_time: datetime | None = None) -> Outcome:
+    def make_room(self, hosts_time: datetime | None = None) -> PruneOutcome:
         """Prune a store that has refused a file as full."""
         self._tell(f"{self._store.url} is full: removing what the plan does not keep")
-        outcome = self.unattended(hosts_time=hosts_time)
+        outcome = self.prune_unattended(hosts_time=hosts_time)
         for warning in outcome.warnings:
             self._tell(f"warning: {warning}")
         return outcome
 
     def _require_no_hold(self) -> None:
-        if held := hold.read(self._store, self._backup.name):
+        if held := hold.describe(self._store, self._backup.name):
             raise StoreTrouble(held, "")
         self._may_go_on()
 
 
-def clock(store: Store, contents: Catalogue, cluster: str, now: datetime) -> str:
+def describe_clock_doubt(store: Store, contents: Catalogue, cluster: str, now: datetime) -> str:
     """Return why this machine's clock may be behind, or "". Its new snapshots would then look like old ones."""
     for item in contents.items:
-        is_ahead = item.ahead or item.entry.at > now + catalogue.AHEAD
-        if is_ahead and not item.misdated and cluster_of(item.name) == cluster:
+        is_ahead = item.is_future_dated or item.entry.modified_at > now + catalogue.CLOCK_TOLERANCE
+        if is_ahead and not item.is_misdated and cluster_of(item.name) == cluster:
             return (
                 f"{store.url} has {item.name} with a date in the future, so a clock is wrong: compare `date -u` on "
                 "this machine and on the store's; if both are right, remove that file"
@@ -169,49 +171,49 @@ def clock(store: Store, contents: Catalogue, cluster: str, now: datetime) -> str
     return ""
 
 
-def _warnings(decision: Pruning, contents: Catalogue, cluster: str) -> Iterator[str]:
-    if decision.held:
-        yield f"nothing is pruned: {decision.held}"
-    if decision.about_logs:
-        yield decision.about_logs
+def _warnings(decision: PruneDecision, contents: Catalogue, cluster: str) -> Iterator[str]:
+    if decision.hold_reason:
+        yield f"nothing is pruned: {decision.hold_reason}"
+    if decision.log_warning:
+        yield decision.log_warning
     for item in contents.items:
-        if item.misdated and cluster_of(item.name) == cluster:
+        if item.is_misdated and cluster_of(item.name) == cluster:
             yield (
                 f"{item.name} is {item.why}; check `date -u` on this machine, and only if that is right, remove that "
                 "file from the store, or it looks newest when its date comes"
             )
 
 
-def judge(
+def decide(
     contents: Catalogue,
     cluster: str,
     keep: RetentionCounts,
     now: datetime,
     log_keep: float = LogShipping.keep,
     held: str = "",
-) -> Pruning:
+) -> PruneDecision:
     """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
     snapshots = [(item, item.sidecar) for item in contents.items if item.sidecar and item.sidecar.cluster == cluster]
-    dated = [_taken(item, sidecar, contents) for item, sidecar in snapshots]
+    dated = [_as_dated_snapshot(item, sidecar, contents) for item, sidecar in snapshots]
     retention = decide_retention(dated, keep, timedelta(seconds=log_keep), now, held=bool(held))
     verdicts = [
-        Verdict(replace(sidecar, name=item.name), tuple(retention.keep_reasons[item.name]))
+        RetentionVerdict(replace(sidecar, name=item.name), tuple(retention.keep_reasons[item.name]))
         for item, sidecar in snapshots
     ]
-    kept = tuple(verdict for verdict in verdicts if verdict.why)
+    kept = tuple(verdict for verdict in verdicts if verdict.keep_reasons)
     unreadable = tuple(item.name for item in contents.unreadable(cluster))
     if held:
-        return Pruning(kept, (), unreadable=unreadable, held=held)
+        return PruneDecision(kept, (), unreadable=unreadable, hold_reason=held)
 
     unjudged = {item.name for item in contents.items} - retention.keep_reasons.keys()
     segments = []
     for base in contents.logs:
         if cluster_of(base) == cluster and base not in retention.kept_logs and base not in unjudged:
             segments += contents.segments(base)
-    good = [sidecar for item, sidecar in snapshots if item.good]
-    return Pruning(
+    good = [sidecar for item, sidecar in snapshots if item.is_good]
+    return PruneDecision(
         kept,
-        goes=tuple(verdict for verdict in verdicts if not verdict.why),
+        to_remove=tuple(verdict for verdict in verdicts if not verdict.keep_reasons),
         orphans=tuple(sidecar.name for sidecar in contents.orphans if sidecar.cluster == cluster),
         segments=tuple(segments),
         unreadable=unreadable,
@@ -220,17 +222,17 @@ def judge(
     )
 
 
-def _taken(item: Item, sidecar: Sidecar, contents: Catalogue) -> DatedSnapshot:
+def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogue) -> DatedSnapshot:
     uid = sidecar.identity.uid if sidecar.identity else ""
     return DatedSnapshot(
         item.name,
-        sidecar.taken,
-        verified=item.good,
-        suspect=item.suspect,
+        sidecar.taken_at,
+        verified=item.is_good,
+        suspect=item.is_suspect,
         revision=sidecar.revision,
-        problem="" if item.suspect else item.why,  # suspect ones expire, or they would fill the store
+        problem="" if item.is_suspect else item.why,  # suspect ones expire, or they would fill the store
         is_base=sidecar.base or item.name in contents.logs,
-        log_end=log_window.end(item, contents),
+        log_end=log_window.last_growth(item, contents),
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
         history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",
@@ -242,15 +244,15 @@ def _choose_snapshot_to_read(good: Sequence[Sidecar], kept_names: set[str], now:
     kept = [sidecar for sidecar in good if sidecar.name in kept_names]
     if not kept or len(kept) == len(good):
         return None
-    newest = max(kept, key=lambda sidecar: sidecar.order)
-    if len(kept) == 1 or now - datetime.fromisoformat(newest.verified) > TRUSTED:
+    newest = max(kept, key=lambda sidecar: sidecar.sort_key)
+    if len(kept) == 1 or now - datetime.fromisoformat(newest.verified) > TRUST_PERIOD:
         return newest
     return None
 
 
 def carry_out(
     store: Store,
-    decision: Pruning,
+    decision: PruneDecision,
     locked: list[str] | None = None,
     tell: Tell = lambda _: None,
     may_go_on: Callable[[], None] = _always,
@@ -264,23 +266,23 @@ def carry_out(
     if decision.to_read:
         _require_unchanged(store, decision.to_read, tell)
     removal = Removal(store, decision.bundled, may_go_on, [] if locked is None else locked)
-    oldest_first = sorted((verdict.sidecar for verdict in decision.goes), key=lambda sidecar: sidecar.order)
-    yield from removal.snapshots(oldest_first)
+    oldest_first = sorted((verdict.sidecar for verdict in decision.to_remove), key=lambda sidecar: sidecar.sort_key)
+    yield from removal.remove_snapshots(oldest_first)
     for name in decision.orphans:
-        removal.orphan(name)
-    staying = {verdict.name for verdict in decision.goes} - removal.gone
+        removal.remove_orphan(name)
+    staying = {verdict.name for verdict in decision.to_remove} - removal.removed
     for base, segments in itertools.groupby(decision.segments, base_of):
         if base not in staying:
-            removal.log(list(segments))
-    if removal.refused:
-        raise removal.refused[0]
+            removal.remove_log(list(segments))
+    if removal.refusals:
+        raise removal.refusals[0]
 
 
 def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], None]) -> None:
     """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
     total = size(sidecar.stored.size)
     tell(f"reading {sidecar.name} ({total}), to see that it is intact before others are removed")
-    stored = Counted(store.read(sidecar.name))
+    stored = HashedStream(store.read(sidecar.name))
     reported_at = time.monotonic()
     for _ in stored:
         if time.monotonic() - reported_at >= WAITS.next_notice:
@@ -292,7 +294,7 @@ def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], Non
     what = f"nothing was pruned, because {sidecar.name} {fault}"
     damaged = replace(sidecar, verified="", damaged=f"{rfc3339(datetime.now(UTC))}: the stored file {fault}")
     try:
-        store.write(sidecar.name + SUFFIX, [damaged.json().encode()], over=True)
+        store.write(sidecar.name + SUFFIX, [damaged.to_json().encode()], overwrite=True)
     except StoreTrouble as error:
         raise StoreTrouble(f"{what}, and cannot be marked as damaged: {error.what}", error.do) from error
     raise StoreTrouble(f"{what}, and is now marked as damaged", "check the store, and take a new snapshot")
@@ -304,26 +306,26 @@ def locked_note(locked: Sequence[str]) -> str:
 
 
 def prune(
-    store_argument: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell
+    store_argument: StoreArgument, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell
 ) -> tuple[dict[str, Any], str]:
     """Remove the snapshots and logs that the plan does not keep. Raises UsageError without a plan."""
     backup = store_argument.backup
     if backup is None:
-        raise _no_plan(store_argument.word, "prune")
+        raise plan_needed_error(store_argument.argument, "prune")
     pruner = Pruner(backup, store_argument.store, tell)
     removed: list[str] = []
     locked: list[str] = []
-    means = "snapshots that were reported as removed are gone; all others are unchanged"
-    with translate_errors([store_argument.typed("list")], means):
-        contents = pruner.listed()
+    meaning = "snapshots that were reported as removed are gone; all others are unchanged"
+    with translate_errors([store_argument.command_line("list")], meaning):
+        contents = pruner.read_catalogue()
         for warning in store_argument.store.missing_disks():
             tell(f"warning: {warning}")
-        for item in contents.unread(backup.name):
+        for item in contents.from_later_release(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
-        decision = pruner.judge(contents)
+        decision = pruner.decide(contents)
         for warning in _warnings(decision, contents, backup.name):
             tell(f"warning: {warning}")
-        if not dry_run and (decision.goes or decision.orphans or decision.segments):
+        if not dry_run and (decision.to_remove or decision.orphans or decision.segments):
             confirm(_format_question(decision, backup.name, store_argument.store.url))
             for name in pruner.carry_out(decision, locked):
                 tell(f"removed {name}")
@@ -335,13 +337,15 @@ def prune(
     document = {
         "store": store_argument.store.url,
         "dry_run": dry_run,
-        "kept": [{"name": verdict.name, "at": verdict.at, "why": list(verdict.why)} for verdict in decision.kept],
-        "goes": [{"name": verdict.name, "at": verdict.at} for verdict in decision.goes],
+        "kept": [
+            {"name": verdict.name, "at": verdict.at, "why": list(verdict.keep_reasons)} for verdict in decision.kept
+        ],
+        "goes": [{"name": verdict.name, "at": verdict.at} for verdict in decision.to_remove],
         "removed": removed,
         "locked": locked,
         "orphans": list(decision.orphans),
         "segments": len(decision.segments),
-        "held": decision.held,
+        "held": decision.hold_reason,
     }
     text = (
         _format_table(decision, locked, dry_run=dry_run)
@@ -352,11 +356,11 @@ def prune(
     return document, text
 
 
-def _format_question(decision: Pruning, cluster: str, store_url: str) -> str:
-    names = [verdict.name for verdict in decision.goes]
+def _format_question(decision: PruneDecision, cluster: str, store_url: str) -> str:
+    names = [verdict.name for verdict in decision.to_remove]
     names += [f"{name}.json (its snapshot is gone)" for name in decision.orphans]
-    total = len(decision.goes) + len(decision.kept)
-    summary = f"{len(decision.goes)} of {plural(total, 'snapshot')} of {cluster}"
+    total = len(decision.to_remove) + len(decision.kept)
+    summary = f"{len(decision.to_remove)} of {plural(total, 'snapshot')} of {cluster}"
     if decision.orphans:
         summary += f" and {len(decision.orphans)} metadata files without a snapshot"
     if decision.segments:
@@ -364,14 +368,17 @@ def _format_question(decision: Pruning, cluster: str, store_url: str) -> str:
     return "\n".join([*(f"  {name}" for name in names), f"Remove these ({summary}) from {store_url}?"])
 
 
-def _format_table(decision: Pruning, locked: Sequence[str], *, dry_run: bool) -> str:
+def _format_table(decision: PruneDecision, locked: Sequence[str], *, dry_run: bool) -> str:
     """Return "" if the cluster has no snapshot."""
     verb = "remove" if dry_run else "removed"
-    protected = [verdict for verdict in decision.goes if verdict.name in locked]
-    removable = [verdict for verdict in decision.goes if verdict.name not in locked]
-    rows = [("keep", stamp(verdict.at), verdict.name, ", ".join(verdict.why)) for verdict in decision.kept]
-    rows += [("locked", stamp(verdict.at), verdict.name, "the store's retention") for verdict in protected]
-    rows += [(verb, stamp(verdict.at), verdict.name, "") for verdict in removable]
+    protected = [verdict for verdict in decision.to_remove if verdict.name in locked]
+    removable = [verdict for verdict in decision.to_remove if verdict.name not in locked]
+    rows = [
+        ("keep", format_timestamp(verdict.at), verdict.name, ", ".join(verdict.keep_reasons))
+        for verdict in decision.kept
+    ]
+    rows += [("locked", format_timestamp(verdict.at), verdict.name, "the store's retention") for verdict in protected]
+    rows += [(verb, format_timestamp(verdict.at), verdict.name, "") for verdict in removable]
     if not rows:
         return ""
     return "\n".join(columns([("", "TAKEN", "NAME", "KEPT FOR"), *rows]))

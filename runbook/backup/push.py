@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import TypeVar
 
 from runbook.backup import metrics, restorable, verify
-from runbook.backup.arguments import Source, Tell, Where, translate_errors
-from runbook.backup.origin import Origin
+from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, translate_errors
+from runbook.backup.origin import SnapshotOrigin
 from runbook.backup.pruning import Pruner
 from runbook.backup.suspicion import Baseline
-from runbook.backup.verify import PIECE, Proof, naming
+from runbook.backup.verify import PIECE_BYTES, VerifiedSnapshot, translating_errors_for
 from runbook.base.sshsig import load_key
 from runbook.base.text import duration, size
-from runbook.checks.preflight.data_loss import taken
+from runbook.checks.preflight.data_loss import find_snapshot_time
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Schedule
@@ -30,14 +30,14 @@ from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar
 
 T = TypeVar("T")
-QUIET = 45.0
+MAX_LEASE_AGE = 45.0
 """Seconds without a renewed Lease that show frozen data. Controllers renew theirs every 2 s, and kubelets every 10."""
-SLOWEST = 2e6
+MIN_SAVE_SPEED = 2e6
 """Bytes per second at which etcdctl is expected to save at least. The file's date is that of its last byte."""
 
 
 @dataclass(frozen=True)
-class Pushed:
+class PushResult:
     """The stored snapshot, and warnings. ``is_stale``: one of them says that it lacks the cluster's present data."""
 
     sidecar: Sidecar
@@ -47,26 +47,26 @@ class Pushed:
 
 def push(
     file: Path,
-    store_argument: Where,
+    store_argument: StoreArgument,
     cluster: str,
     recipients: Sequence[str],
-    origin: Origin,
+    origin: SnapshotOrigin,
     tell: Tell,
     *,
     new_cluster: bool = False,
-) -> Pushed:
+) -> PushResult:
     """Verify a local snapshot and store it; with ``new_cluster`` never as suspect.
 
     Raises RunbookError, and then leaves nothing incomplete in the store.
     """
     backup = store_argument.backup
     name = backup.name if backup else cluster
-    store_argument.store.be_patient()
-    with translate_errors([store_argument.typed("list")]):
-        _retry_if_full(store_argument, tell, store_argument.store.trial)
+    store_argument.store.extend_retries()
+    with translate_errors([store_argument.command_line("list")]):
+        _retry_if_full(store_argument, tell, store_argument.store.require_writable)
         warnings = store_argument.store.covering_disks()
         contents = catalogue.read(store_argument.store, datetime.now(UTC))
-    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.of(contents, name)
+    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.from_catalogue(contents, name)
     with _open_verified(file, tell) as (path, proof):
         for warning in proof.warnings:
             tell(f"warning: {warning}")
@@ -74,25 +74,25 @@ def push(
             f"{proof.name}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; "
             f"storing it in {store_argument.store.url}"
         )
-        metadata = baseline.judged(_metadata_of(proof, name, origin))
+        metadata = baseline.mark_if_suspect(_metadata_of(proof, name, origin))
         signing_key = load_key(backup.sign) if backup and backup.sign else None
         public_keys = backup.recipients if backup else tuple(recipients)
         compress = backup.compress if backup else True
-        stale_warning = staleness(
+        stale_warning = describe_staleness(
             proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time()
         )
 
         def ship() -> Sidecar:
-            return upload.ship(
+            return upload.upload_snapshot(
                 store_argument.store,
                 _read_pieces(path, proof),
                 metadata,
                 public_keys,
                 compress=compress,
-                sign=signing_key,
+                signing_key=signing_key,
             )
 
-        with translate_errors([store_argument.typed("list")]):
+        with translate_errors([store_argument.command_line("list")]):
             sidecar = _retry_if_full(store_argument, tell, ship)
     if stale_warning:
         warnings.append(stale_warning)
@@ -101,16 +101,16 @@ def push(
     if backup and backup.bundle:
         warnings.append("a pushed snapshot has no bundle: `snapshot save` stores one")
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
-    if backup and (sidecar.suspect or new_cluster or not contents.suspects(name, sidecar.taken)):
+    if backup and (sidecar.suspect or new_cluster or not contents.suspects(name, sidecar.taken_at)):
         warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
     if backup and backup.metrics and _is_newest_good(sidecar, baseline):
         warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
-    return Pushed(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning))
+    return PushResult(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning))
 
 
-def _metadata_of(proof: Proof, cluster: str, origin: Origin) -> upload.Facts:
-    taken_at, _ = taken(proof.content, datetime.now(UTC).timestamp())
-    return upload.Facts(
+def _metadata_of(proof: VerifiedSnapshot, cluster: str, origin: SnapshotOrigin) -> upload.SnapshotMetadata:
+    taken_at, _ = find_snapshot_time(proof.content, datetime.now(UTC).timestamp())
+    return upload.SnapshotMetadata(
         cluster=cluster,
         at=datetime.fromtimestamp(taken_at, UTC),
         revision=proof.facts.revision,
@@ -125,24 +125,24 @@ def _metadata_of(proof: Proof, cluster: str, origin: Origin) -> upload.Facts:
 def _is_newest_good(sidecar: Sidecar, baseline: Baseline) -> bool:
     if sidecar.suspect:
         return False
-    return not baseline.snapshots or sidecar.order > baseline.snapshots[0].order
+    return not baseline.snapshots or sidecar.sort_key > baseline.snapshots[0].sort_key
 
 
 def _measure_newest(store: Store, sidecar: Sidecar, cluster: str) -> dict[str, float]:
-    values = metrics.objects(sidecar)
+    values = metrics.object_count(sidecar)
     with contextlib.suppress(StoreTrouble):
         contents = catalogue.read_newest(store, datetime.now(UTC))
-        values["restorable_timestamp_seconds"] = restorable.of(store, contents, cluster).at
+        values["restorable_timestamp_seconds"] = restorable.find_restore_point(store, contents, cluster).at
     return values
 
 
-def staleness(content: Content, size_bytes: int, schedule: Schedule, now: float) -> str:
+def describe_staleness(content: Content, size_bytes: int, schedule: Schedule, now: float) -> str:
     """Say why a file does not have the cluster's present data; "" if nothing shows that."""
     if not content.renewed:
         return ""
     written = min(now, content.touched[3] / 1e9)
-    was_renewed_until_saved = written - content.renewed <= QUIET + size_bytes / SLOWEST
-    if was_renewed_until_saved and now - content.renewed <= QUIET + schedule.deadline:
+    was_renewed_until_saved = written - content.renewed <= MAX_LEASE_AGE + size_bytes / MIN_SAVE_SPEED
+    if was_renewed_until_saved and now - content.renewed <= MAX_LEASE_AGE + schedule.deadline:
         return ""
     return (
         f"the snapshot's newest Lease is {duration(now - content.renewed)} old, and the snapshot gets that date: the "
@@ -150,7 +150,7 @@ def staleness(content: Content, size_bytes: int, schedule: Schedule, now: float)
     )
 
 
-def _retry_if_full(store_argument: Where, tell: Tell, write: Callable[[], T]) -> T:
+def _retry_if_full(store_argument: StoreArgument, tell: Tell, write: Callable[[], T]) -> T:
     """Repeat a write after pruning a full store: the CronJob's own prune runs only after a push."""
     try:
         return write()
@@ -163,23 +163,23 @@ def _retry_if_full(store_argument: Where, tell: Tell, write: Callable[[], T]) ->
 
 
 @contextlib.contextmanager
-def _open_verified(file: Path, tell: Tell) -> Iterator[tuple[Path, Proof]]:
+def _open_verified(file: Path, tell: Tell) -> Iterator[tuple[Path, VerifiedSnapshot]]:
     """Yield the verified snapshot of a file that may be packed, or the newest good one of a directory."""
-    source = Source(str(file), StoreLocation(""), None, (), tell)
-    with naming(str(file), source.listing()):
-        opened = verify.open_local(file, Use.TRUST) if file.is_file() else verify.open_typed(source, Use.TRUST)
+    source = SnapshotRequest(str(file), StoreLocation(""), None, (), tell)
+    with translating_errors_for(str(file), source.list_command()):
+        opened = verify.open_local(file, Use.TRUST) if file.is_file() else verify.open_argument(source, Use.TRUST)
     with opened:
-        yield opened.path, Proof.of(opened)
+        yield opened.path, VerifiedSnapshot.from_opened(opened)
 
 
-def _read_pieces(file: Path, proof: Proof) -> Iterator[bytes]:
+def _read_pieces(file: Path, proof: VerifiedSnapshot) -> Iterator[bytes]:
     """Read the verified file. Raises NotASnapshot if it was changed or replaced since."""
     try:
         with file.open("rb", buffering=0) as source:
             status = os.fstat(source.fileno())
             if (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns) != proof.content.touched[:4]:
                 raise NotASnapshot(f"{file} was changed or replaced after it was verified")
-            while piece := source.read(PIECE):
+            while piece := source.read(PIECE_BYTES):
                 yield piece
     except OSError as error:
         raise NotASnapshot(f"{file} can no longer be read: {error.strerror}") from error

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.members.followed import segment
-from runbook.stores.base import Entry, Store
+from runbook.stores.base import Store, StoreEntry
 from runbook.stores.catalogue import Catalogue
-from runbook.stores.sealing import Counted, Unsealable
+from runbook.stores.sealing import HashedStream, Unsealable
 from runbook.stores.sidecar import Sidecar, segment_name
 
-RECENT = 128
+RECENT_SEGMENTS = 128
 """More segments than a follower usually stores between two looks at the store, so that it reads each one once."""
 
 
@@ -25,16 +25,16 @@ class ReadBack:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._intact_bases: set[Entry] = set()
-        self._headers: dict[Entry, segment.Header] = {}
+        self._intact_bases: set[StoreEntry] = set()
+        self._headers: dict[StoreEntry, segment.Header] = {}
 
-    def fault(self, base: Sidecar, contents: Catalogue) -> str:
+    def find_fault(self, base: Sidecar, contents: Catalogue) -> str:
         """Say what is wrong with a base that has a log, or with that log; "" if nothing shows. Raises StoreTrouble."""
         log = contents.logs[base.name]
         if log[-1].name != segment_name(base.name, len(log) - 1):
             return "a segment is missing"
         file = next(item.entry for item in contents.items if item.name == base.name)
-        if file.at > log[0].at and not self._is_intact(base, file):
+        if file.modified_at > log[0].modified_at and not self._is_intact(base, file):
             return f"{base.name} does not have the SHA-256 in its metadata file"
         numbers = _choose_segments(log)
         with_previous = numbers | {number - 1 for number in numbers if number}
@@ -46,22 +46,22 @@ class ReadBack:
                 return f"{log[number].name} does not continue the log"
         return ""
 
-    def _is_intact(self, base: Sidecar, file: Entry) -> bool:
+    def _is_intact(self, base: Sidecar, file: StoreEntry) -> bool:
         if file not in self._intact_bases:
-            stored = Counted(self._store.read(base.name))
+            stored = HashedStream(self._store.read(base.name))
             for _ in stored:
                 pass
             if stored.sha256 == base.stored.sha256:
                 self._intact_bases.add(file)
         return file in self._intact_bases
 
-    def _read(self, files: Sequence[Entry]) -> str:
+    def _read(self, files: Sequence[StoreEntry]) -> str:
         """Get the headers of these segments, and forget all others. Return the first fault, or ""."""
         self._headers = {file: self._headers[file] for file in files if file in self._headers}
         waiting = [file for file in files if file not in self._headers]
-        for start in range(0, len(waiting), self._store.at_once):
-            batch = waiting[start : start + self._store.at_once]
-            reads = {file: beside(partial(segment.read, self._store, file.name)) for file in batch}
+        for start in range(0, len(waiting), self._store.parallel_requests):
+            batch = waiting[start : start + self._store.parallel_requests]
+            reads = {file: run_in_thread(partial(segment.read, self._store, file.name)) for file in batch}
             for file, read in reads.items():
                 try:
                     self._headers[file] = read.result().header
@@ -70,12 +70,12 @@ class ReadBack:
         return ""
 
 
-def _choose_segments(log: Sequence[Entry]) -> set[int]:
+def _choose_segments(log: Sequence[StoreEntry]) -> set[int]:
     """Return the numbers of the segments to read."""
-    numbers = set(range(len(log))[-RECENT:])
-    earliest_later_write = log[-1].at
+    numbers = set(range(len(log))[-RECENT_SEGMENTS:])
+    earliest_later_write = log[-1].modified_at
     for number in reversed(range(len(log))):
-        if log[number].at > earliest_later_write or not log[number].size:
+        if log[number].modified_at > earliest_later_write or not log[number].size:
             numbers.add(number)
-        earliest_later_write = min(earliest_later_write, log[number].at)
+        earliest_later_write = min(earliest_later_write, log[number].modified_at)
     return numbers

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TypeVar
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.stores.base import NotThere, Store, StoreTrouble
-from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
+from runbook.stores.sidecar import BUNDLE_SUFFIX, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
 
 T = TypeVar("T")
-CHANGED = "sidecar-changed"
+SIDECAR_CHANGED = "sidecar-changed"
 """The reason of a StoreTrouble if a sidecar is not the one that was judged."""
 _MAX_REFUSALS = 16
 """After so many refusals and no success, the credentials probably may not delete."""
@@ -34,41 +34,41 @@ class Removal:
     may_go_on: Callable[[], None]
     locked: list[str]
     """The files that the store's own retention protects."""
-    refused: list[StoreTrouble] = field(default_factory=list)
-    gone: set[str] = field(default_factory=set)
+    refusals: list[StoreTrouble] = field(default_factory=list)
+    removed: set[str] = field(default_factory=set)
 
-    def snapshots(self, oldest_first: Sequence[Sidecar]) -> Iterator[str]:
+    def remove_snapshots(self, oldest_first: Sequence[Sidecar]) -> Iterator[str]:
         """Remove snapshots with their other files, and yield the name of each removed one."""
         waiting = list(oldest_first)
         while waiting:
-            is_last_try = len(self.refused) >= _MAX_REFUSALS and not self.gone
+            is_last_try = len(self.refusals) >= _MAX_REFUSALS and not self.removed
             if is_last_try:  # the store may refuse only old files
                 batch = [waiting.pop()]
             else:
-                batch = waiting[: self.store.at_once]
+                batch = waiting[: self.store.parallel_requests]
                 del waiting[: len(batch)]
             self._remove_batch(self._remove_snapshot, batch)
-            yield from (sidecar.name for sidecar in batch if sidecar.name in self.gone)
-            if is_last_try and not self.gone:
+            yield from (sidecar.name for sidecar in batch if sidecar.name in self.removed)
+            if is_last_try and not self.removed:
                 return
 
-    def orphan(self, snapshot: str) -> None:
+    def remove_orphan(self, snapshot: str) -> None:
         """Remove the bundle and the sidecar of a snapshot that is gone."""
         self._remove_batch(self._remove_bundle_and_sidecar, [snapshot])
 
-    def log(self, segments: Sequence[str]) -> None:
+    def remove_log(self, segments: Sequence[str]) -> None:
         """Remove a log from its end, so that its beginning stays usable. Batches grow while the store agrees."""
         waiting = sorted(segments, reverse=True)
         done = 0
-        while batch := waiting[done : done + min(self.store.at_once, 1 + done // 4)]:
+        while batch := waiting[done : done + min(self.store.parallel_requests, 1 + done // 4)]:
             self._remove_batch(self._remove_file, batch)
-            if not self.gone.issuperset(batch):
+            if not self.removed.issuperset(batch):
                 return
             done += len(batch)
 
     def _remove_batch(self, remove: Callable[[T], object], batch: Sequence[T]) -> None:
         self.may_go_on()
-        others = [beside(partial(remove, item)) for item in batch[1:]]
+        others = [run_in_thread(partial(remove, item)) for item in batch[1:]]
         remove(batch[0])
         for call in others:
             call.result()
@@ -90,11 +90,11 @@ class Removal:
         except StoreTrouble as error:
             self._note_failure(name, error)
             return False
-        self.refused.append(StoreTrouble(f"{name} has changed, so its snapshot stays", "prune again", CHANGED))
+        self.refusals.append(StoreTrouble(f"{name} has changed, so its snapshot stays", "prune again", SIDECAR_CHANGED))
         return False
 
     def _remove_bundle_and_sidecar(self, snapshot: str) -> None:
-        if snapshot not in self.bundled or self._remove_file(snapshot + BUNDLE):
+        if snapshot not in self.bundled or self._remove_file(snapshot + BUNDLE_SUFFIX):
             self._remove_file(snapshot + SUFFIX)
 
     def _remove_file(self, name: str) -> bool:
@@ -103,13 +103,13 @@ class Removal:
         except StoreTrouble as error:
             self._note_failure(name, error)
             return False
-        self.gone.add(name)
+        self.removed.add(name)
         return True
 
     def _note_failure(self, name: str, error: StoreTrouble) -> None:
-        if error.transient:
+        if error.is_transient:
             raise error
         if error.reason == "locked":
             self.locked.append(name)
         else:
-            self.refused.append(error)
+            self.refusals.append(error)

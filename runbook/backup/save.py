@@ -13,16 +13,16 @@ from functools import cache, cached_property, partial
 from typing import NamedTuple
 
 from runbook.backup import bundling, metrics, pruning, restorable
-from runbook.backup.capture import Damaged, Order, Taking
-from runbook.backup.differing_members import LISTING
-from runbook.backup.etcd_tools import Tool, brought
+from runbook.backup.capture import Capture, CaptureRequest, DamagedSnapshot
+from runbook.backup.differing_members import LISTING_TIMEOUT
+from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
-from runbook.backup.member_choice import Chosen, choose, targets, typed
+from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
 from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
 from runbook.backup.unfinished_run import read_holder, require_no_outage
 from runbook.base import untrusted
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, Refused
 from runbook.base.sshsig import load_key
 from runbook.base.text import size
@@ -30,7 +30,7 @@ from runbook.cluster import etcd, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format import identity_keys
-from runbook.etcd_files.format.content import named
+from runbook.etcd_files.format.content import kind_of_place
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.commands import read_only_script
@@ -43,14 +43,14 @@ from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.stores import catalogue, hold, upload
 from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.registry import open_store
-from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar
+from runbook.stores.sidecar import BUNDLE_SUFFIX, SUFFIX, Sidecar
 
 Tell = Callable[[str], None]
 """Called with each progress message."""
 
 
 @dataclass(frozen=True)
-class Saved:
+class SaveResult:
     """The stored snapshot, the duration in seconds, the pruned snapshots, and warnings for the responder."""
 
     sidecar: Sidecar
@@ -72,7 +72,7 @@ class _ClusterContent(NamedTuple):
     why_uncounted: str
 
 
-def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
+def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> SaveResult:
     """Take, verify, encrypt, store and prune. With ``new_cluster``, the snapshot is never suspect.
 
     Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing incomplete behind.
@@ -86,7 +86,9 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
             tell(f"warning: {text}")
         raise
     saving.warnings += metrics.record(backup, saving.values)
-    return Saved(sidecar, time.monotonic() - saving.began, tuple(saving.pruned), tuple(dict.fromkeys(saving.warnings)))
+    return SaveResult(
+        sidecar, time.monotonic() - saving.began, tuple(saving.pruned), tuple(dict.fromkeys(saving.warnings))
+    )
 
 
 class _Saving:
@@ -106,7 +108,7 @@ class _Saving:
     @cached_property
     def store(self) -> Store:
         store = open_store(self.backup.store, self.backup.hosts, self.tell)
-        store.be_patient()
+        store.extend_retries()
         return store
 
     @cached_property
@@ -134,29 +136,31 @@ class _Saving:
 
     def _store_snapshot(self) -> tuple[Sidecar, str]:
         """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
-        uploads = brought(self.backup.hosts)
+        uploads = read_uploads(self.backup.hosts)
         contents, stored = self._read_store()
         try:
-            self.store.trial()
+            self.store.require_writable()
         except StoreTrouble as error:
             if error.reason == FULL:  # whether it may be pruned depends on the members
                 self._release_if_agreed(self._choose(datetime.now(UTC)))
             raise
         self.warnings += self.store.covering_disks()
-        baseline = Baseline(new_cluster=True) if self.new_cluster else Baseline.of(contents, self.backup.name)
+        baseline = (
+            Baseline(new_cluster=True) if self.new_cluster else Baseline.from_catalogue(contents, self.backup.name)
+        )
         at = datetime.now(UTC)
         chosen = self._choose(at)
-        damaged: list[Damaged] = []
+        damaged: list[DamagedSnapshot] = []
         for member in (chosen, *chosen.spares):
             if not member.is_current:
                 _require_new_data(self.backup, member, contents, stored.revision)
             _announce(self.backup, member, uploads, self.tell)
             try:
-                sidecar, warnings, bundle_failure = _taken(
+                sidecar, warnings, bundle_failure = _capture_and_store(
                     self.backup, self.store, baseline, member, uploads, at, self.tell
                 )
                 break
-            except Damaged as error:
+            except DamagedSnapshot as error:
                 damaged.append(error)
                 self.warnings.append(f"{error.message}. No old snapshot is removed. Run `runbook triage --deep`")
                 self._hold(f"{member.target.name} gave a damaged snapshot")
@@ -172,13 +176,13 @@ class _Saving:
             self._release_if_agreed(chosen)
         return sidecar, bundle_failure
 
-    def _read_store(self) -> tuple[catalogue.Catalogue, restorable.Restorable]:
-        contents = self.pruner.listed()
-        stored = restorable.of(self.store, contents, self.backup.name, self.read_back)
+    def _read_store(self) -> tuple[catalogue.Catalogue, restorable.RestorePoint]:
+        contents = self.pruner.read_catalogue()
+        stored = restorable.find_restore_point(self.store, contents, self.backup.name, self.read_back)
         self.values["restorable_timestamp_seconds"] = stored.at
         return contents, stored
 
-    def _choose(self, at: datetime) -> Chosen:
+    def _choose(self, at: datetime) -> ChosenMember:
         enter_lab(self.backup.hosts)
         hosts = connect(targets(self.backup), READ_ONLY_CLAIM)
         self.tell("asking the members")
@@ -212,7 +216,7 @@ class _Saving:
             self._may_prune = False
             self.warnings.append(f"the store did not take the hold, so stop all other commands that prune it: {error}")
 
-    def _release_if_agreed(self, chosen: Chosen) -> None:
+    def _release_if_agreed(self, chosen: ChosenMember) -> None:
         if not chosen.members_agree:
             return
         try:
@@ -235,7 +239,7 @@ class _Saving:
         if not self._may_prune:
             return
         metrics.record(self.backup, self.values)  # a long prune may outlast the service's deadline
-        outcome = self.pruner.unattended(contents, self._hosts_time)
+        outcome = self.pruner.prune_unattended(contents, self._hosts_time)
         self.pruned += outcome.removed
         self.warnings += outcome.warnings
         self.values["prune_blocked"] = int(outcome.is_blocked)
@@ -248,19 +252,21 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
     if not bundle_failure:
         return None
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
-    steps = [NextStep(typed("save", backup), "once the problem is fixed")]
+    steps = [NextStep(snapshot_command("save", backup), "once the problem is fixed")]
     if sidecar.suspect:
         steps.insert(0, NextStep("runbook triage --help", "triage finds out whether the cluster has lost its data"))
     return Refused(
         bundle_failure,
         reference="bundle-not-stored",
-        true=f"the snapshot was stored as {sidecar.name}, {how}",
-        means="new machines get what is missing only if another snapshot's bundle has it",
+        facts=f"the snapshot was stored as {sidecar.name}, {how}",
+        meaning="new machines get what is missing only if another snapshot's bundle has it",
         next=tuple(steps),
     )
 
 
-def _require_new_data(backup: Backup, member: Chosen, contents: catalogue.Catalogue, restorable_revision: int) -> None:
+def _require_new_data(
+    backup: Backup, member: ChosenMember, contents: catalogue.Catalogue, restorable_revision: int
+) -> None:
     """Frozen data must neither hide newer data nor, copy by copy, displace the snapshots from before the trouble."""
     item = contents.newest(backup.name)
     newest = item.sidecar if item else None
@@ -274,62 +280,66 @@ def _require_new_data(backup: Backup, member: Chosen, contents: catalogue.Catalo
     raise _no_leader_error(backup, member.target.name, f"no snapshot was taken, because {reason}")
 
 
-def _no_leader_error(backup: Backup, member: str, true: str) -> Refused:
+def _no_leader_error(backup: Backup, member: str, facts: str) -> Refused:
     return Refused(
         f"no member of {backup.name} can provide a current snapshot: {member} answers, but follows no leader",
         reference="no-member-fit",
-        true=true,
-        means="the cluster has lost its quorum, or goes on without this member; other members may have later writes",
+        facts=facts,
+        meaning="the cluster has lost its quorum, or goes on without this member; other members may have later writes",
         next=(
             NextStep("runbook triage --help", "triage finds out which it is"),
-            NextStep(typed("save", backup), "once a member has a leader"),
+            NextStep(snapshot_command("save", backup), "once a member has a leader"),
         ),
     )
 
 
-def _announce(backup: Backup, chosen: Chosen, uploads: Sequence[Tool], tell: Tell) -> None:
+def _announce(backup: Backup, chosen: ChosenMember, uploads: Sequence[LocalTool], tell: Tell) -> None:
     tell(f"saving on {chosen.target.name} ({chosen.node.host}): about {size(chosen.status.db_size)}")
     if uploads:
         tell(f"uploading {' and '.join(tool.name for tool in uploads)} from {backup.hosts.tools.upload}")
 
 
-def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
+def _discard(store: Store, attempts: Sequence[DamagedSnapshot]) -> list[str]:
     """Remove what these attempts of this command have stored, because pruning never would. Return warnings."""
     try:
-        for name in (name for attempt in attempts for name in attempt.stored):
+        for name in (name for attempt in attempts for name in attempt.stored_files):
             store.remove(name)
     except StoreTrouble as error:
         return [f"a damaged snapshot stays in the store: {error.what}"]
     return []
 
 
-def _taken(
+def _capture_and_store(
     backup: Backup,
     store: Store,
     baseline: Baseline,
-    chosen: Chosen,
-    uploads: tuple[Tool, ...],
+    chosen: ChosenMember,
+    uploads: tuple[LocalTool, ...],
     at: datetime,
     tell: Tell,
 ) -> _StoredSnapshot:
     """Take a snapshot on this member, and store it. Raises Damaged if another member's may be better."""
-    bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.Read()
+    bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.BundleReading()
     bundle_failures = [bundle_reading.why]
     key = load_key(backup.sign) if backup.sign else None
-    request = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, uploads, chosen.tools)
-    with Taking(Link(Address.from_target(chosen.target)), request) as capture:
+    request = CaptureRequest(
+        chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, uploads, chosen.tools
+    )
+    with Capture(Link(Address.from_target(chosen.target)), request) as capture:
         _save_outside_outage(capture, chosen.target)
-        revision = _status(capture.status, chosen).revision if request.has_etcdutl else 0
+        revision = _parse_status(capture.status, chosen).revision if request.has_etcdutl else 0
         at_revision = f" at revision {revision}" if revision else ""
         tell(f"storing {size(capture.size)}{at_revision} in {store.url}")
 
         @cache
         def content_future() -> Future[_ClusterContent]:
-            return beside(lambda: _content(chosen, capture.tool("etcdctl"), revision or inspection.revision))
+            return run_in_thread(
+                lambda: _ask_for_content(chosen, capture.tool_path("etcdctl"), revision or inspection.revision)
+            )
 
         if revision:  # the member counts while the file travels
             content_future()
-        metadata = upload.Facts(
+        metadata = upload.SnapshotMetadata(
             cluster=backup.name,
             at=at,
             revision=revision,
@@ -343,7 +353,7 @@ def _taken(
 
         inspection = Inspection(capture.pieces(), capture.size, off_disk=bool(backup.recipients), required=not revision)
 
-        def final_metadata() -> upload.Facts:
+        def final_metadata() -> upload.SnapshotMetadata:
             identity, kinds, why_uncounted = content_future().result()
             complete = replace(
                 metadata,
@@ -352,18 +362,18 @@ def _taken(
                 identity=identity,
                 damaged=inspection.damage,
             )
-            return baseline.judged(complete, counted=not why_uncounted)
+            return baseline.mark_if_suspect(complete, counted=not why_uncounted)
 
-        sidecar = upload.ship(
+        sidecar = upload.upload_snapshot(
             store,
             inspection,
             metadata,
             backup.recipients,
             compress=backup.compress,
-            late=final_metadata,
-            sign=key,
+            final_metadata=final_metadata,
+            signing_key=key,
             bundle=bundle_reading.bundle,
-            refused=bundle_failures.append,
+            on_bundle_refused=bundle_failures.append,
         )
     if sidecar.damaged:
         raise _damaged_error(chosen, sidecar)
@@ -378,20 +388,20 @@ def _taken(
     return _StoredSnapshot(sidecar, [text for text in warnings if text], bundle_failures[-1])
 
 
-def _damaged_error(chosen: Chosen, sidecar: Sidecar) -> Damaged:
-    error = Damaged(
+def _damaged_error(chosen: ChosenMember, sidecar: Sidecar) -> DamagedSnapshot:
+    error = DamagedSnapshot(
         f"the snapshot from {chosen.target.name} is damaged: {sidecar.damaged}",
         reference="snapshot-invalid",
-        true=f"it was stored as {sidecar.name} and marked as damaged; no older snapshot was removed",
-        means="?latest still selects the previous snapshot, and this member may need to be replaced",
+        facts=f"it was stored as {sidecar.name} and marked as damaged; no older snapshot was removed",
+        meaning="?latest still selects the previous snapshot, and this member may need to be replaced",
         next=(NextStep("runbook triage --help", "with --deep, triage reads each member's disk"),),
     )
-    endings = ("", BUNDLE, SUFFIX) if sidecar.bundle else ("", SUFFIX)
-    error.stored = tuple(sidecar.name + ending for ending in endings)
+    endings = ("", BUNDLE_SUFFIX, SUFFIX) if sidecar.bundle else ("", SUFFIX)
+    error.stored_files = tuple(sidecar.name + ending for ending in endings)
     return error
 
 
-def _save_outside_outage(capture: Taking, target: Target) -> None:
+def _save_outside_outage(capture: Capture, target: Target) -> None:
     """An outage that has begun since the member was chosen may have stopped etcd, or replaced its data."""
     ask = partial(_ask, target)
     try:
@@ -410,26 +420,26 @@ def _ask(target: Target, commands: Sequence[Command]) -> Sequence[Result]:
         link.drop()
 
 
-def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
+def _parse_status(text: str, chosen: ChosenMember) -> etcd.SnapshotStatus:
     """Parse etcdutl's status of the snapshot. Raises Refused if it is invalid or the snapshot has no keys."""
     try:
-        status = etcd.snapshot_status(text)
+        status = etcd.parse_snapshot_status(text)
     except untrusted.ParseError as error:
         why = f"etcdutl on {chosen.target.name} cannot read the snapshot: {error}"
     else:
         if status.total_key:
             return status
         why = f"the snapshot from {chosen.target.name} is empty: it has no keys"
-    raise Damaged(
+    raise DamagedSnapshot(
         why,
         reference="snapshot-invalid",
-        true="no snapshot was stored, and nothing is left on the host",
-        means="the previous snapshot is still the newest",
+        facts="no snapshot was stored, and nothing is left on the host",
+        meaning="the previous snapshot is still the newest",
         next=(f"runbook snapshot save {shlex.quote(str(chosen.target.plan.file))}",),
     )
 
 
-def _content(chosen: Chosen, program: str, revision: int) -> _ClusterContent:
+def _ask_for_content(chosen: ChosenMember, program: str, revision: int) -> _ClusterContent:
     """Ask the member for the cluster's identity and for :func:`_count_kinds`, both at the snapshot's revision."""
     target = chosen.target
     paths = target.node.paths
@@ -442,33 +452,33 @@ def _content(chosen: Chosen, program: str, revision: int) -> _ClusterContent:
     )
     gets = [
         Command((*etcdctl, f"--endpoints={url}", *arguments), changes=False)
-        for arguments in identity_keys.questions(chosen.prefix, revision)
+        for arguments in identity_keys.etcdctl_arguments(chosen.prefix, revision)
     ]
     if not chosen.is_current:  # the listing needs a quorum
-        identity = identity_keys.answered(_ask(target, gets))
+        identity = identity_keys.parse_identity(_ask(target, gets))
         return _ClusterContent(identity, {}, "the objects could not be counted by kind without a leader")
     list_keys = read_only_script(
-        key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30
+        key_listing.LIST, url, "", str(LISTING_TIMEOUT), str(revision), "", *etcdctl, timeout=LISTING_TIMEOUT + 30
     )
     *answers, listing = _ask(target, [*gets, replace(list_keys, large_output=True)])
-    identity = identity_keys.answered(answers)
+    identity = identity_keys.parse_identity(answers)
     kinds, why_uncounted = _count_kinds(listing, chosen.prefix)
     return _ClusterContent(identity, kinds, why_uncounted)
 
 
 def _count_kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     """Return the number of objects by kind, or why they could not be counted."""
-    rows, why = key_listing.lines(result)
-    if not key_listing.is_whole(rows):
+    rows, why = key_listing.parse_lines(result)
+    if not key_listing.is_complete(rows):
         last_words = rows[-1].split() if rows else []
         reported = " ".join(last_words[1:]) if last_words[:1] == ["failed"] else ""
         why = why or reported or result.tail(1) or "it took too long"
         return {}, f"the objects could not be counted by kind: {why[:200]}"
-    if key_listing.prefix(rows) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
+    if key_listing.listed_prefix(rows) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
         return {}, "the objects could not be counted by kind: several clusters share this etcd"
     kinds: dict[str, int] = {}
-    for place, _, _ in key_listing.objects(rows):
-        kinds[named(place)] = kinds.get(named(place), 0) + 1
+    for place, _, _ in key_listing.listed_objects(rows):
+        kinds[kind_of_place(place)] = kinds.get(kind_of_place(place), 0) + 1
     return dict(sorted(kinds.items(), key=lambda pair: (-pair[1], pair[0]))), ""
 
 
@@ -477,9 +487,9 @@ def _success_metrics(sidecar: Sidecar, seconds: float) -> dict[str, float]:
     if sidecar.suspect or sidecar.leaderless:
         return {"suspect": int(bool(sidecar.suspect))}
     return {
-        **metrics.objects(sidecar),
+        **metrics.object_count(sidecar),
         "suspect": 0,
-        "last_success_timestamp_seconds": sidecar.taken.timestamp(),
+        "last_success_timestamp_seconds": sidecar.taken_at.timestamp(),
         "verified_timestamp_seconds": datetime.fromisoformat(sidecar.verified).timestamp(),
         "size_bytes": sidecar.size,
         "stored_size_bytes": sidecar.stored.size,

@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from runbook.cluster import identity
-from runbook.cluster.identity import Profile, Stage
+from runbook.cluster.identity import ClusterProfile, SetupStage
 from runbook.stores import catalogue
 from runbook.stores.base import Store
-from runbook.stores.cluster_names import becomes
+from runbook.stores.cluster_names import has_bare_name_of
 from runbook.stores.sidecar import Sidecar
-from runbook.stores.upload import Facts
+from runbook.stores.upload import SnapshotMetadata
 
 
 @dataclass(frozen=True)
@@ -27,59 +27,64 @@ class Baseline:
     @staticmethod
     def read(store: Store, cluster: str) -> Baseline:
         """Raises StoreTrouble."""
-        return Baseline.of(catalogue.read_newest(store, datetime.now(UTC)), cluster)
+        return Baseline.from_catalogue(catalogue.read_newest(store, datetime.now(UTC)), cluster)
 
     @staticmethod
-    def of(contents: catalogue.Catalogue, cluster: str) -> Baseline:
+    def from_catalogue(contents: catalogue.Catalogue, cluster: str) -> Baseline:
         """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
-        dated = [item for item in contents.items if not item.misdated]
-        faultless = [item.sidecar for item in dated if item.good or item.ahead]
+        dated = [item for item in contents.items if not item.is_misdated]
+        faultless = [item.sidecar for item in dated if item.is_good or item.is_future_dated]
         trusted = [sidecar for sidecar in faultless if sidecar and not sidecar.suspect]
-        trusted.sort(key=lambda sidecar: (sidecar.taken, sidecar.revision, sidecar.name), reverse=True)
-        unreadable = bool(contents.unreadable(cluster) or contents.unread(cluster))
+        trusted.sort(key=lambda sidecar: (sidecar.taken_at, sidecar.revision, sidecar.name), reverse=True)
+        unreadable = bool(contents.unreadable(cluster) or contents.from_later_release(cluster))
         # A new name must not make the first snapshot of a wiped cluster a good one.
         named = [sidecar for sidecar in trusted if sidecar.cluster == cluster]
         if not named:
-            named = [sidecar for sidecar in trusted if becomes(sidecar, cluster)]
+            named = [sidecar for sidecar in trusted if has_bare_name_of(sidecar, cluster)]
         return Baseline(tuple(named), unreadable)
 
     @property
     def reference(self) -> Sidecar | None:
         """The snapshot to compare with. One without an identity was never compared, and may itself be empty."""
-        trusted = (sidecar for sidecar in self.snapshots if sidecar.identity or _profile(sidecar).stage is Stage.SET_UP)
+        trusted = (
+            sidecar for sidecar in self.snapshots if sidecar.identity or _profile(sidecar).stage is SetupStage.SET_UP
+        )
         return next(trusted, self.snapshots[0] if self.snapshots else None)
 
-    def judged(self, metadata: Facts, *, counted: bool = True) -> Facts:
+    def mark_if_suspect(self, metadata: SnapshotMetadata, *, counted: bool = True) -> SnapshotMetadata:
         """Return the facts, marked if the snapshot is suspect. ``counted``: their ``kinds`` are known."""
         if self.new_cluster:
             return replace(metadata, new_cluster=True)
-        new = Profile(
+        new = ClusterProfile(
             metadata.identity, metadata.kinds if counted else None, metadata.fingerprints, revision=metadata.revision
         )
         reference = self.reference
         if reference is None:
             return (
-                replace(metadata, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else metadata
+                replace(metadata, suspect=identity.EMPTY)
+                if self.unreadable and new.stage is SetupStage.EMPTY
+                else metadata
             )
         # An old snapshot may be of the cluster that the store had before --new-cluster. It cannot become the newest.
-        if metadata.at < reference.taken and any(
-            identity.is_same(metadata.identity, sidecar.identity) for sidecar in self.snapshots
+        if metadata.at < reference.taken_at and any(
+            identity.is_same_cluster(metadata.identity, sidecar.identity) for sidecar in self.snapshots
         ):
             return metadata
-        return replace(metadata, suspect=identity.mismatch(new, _profile(reference)))
+        return replace(metadata, suspect=identity.find_mismatch(new, _profile(reference)))
 
     def warning(self, sidecar: Sidecar) -> str:
         """Return what a person must know about a suspect snapshot that was stored."""
         newest = next(iter(self.snapshots), None)
         latest = f"remains {newest.name}, from {newest.at}" if newest else "does not choose it"
         return (
-            f"{sidecar.name} is suspect: it is a snapshot of {identity.described(sidecar.suspect)}. It is stored, but "
+            f"{sidecar.name} is suspect: it is a snapshot of {identity.describe_mismatch(sidecar.suspect)}. "
+            "It is stored, but "
             f"?latest {latest}. If the cluster has lost its data, run `runbook triage`. "
             "If this is the cluster that you mean to back up from now on, repeat the command once with --new-cluster"
         )
 
 
-def _profile(sidecar: Sidecar) -> Profile:
-    return Profile(
-        sidecar.identity, sidecar.kinds or None, sidecar.fingerprints, sidecar.taken.timestamp(), sidecar.revision
+def _profile(sidecar: Sidecar) -> ClusterProfile:
+    return ClusterProfile(
+        sidecar.identity, sidecar.kinds or None, sidecar.fingerprints, sidecar.taken_at.timestamp(), sidecar.revision
     )

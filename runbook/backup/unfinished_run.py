@@ -30,11 +30,11 @@ READ_JOURNAL = load(__file__, "read_journal", "unfinished_run.READ_JOURNAL")
 
 
 def lock_question(target: Target) -> Command:
-    """Return the question whose answer :func:`holder_in` reads."""
+    """Return the question whose answer :func:`parse_holder` reads."""
     return read_only_script(READ_LOCK, HOST_LOCK_PATH, target.node.paths.workspace)
 
 
-def holder_in(answer: Result) -> LockHolder | None:
+def parse_holder(answer: Result) -> LockHolder | None:
     """Return the holder of the lock; None if there is no lock, or the host has not answered."""
     return host_lock.parse_lock_output(answer.out) if answer.ok else None
 
@@ -42,7 +42,7 @@ def holder_in(answer: Result) -> LockHolder | None:
 def read_holder(target: Target, ask: Ask) -> LockHolder | None:
     """Ask the host who holds its lock."""
     (answer,) = ask([lock_question(target)])
-    return holder_in(answer)
+    return parse_holder(answer)
 
 
 def require_no_outage(target: Target, holder: LockHolder | None, ask: Ask) -> None:
@@ -74,14 +74,14 @@ def is_part_way(lines: Sequence[journal.Line]) -> bool:
 def locked_error(target: Target, holder: LockHolder) -> HostLocked:
     """Return the error for a snapshot that has to wait for this run."""
     run = f"the run {holder.run}" if holder.run else "an unknown run (its lock cannot be read)"
-    user = f" of {holder.holder}" if holder.holder else ""
+    user = f" of {holder.user_at_machine}" if holder.user_at_machine else ""
     since = f", since {holder.since}" if holder.since else ""
     life = f"; last sign of life {holder.last_sign_of_life}" if holder.last_sign_of_life else ""
     return HostLocked(
         f"{target.name} ({target.node.host}) is locked by {run}{user}{since}{life}",
         reference="host-locked",
-        true="no snapshot was stored, and nothing was changed",
-        means="a restore or a repair is under way there, or was left unfinished: etcd may be down, or half restored",
+        facts="no snapshot was stored, and nothing was changed",
+        meaning="a restore or a repair is under way there, or was left unfinished: etcd may be down, or half restored",
         next=(
             NextStep(f"runbook status {holder.run}".rstrip(), "on the machine where the run began"),
             NextStep(f"runbook snapshot save {shlex.quote(str(target.plan.file))}", "once that run has ended"),

@@ -16,17 +16,17 @@ from typing import Any
 from urllib.parse import quote
 
 from runbook.backup import other_backups
-from runbook.backup.arguments import Source, Tell, translate_errors
-from runbook.backup.other_backups import Reading
+from runbook.backup.arguments import SnapshotRequest, Tell, translate_errors
+from runbook.backup.other_backups import BackupSummary
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.base.text import plural, size
 from runbook.etcd_files import server_token
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.trailer import NotASnapshot, SnapshotFacts
-from runbook.etcd_files.server_token import Token
+from runbook.etcd_files.server_token import ServerToken
 from runbook.members import choice_warnings
 from runbook.members.recovery import rebuild
 from runbook.model.snapshot_url import SEALED_SUFFIXES, SnapshotReference, parse_reference, store_command
@@ -34,24 +34,24 @@ from runbook.planfile.locations import check_store_url
 from runbook.planfile.sources import route_through_store
 from runbook.sources import selection
 from runbook.sources.copies import copy
-from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.download import backup_of
 from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.opener import Download, Opened, open_snapshot
+from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
 from runbook.sources.opening.stored import Backup
 from runbook.stores import upload
-from runbook.stores.base import Entry, Store, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.base import Store, StoreEntry, StoreTrouble
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
-from runbook.supervisors.kubeadm import stored
-from runbook.supervisors.kubeadm.stored import State, Verdict
+from runbook.supervisors.kubeadm import stored_bundle
+from runbook.supervisors.kubeadm.stored_bundle import BundleState, BundleVerdict
 
-PIECE = 1 << 20
+PIECE_BYTES = 1 << 20
 
 
 @dataclass(frozen=True)
-class Proof:
-    """A snapshot that was read completely and is intact. ``compared``: whether it matches a sidecar.
+class VerifiedSnapshot:
+    """A snapshot that was read completely and is intact. ``has_sidecar``: whether it matches a sidecar.
 
     ``token_fits`` is False if no token was given.
     """
@@ -59,15 +59,17 @@ class Proof:
     name: str
     facts: SnapshotFacts
     content: Content
-    compared: bool
+    has_sidecar: bool
     warnings: tuple[str, ...] = ()
     token_fits: bool = False
-    bundle: Verdict | None = None
+    bundle: BundleVerdict | None = None
 
     @staticmethod
-    def of(opened: Opened) -> Proof:
+    def from_opened(opened: OpenedSnapshot) -> VerifiedSnapshot:
         """Describe a snapshot that was opened for ``Use.TRUST``."""
-        return Proof(opened.name, opened.facts, opened.content, opened.sidecar is not None, opened.warnings())
+        return VerifiedSnapshot(
+            opened.name, opened.facts, opened.content, opened.sidecar is not None, opened.warnings()
+        )
 
     def document(self) -> dict[str, Any]:
         """The result for ``--output json``."""
@@ -79,7 +81,7 @@ class Proof:
             "revision": self.facts.revision,
             "keys": self.content.keys,
             "kinds": dict(self.content.kinds),
-            "sidecar": self.compared,
+            "sidecar": self.has_sidecar,
             "warnings": list(self.warnings),
         }
         if self.token_fits:
@@ -90,7 +92,7 @@ class Proof:
 
     def text(self) -> str:
         """The result as text."""
-        agrees = "matches its metadata file" if self.compared else "no metadata file to compare with"
+        agrees = "matches its metadata file" if self.has_sidecar else "no metadata file to compare with"
         token = "\nthe token fits: it decrypts the snapshot's bootstrap data" if self.token_fits else ""
         bundle = f"\n{self.bundle.saw}" if self.bundle else ""
         return (
@@ -99,45 +101,45 @@ class Proof:
         )
 
 
-def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
+def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None) -> VerifiedSnapshot:
     """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result."""
-    argument = source.word
+    argument = source.argument
     if is_local_file(argument):
-        with naming(argument, source.listing()):
+        with translating_errors_for(argument, source.list_command()):
             return _verify_local(Path(argument), token)
-    reference = reference_of(source)
-    with naming(argument, source.listing()):
-        store = source.store(reference.store_url)
+    reference = parse_argument(source)
+    with translating_errors_for(argument, source.list_command()):
+        store = source.open_store(reference.store_url)
         snapshot = select(store, reference, source.cluster, tell)
         with (
-            marked_if_damaged(store, snapshot, tell),
+            marking_if_damaged(store, snapshot, tell),
             _remembering(store, snapshot.entry) as note,
             _open_stored(store, snapshot, source.identities, tell, Use.TRUST) as opened,
         ):
-            proof = _with_token(Proof.of(opened), opened.path, token)
+            proof = _with_token(VerifiedSnapshot.from_opened(opened), opened.path, token)
             proof = _with_bundle(proof, store, snapshot, source.identities, opened.path)
             note(proof.content)
     _record_in_sidecar(store, snapshot, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
 
 
-def open_typed(source: Source, use: Use) -> Opened:
-    """Open what a command line names. Raises what :func:`naming` converts."""
-    if is_local_file(source.word):
-        return open_local(Path(source.word), use)
-    reference = reference_of(source)
-    store = source.store(reference.store_url)
+def open_argument(source: SnapshotRequest, use: Use) -> OpenedSnapshot:
+    """Open what a command line names. Raises what :func:`translating_errors_for` converts."""
+    if is_local_file(source.argument):
+        return open_local(Path(source.argument), use)
+    reference = parse_argument(source)
+    store = source.open_store(reference.store_url)
     snapshot = select(store, reference, source.cluster, source.tell)
     return _open_stored(store, snapshot, source.identities, source.tell, use)
 
 
-def open_local(path: Path, use: Use) -> Opened:
+def open_local(path: Path, use: Use) -> OpenedSnapshot:
     """Open a local file. To be trusted, it must also match the sidecar beside it."""
     return open_snapshot(path, use, sidecar=_read_sidecar_beside(path) if use >= Use.TRUST else None)
 
 
 @contextlib.contextmanager
-def marked_if_damaged(store: Store, snapshot: selection.Found, tell: Tell) -> Iterator[None]:
+def marking_if_damaged(store: Store, snapshot: selection.SelectedSnapshot, tell: Tell) -> Iterator[None]:
     """Take the verified mark from a snapshot that the block finds damaged.
 
     Then ``?latest=verified`` does not select it, and ``prune`` does not keep it in place of a good one.
@@ -146,19 +148,21 @@ def marked_if_damaged(store: Store, snapshot: selection.Found, tell: Tell) -> It
         yield
     except Flawed as error:
         if error.flaw.is_damage:
-            _record_in_sidecar(store, snapshot, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.found}", tell)
+            _record_in_sidecar(store, snapshot, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.saw}", tell)
         raise
 
 
-def _with_bundle(proof: Proof, store: Store, snapshot: selection.Found, keys: Sequence[Any], path: Path) -> Proof:
+def _with_bundle(
+    proof: VerifiedSnapshot, store: Store, snapshot: selection.SelectedSnapshot, keys: Sequence[Any], path: Path
+) -> VerifiedSnapshot:
     """Add the verdict on the snapshot's bundle. Whatever it is, the snapshot is intact, and restores on its hosts."""
     if not (snapshot.sidecar and snapshot.sidecar.bundle):
         return proof
     try:
-        verdict = stored.judge(store, snapshot.sidecar.bundle, keys, path, proof.content)
+        verdict = stored_bundle.judge_bundle(store, snapshot.sidecar.bundle, keys, path, proof.content)
     except (StoreTrouble, NotBolt) as error:
-        verdict = Verdict(State.UNREAD, f"the bundle was not checked: {error}")
-    if verdict.state is State.COMPLETE:
+        verdict = BundleVerdict(BundleState.UNREAD, f"the bundle was not checked: {error}")
+    if verdict.state is BundleState.COMPLETE:
         return replace(proof, bundle=verdict)
     warning = f"do not rely on this snapshot for new machines: {verdict.saw}"
     return replace(proof, bundle=verdict, warnings=(*proof.warnings, warning))
@@ -173,71 +177,76 @@ def is_local_file(argument: str) -> bool:
 
 
 @contextlib.contextmanager
-def _remembering(store: Store, entry: Entry | None) -> Iterator[Callable[[Content], None]]:
+def _remembering(store: Store, entry: StoreEntry | None) -> Iterator[Callable[[Content], None]]:
     """Keep for `snapshot list` what another tool's file has shown: the content that the block reports, or a fault."""
 
-    def keep(reading: Reading) -> None:
+    def keep(reading: BackupSummary) -> None:
         if entry:
             other_backups.remember(Backup(store, entry), reading)
 
     try:
-        yield lambda content: keep(Reading.of(content))
+        yield lambda content: keep(BackupSummary.from_content(content))
     except Flawed as error:
         if error.flaw.is_damage:
-            keep(Reading(why=error.flaw.found))
+            keep(BackupSummary(why=error.flaw.saw))
         raise
 
 
-def _verify_local(path: Path, token: Token | None) -> Proof:
+def _verify_local(path: Path, token: ServerToken | None) -> VerifiedSnapshot:
     real = Path(os.path.realpath(path))
     entry = None
     with contextlib.suppress(OSError):
-        entry = Entry(real.name, real.stat().st_size, datetime.fromtimestamp(real.stat().st_mtime, UTC))
-    with _remembering(Files(real.parent), entry) as note, open_local(path, Use.TRUST) as opened:
+        entry = StoreEntry(real.name, real.stat().st_size, datetime.fromtimestamp(real.stat().st_mtime, UTC))
+    with _remembering(LocalStore(real.parent), entry) as note, open_local(path, Use.TRUST) as opened:
         note(opened.content)
-        return _with_token(Proof.of(opened), opened.path, token)
+        return _with_token(VerifiedSnapshot.from_opened(opened), opened.path, token)
 
 
-def _with_token(proof: Proof, path: Path, token: Token | None) -> Proof:
+def _with_token(proof: VerifiedSnapshot, path: Path, token: ServerToken | None) -> VerifiedSnapshot:
     """Raises Refused unless the token fits the verified snapshot at ``path``."""
     if token is None:
         return proof
     with path.open("rb") as file:
         try:
-            warnings = server_token.check(token, proof.name, rebuild.opened(file))
+            warnings = server_token.check(token, proof.name, rebuild.open_database(file))
         except NotBolt as error:
             raise NotASnapshot(f"{proof.name}: it {error}") from error
     return replace(proof, token_fits=True, warnings=(*proof.warnings, *warnings))
 
 
-def select(store: Store, reference: SnapshotReference, cluster: str, tell: Tell) -> selection.Found:
+def select(store: Store, reference: SnapshotReference, cluster: str, tell: Tell) -> selection.SelectedSnapshot:
     """Find the requested snapshot, and warn if it may not be what the user expects. Raises StoreTrouble."""
     snapshot = selection.find(store, reference, datetime.now(UTC), cluster)
-    for warning in choice_warnings.about(store, reference, snapshot):
+    for warning in choice_warnings.find_choice_warnings(store, reference, snapshot):
         tell(f"warning: {warning}")
-    if snapshot.chosen:
-        if snapshot.chosen.effort:
-            tell(f"chose {snapshot.name}: {snapshot.chosen.effort}")
-        for file in snapshot.chosen.reading.read:
-            if not (file.unrelated or file.copy.state is copy.State.UNREAD):
-                other_backups.remember(file.backup, Reading.of_file(file))
+    if snapshot.choice:
+        if snapshot.choice.effort:
+            tell(f"chose {snapshot.name}: {snapshot.choice.effort}")
+        for file in snapshot.choice.reading.read:
+            if not (file.unrelated or file.copy.state is copy.CopyState.UNREAD):
+                other_backups.remember(file.backup, BackupSummary.from_file(file))
     return snapshot
 
 
 def _record_in_sidecar(
-    store: Store, snapshot: selection.Found, verified: str, damaged: str, tell: Tell, bundle: Verdict | None = None
+    store: Store,
+    snapshot: selection.SelectedSnapshot,
+    verified: str,
+    damaged: str,
+    tell: Tell,
+    bundle: BundleVerdict | None = None,
 ) -> None:
     """Write the result into the sidecar. If the store cannot be written, only warn: the result was already reported."""
     if snapshot.sidecar is None:
         return
     sidecar = replace(snapshot.sidecar, verified=verified, damaged=damaged)
-    if sidecar.bundle and bundle and bundle.state is not State.UNREAD:
-        complete = bundle.state not in (State.INCOMPLETE, State.DAMAGED)
+    if sidecar.bundle and bundle and bundle.state is not BundleState.UNREAD:
+        complete = bundle.state not in (BundleState.INCOMPLETE, BundleState.DAMAGED)
         sidecar = replace(sidecar, bundle=replace(sidecar.bundle, complete=complete))
     if sidecar == snapshot.sidecar:
         return
     try:
-        store.write(snapshot.name + SUFFIX, [sidecar.json().encode()], over=True)
+        store.write(snapshot.name + SUFFIX, [sidecar.to_json().encode()], overwrite=True)
     except StoreTrouble as error:
         tell(f"warning: the metadata file still has the previous result: {error.what}")
         return
@@ -264,16 +273,18 @@ def _read_sidecar_beside(path: Path) -> Sidecar | None:
     return sidecar
 
 
-def reference_of(source: Source) -> SnapshotReference:
+def parse_argument(source: SnapshotRequest) -> SnapshotReference:
     """Parse the typed path or URL, as ``parse_reference`` does. Raises UsageError if it does not name a snapshot."""
-    argument = source.word
+    argument = source.argument
     url = route_through_store(argument, Path.cwd())
     if "://" not in url:
         url = f"file://{quote(str(Path(argument).absolute()))}"
     store_url = url.removesuffix("?latest")
     if url.endswith("?latest") and not check_store_url(store_url):
-        with naming(argument, source.listing()):
-            if Shelf.of(source.store(store_url)).is_another_tools:  # without a log, both words choose the same file
+        with translating_errors_for(argument, source.list_command()):
+            if StoreFiles.from_store(
+                source.open_store(store_url)
+            ).is_foreign:  # without a log, both words choose the same file
                 url += "=verified"
     try:
         reference = parse_reference(url)
@@ -281,22 +292,24 @@ def reference_of(source: Source) -> SnapshotReference:
             raise ValueError(fault)
     except ValueError as error:
         raise UsageError(
-            f"{masked(argument)} {masked(str(error))}",
+            f"{mask_input(argument)} {mask_input(str(error))}",
             reference="store-url-invalid",
-            true="nothing was changed",
-            means="give a local file, STORE/NAME or STORE?latest=verified",
-            next=(store_command("list", replace(source.place, url="STORE")),),
+            facts="nothing was changed",
+            meaning="give a local file, STORE/NAME or STORE?latest=verified",
+            next=(store_command("list", replace(source.location, url="STORE")),),
         ) from error
     return reference
 
 
-def _open_stored(store: Store, snapshot: selection.Found, identities: Sequence[Any], tell: Tell, use: Use) -> Opened:
+def _open_stored(
+    store: Store, snapshot: selection.SelectedSnapshot, identities: Sequence[Any], tell: Tell, use: Use
+) -> OpenedSnapshot:
     tell(f"fetching {snapshot.name} from {store.url}: {size(snapshot.size)}")
     return open_snapshot(backup_of(store, snapshot), use, name=snapshot.name, download=Download(identities))
 
 
 @contextlib.contextmanager
-def naming(argument: str, list_command: str) -> Iterator[None]:
+def translating_errors_for(argument: str, list_command: str) -> Iterator[None]:
     """Convert errors so that they name the snapshot as typed and suggest the command that lists the alternatives."""
     find_another = NextStep(list_command, "look for another snapshot")
     with translate_errors([find_another]):
@@ -310,7 +323,7 @@ def naming(argument: str, list_command: str) -> Iterator[None]:
             raise Refused(
                 f"{argument}: {error.strerror or error}",
                 reference="snapshot-unreadable",
-                true="nothing was changed",
-                means="it is unknown whether the snapshot is intact",
+                facts="nothing was changed",
+                meaning="it is unknown whether the snapshot is intact",
                 next=(find_another,),
             ) from error

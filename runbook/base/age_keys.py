@@ -14,9 +14,9 @@ from typing import Any
 
 import pyrage
 
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 
-IDENTITY = "RUNBOOK_AGE_IDENTITY"
+IDENTITY_VARIABLE = "RUNBOOK_AGE_IDENTITY"
 """Environment variable with the path of the file that holds the age identities."""
 _ENCRYPTED = (b"age-encryption.org/v1", b"-----BEGIN AGE ENCRYPTED FILE-----")
 
@@ -25,17 +25,17 @@ class NoKey(ValueError):
     """Invalid recipient or identity. The message names the recipient or the file, never the text of an identity."""
 
 
-def recipient(text: str) -> Any:
+def parse_recipient(text: str) -> Any:
     """Parse a public key: ``age1…``, or a line as in ``~/.ssh/id_ed25519.pub``. Raises NoKey."""
     kind = pyrage.ssh.Recipient if text.startswith("ssh-") else pyrage.x25519.Recipient
     try:
         return kind.from_str(text)
     except pyrage.RecipientError as error:
-        message = f"{masked(text)!r} is not a public key of age (age1…) or SSH (ssh-…)"
-        raise NoKey(f"{message}: {error}" if text == masked(text) else message) from None
+        message = f"{mask_input(text)!r} is not a public key of age (age1…) or SSH (ssh-…)"
+        raise NoKey(f"{message}: {error}" if text == mask_input(text) else message) from None
 
 
-def identities_of(path: Path) -> list[Any]:
+def read_identities(path: Path) -> list[Any]:
     """Read the identities in a file: lines that begin with ``AGE-SECRET-KEY-``, or one SSH private key.
 
     A passphrase is asked for on the terminal, once. Raises NoKey if the file has no usable identity, OSError if it
@@ -45,8 +45,8 @@ def identities_of(path: Path) -> list[Any]:
 
 
 def public_key_of(path: Path) -> str:
-    """Return the recipient of the first identity in a file. Raises as :func:`identities_of` does."""
-    first, *_ = identities_of(path)
+    """Return the recipient of the first identity in a file. Raises as :func:`read_identities` does."""
+    first, *_ = read_identities(path)
     if not isinstance(first, pyrage.x25519.Identity):
         raise NoKey(f"{path} is an SSH key: give its public key with --recipient, or name a new file")
     return str(first.to_public())
@@ -110,22 +110,28 @@ def _ask_passphrase(path: Path, removal_command: str) -> str:
     )
 
 
-def missing_from_environment(recipients: Sequence[str]) -> str:
-    """Return why :data:`IDENTITY` decrypts for none of these recipients; "" if it may. An SSH key is not compared."""
+def describe_missing_identity(recipients: Sequence[str]) -> str:
+    """Return why :data:`IDENTITY_VARIABLE` decrypts for none of these recipients; "" if it may.
+
+    An SSH key is not compared.
+    """
     try:
-        identities = of_environment()
+        identities = identities_from_environment()
     except (NoKey, OSError) as error:
         return str(error)
     if any(_may_decrypt(identity, recipients) for identity in identities):
         return ""
-    return f"{os.environ[IDENTITY]} has another key" if identities else "no key was given"
+    return f"{os.environ[IDENTITY_VARIABLE]} has another key" if identities else "no key was given"
 
 
 def _may_decrypt(identity: Any, recipients: Sequence[str]) -> bool:
     return not isinstance(identity, pyrage.x25519.Identity) or str(identity.to_public()) in recipients
 
 
-def of_environment() -> list[Any]:
-    """Return the identities in the file that :data:`IDENTITY` names; [] if it is not set. Raises NoKey and OSError."""
-    file_name = os.environ.get(IDENTITY)
-    return identities_of(Path(file_name).expanduser()) if file_name else []
+def identities_from_environment() -> list[Any]:
+    """Return the identities in the file that :data:`IDENTITY_VARIABLE` names; [] if it is not set.
+
+    Raises NoKey and OSError.
+    """
+    file_name = os.environ.get(IDENTITY_VARIABLE)
+    return read_identities(Path(file_name).expanduser()) if file_name else []

@@ -14,7 +14,7 @@ from concurrent.futures import Future, wait
 from typing import TypeVar
 
 T = TypeVar("T")
-Look = Callable[[], None]
+WaitCallback = Callable[[], None]
 """Called regularly while waiting for the other thread."""
 _POLL_INTERVAL = 0.2
 """Seconds between two checks whether the other thread has finished."""
@@ -24,7 +24,7 @@ def _do_nothing() -> None:
     """Do nothing."""
 
 
-def beside(work: Callable[[], T]) -> Future[T]:
+def run_in_thread(work: Callable[[], T]) -> Future[T]:
     """Start ``work`` in a thread that does not keep the program from exiting."""
     future: Future[T] = Future()
 
@@ -38,14 +38,14 @@ def beside(work: Callable[[], T]) -> Future[T]:
     return future
 
 
-def ends(call: Future[T], within: float) -> bool:
+def ends_within(call: Future[T], seconds: float) -> bool:
     """Return True if the call ends within this many seconds, whether it succeeds or fails."""
-    return bool(wait([call], within).done)
+    return bool(wait([call], seconds).done)
 
 
-def awaited(call: Future[T], on_wait: Look = _do_nothing) -> T:
+def await_result(call: Future[T], on_wait: WaitCallback = _do_nothing) -> T:
     """Wait for the call to end. Return its result or raise its error."""
-    while not ends(call, _POLL_INTERVAL):
+    while not ends_within(call, _POLL_INTERVAL):
         on_wait()
     return call.result()
 
@@ -60,7 +60,7 @@ class Feed:
     def __init__(self, depth: int) -> None:
         self._queue: queue.Queue[bytes | GivenUp | None] = queue.Queue(depth)
 
-    def give(self, piece: bytes | None, receiver: Future[T], on_wait: Look = _do_nothing) -> bool:
+    def put(self, piece: bytes | None, receiver: Future[T], on_wait: WaitCallback = _do_nothing) -> bool:
         """Queue a piece, or None for the end. Return False if the receiver has ended."""
         while not receiver.done():
             with contextlib.suppress(queue.Full):
@@ -88,7 +88,7 @@ class Feed:
         return item
 
 
-def ahead(source: Iterable[bytes], depth: int, on_wait: Look = _do_nothing) -> Iterator[bytes]:
+def read_ahead(source: Iterable[bytes], depth: int, on_wait: WaitCallback = _do_nothing) -> Iterator[bytes]:
     """Yield the same pieces, reading up to ``depth`` of them ahead in another thread."""
     waiting: queue.Queue[bytes | None] = queue.Queue(depth)
     reader_gone = threading.Event()
@@ -114,7 +114,7 @@ def ahead(source: Iterable[bytes], depth: int, on_wait: Look = _do_nothing) -> I
                 return waiting.get(timeout=_POLL_INTERVAL)
             on_wait()
 
-    reader = beside(read)
+    reader = run_in_thread(read)
     try:
         while (piece := next_piece()) is not None:
             yield piece

@@ -49,6 +49,6 @@ class SteadyTime:
         return self._began + timedelta(seconds=uptime() - self._uptime)
 
 
-def between(start: datetime, end: datetime) -> float:
+def seconds_between(start: datetime, end: datetime) -> float:
     """Seconds from ``start`` to ``end``; 0 if the clock was set back in between."""
     return max(0.0, (end - start).total_seconds())

@@ -92,7 +92,7 @@ class _Sink:
 
 
 class _Destinations:
-    """All places that get the lines: the run's own file, and those of :func:`also_to`."""
+    """All places that get the lines: the run's own file, and those of :func:`also_logging_to`."""
 
     def __init__(self) -> None:
         self.file: _Sink | None = None
@@ -127,7 +127,7 @@ def open_log(path: Path) -> Log:
 
 
 @contextlib.contextmanager
-def also_to(write_line: Callable[[str], object]) -> Iterator[None]:
+def also_logging_to(write_line: Callable[[str], object]) -> Iterator[None]:
     """Within the block, call ``write_line`` with each line, too. It must not block or raise."""
     _destinations.others.append(write_line)
     _open()
@@ -147,7 +147,7 @@ def _open() -> Log:
     global _logger
     if _logger is not _SILENT:
         return _logger
-    structlog = load()
+    structlog = import_structlog()
     _logger = structlog.wrap_logger(
         structlog.WriteLogger(_destinations),
         processors=[
@@ -179,6 +179,6 @@ def _silence_if_unused() -> None:
         _logger = _SILENT
 
 
-def load() -> Any:
+def import_structlog() -> Any:
     """Import structlog, which takes a tenth of a second."""
     return importlib.import_module("structlog")

@@ -14,7 +14,7 @@ from typing import TypedDict
 from runbook.base import invocation
 from runbook.base.layout import UNLIMITED, Screen
 
-NOTE = "   # "
+NOTE_SEPARATOR = "   # "
 """Separates a command from its note where both are one string; a screen has the note above the command."""
 LABELS = ("What is true:", "What it means:", "Type next:")
 """Of the three closing sentences."""
@@ -29,7 +29,7 @@ class NextStep(str):
     def __new__(cls, command: str, note: str = "") -> NextStep:
         """``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
-        step = super().__new__(cls, f"{command}{NOTE}{note}" if note else command)
+        step = super().__new__(cls, f"{command}{NOTE_SEPARATOR}{note}" if note else command)
         step.command = command
         step.note = note
         return step
@@ -41,7 +41,7 @@ class NextStep(str):
         return rest.partition(" ")[0] if program == "runbook" else ""
 
 
-class Again(NextStep):
+class RepeatCommand(NextStep):
     """The command that has just failed. Where the words that were typed are known, they take its place."""
 
 
@@ -54,14 +54,14 @@ def command(words: Sequence[str], options: Mapping[str, str]) -> str:
     return shlex.join(arguments)
 
 
-def closing(true: str, means: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:
+def format_closing(facts: str, meaning: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:
     """Format the three closing sentences for a screen, by default the current one. Empty ones are left out."""
     screen = screen or Screen.current()
     commands = [LABELS[2], *screen.commands(next)] if next else []
-    return [*screen.labelled(LABELS[0], true), *screen.labelled(LABELS[1], means), *commands]
+    return [*screen.labelled(LABELS[0], facts), *screen.labelled(LABELS[1], meaning), *commands]
 
 
-def last_screen(
+def format_last_screen(
     verdict: str,
     details: Sequence[str],
     summary: Sequence[str],
@@ -79,7 +79,7 @@ def last_screen(
     come before the verdict, and ``above`` names them. So does the summary if there is no room, and the least likely
     commands. Only a verdict that has to be cut stands twice. Without ``headed``, the details contain the verdict.
     """
-    head = screen.wrapped(verdict)
+    head = screen.wrap(verdict)
     reference_lines = screen.labelled("Reference:", reference)
     all_lines = [
         *(head if headed else ()),
@@ -87,36 +87,36 @@ def last_screen(
         *details,
         *summary,
         *essentials,
-        *closing("", "", next, screen),
+        *format_closing("", "", next, screen),
     ]
-    if not screen.columns or screen.rows(all_lines) <= screen.room:
+    if not screen.columns or screen.count_rows(all_lines) <= screen.visible_rows:
         return all_lines
     essentials = [*screen.labelled("Read above:", above), *essentials]
-    room = screen.room - screen.rows([*reference_lines, *essentials])
+    room = screen.visible_rows - screen.count_rows([*reference_lines, *essentials])
     kept = list(next)
-    room_for_commands = room - min(screen.rows(head), room // 3)
-    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room_for_commands:
+    room_for_commands = room - min(screen.count_rows(head), room // 3)
+    while len(kept) > 1 and screen.count_rows(format_closing("", "", kept, screen)) > room_for_commands:
         kept.pop()
     others = ["Also possible:", *screen.commands(next[len(kept) :])] if len(kept) < len(next) else []
-    commands = closing("", "", kept, screen)
-    shown = screen.shortened(head, room - screen.rows(commands))
+    commands = format_closing("", "", kept, screen)
+    shown = screen.shorten(head, room - screen.count_rows(commands))
     if headed and shown != head:
         details = [*head, *details]
-    if screen.rows([*shown, *summary, *commands]) <= room:
+    if screen.count_rows([*shown, *summary, *commands]) <= room:
         return [*details, *others, "", *shown, *reference_lines, *summary, *essentials, *commands]
     return [*details, *others, *summary, "", *shown, *reference_lines, *essentials, *commands]
 
 
-class Sentences(TypedDict):
+class ClosingSentences(TypedDict):
     """The three closing sentences, as keyword arguments of an error."""
 
-    true: str
-    means: str
+    facts: str
+    meaning: str
     next: tuple[NextStep, ...]
 
 
 class RunbookError(Exception):
-    """Base class. ``code`` is the exit code; ``true``, ``means`` and ``next`` are the three closing sentences.
+    """Base class. ``code`` is the exit code; ``facts``, ``meaning`` and ``next`` are the three closing sentences.
 
     ``reference`` identifies the kind of error for programs and in the manual. It never changes; messages may.
     """
@@ -128,16 +128,16 @@ class RunbookError(Exception):
         message: str,
         *,
         reference: str,
-        true: str = "",
-        means: str = "",
+        facts: str = "",
+        meaning: str = "",
         next: Sequence[str] = (),
         by_hand: Sequence[str] = (),
     ) -> None:
         super().__init__(message)
         self.message = message
         self.reference = reference
-        self.true = true
-        self.means = means
+        self.facts = facts
+        self.meaning = meaning
         self.next = tuple(step if isinstance(step, NextStep) else NextStep(step) for step in next)
         self.by_hand = tuple(by_hand)
         """Commands to type on the hosts if the program cannot continue."""
@@ -147,7 +147,7 @@ class RunbookError(Exception):
         """Lines about the loss, which stay on the last screen."""
         self.above = ""
         """What ``aftercare`` contains, in a few words."""
-        self.told = False
+        self.is_reported = False
         """True once the result, including this error, has been written to standard output."""
 
     def __str__(self) -> str:
@@ -155,11 +155,11 @@ class RunbookError(Exception):
 
     def text(self, screen: Screen, label: str = "") -> str:
         """Format the error for a screen. ``label`` precedes the message."""
-        details = [*closing(self.true, "", (), screen), *self.aftercare]
+        details = [*format_closing(self.facts, "", (), screen), *self.aftercare]
         if self.by_hand:
             details += ["By hand:", *(f"  {line}" for line in self.by_hand)]
-        summary = closing("", self.means, (), screen)
-        lines = last_screen(
+        summary = format_closing("", self.meaning, (), screen)
+        lines = format_last_screen(
             label + self.message,
             details,
             summary,
@@ -173,13 +173,13 @@ class RunbookError(Exception):
 
     def document(self) -> dict[str, object]:
         """Return the error for JSON output, with the commands but not their notes."""
-        commands = [invocation.typed(step.command) for step in self.next]
+        commands = [invocation.command_to_type(step.command) for step in self.next]
         document = {
             "exit_code": self.code,
             "reference": self.reference,
             "error": self.message,
-            "true": self.true,
-            "means": self.means,
+            "true": self.facts,
+            "means": self.meaning,
             "next": commands,
         }
         if self.by_hand:

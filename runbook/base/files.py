@@ -9,7 +9,7 @@ import re
 import stat
 from pathlib import Path
 
-PRIVATE = 0o600
+PRIVATE_MODE = 0o600
 
 
 def flush_to_disk(fd: int) -> None:
@@ -50,7 +50,7 @@ def commit_file(part: Path, path: Path) -> None:
     sync_name(path)
 
 
-def replace_file(path: Path, content: bytes, mode: int | None = PRIVATE) -> None:
+def replace_file(path: Path, content: bytes, mode: int | None = PRIVATE_MODE) -> None:
     """Put a file with this content in place by a rename. ``mode`` None leaves it to the umask. Raises OSError."""
     part = path.with_name(f".{path.name}.{os.urandom(4).hex()}.part")
     try:
@@ -78,13 +78,13 @@ def encoding_of(data: bytes) -> str:
     return next((name for beginning, name in _BEGINNINGS if re.match(beginning, data)), "UTF-8")
 
 
-def decoded(data: bytes, errors: str = "strict") -> str:
+def decode_text(data: bytes, errors: str = "strict") -> str:
     """Return the text without a byte order mark. Raises UnicodeDecodeError."""
     return data.decode(encoding_of(data), errors).removeprefix("\ufeff")
 
 
 # Read this program's own files, and only regular ones: reading a pipe could block forever.
-def contents(path: Path, max_bytes: int | None = None) -> bytes:
+def read_regular_file(path: Path, max_bytes: int | None = None) -> bytes:
     """Return the file's bytes. Raises OSError, also if it is not a regular file or has more than ``max_bytes``."""
     with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC), "rb") as file:
         if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):

@@ -29,7 +29,7 @@ class Format:
     def __str__(self) -> str:
         return f"{self.family}/v{self.number}"
 
-    def later(self, format_name: object) -> str:
+    def describe_if_later(self, format_name: object) -> str:
         """If ``format_name`` is a later version of this format, return words that continue "NAME is …"; else ""."""
         pattern = rf"{self.family}/v([0-9]{{1,9}})(?:(?:alpha|beta)[0-9]{{1,9}})?"
         match = re.fullmatch(pattern, format_name) if isinstance(format_name, str) else None
@@ -59,13 +59,13 @@ def first_event() -> dict[str, str]:
     return {KEY: str(EVENTS), "at": at, "event": "format", "message": f"events in the format {EVENTS}"}
 
 
-def release(version: object) -> tuple[int, ...]:
+def parse_release(version: object) -> tuple[int, ...]:
     """Return the numbers of a version of runbook, for comparisons; () if it is not a version."""
     match = _VERSION.fullmatch(version) if isinstance(version, str) else None
     return tuple(map(int, match[1].split("."))) if match else ()
 
 
-def later_writer(version: object) -> str:
-    """Like :meth:`Format.later`, for a file that has a known format but values that this program does not know."""
-    is_newer = release(version) > release(__version__)
+def describe_later_writer(version: object) -> str:
+    """Like :meth:`Format.describe_if_later`, for a file that has a known format but values that this program does not know."""
+    is_newer = parse_release(version) > parse_release(__version__)
     return f"from a later release of runbook ({version}; this is {__version__})" if is_newer else ""

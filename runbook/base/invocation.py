@@ -15,9 +15,9 @@ from pathlib import Path
 from runbook.base import one_file
 
 NAME = "runbook"
-CARRIED = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPACK_DIR")
+CARRIED_VARIABLES = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPACK_DIR")
 """Paths that the next command needs too, and that sudo would drop."""
-ON_OUR_FILES = ("cat", "chmod", "cp", "ls", "mkdir", "mv", "rm", "ssh", "ssh-keygen", "ssh-keyscan", "$EDITOR")
+FILE_PROGRAMS = ("cat", "chmod", "cp", "ls", "mkdir", "mv", "rm", "ssh", "ssh-keygen", "ssh-keyscan", "$EDITOR")
 """Programs that we suggest for plans, keys and results. After sudo, those files are root's."""
 VERBS = "run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab|undelete"
 _IN_PROSE = re.compile(rf"(?<=`){NAME}(?= )|(?<=: ){NAME}(?= (?:{VERBS})\b)")
@@ -34,7 +34,7 @@ def record() -> None:
     global _start, _is_repeated
     words = [*_sudo_words(), *_program_words()]
     _start = shlex.join(words)
-    _is_repeated = os.isatty(1) or bool(one_file.standalone()) or words[0] == "sudo" or words[0].startswith("./")
+    _is_repeated = os.isatty(1) or bool(one_file.is_standalone()) or words[0] == "sudo" or words[0].startswith("./")
 
 
 def always_repeat() -> None:
@@ -55,7 +55,10 @@ def sudo_user() -> str:
 
 
 def without_sudo(command: str) -> str:
-    """Return a `runbook` command for that user. It has the program's path, so :func:`typed` leaves it alone."""
+    """Return a `runbook` command for that user.
+
+    It has the program's path, so :func:`command_to_type` leaves it alone.
+    """
     words = _program_words()
     if words == [NAME]:
         path = shutil.which(NAME)
@@ -63,19 +66,19 @@ def without_sudo(command: str) -> str:
     return shlex.join(words) + command.removeprefix(NAME)
 
 
-def typed(command: str) -> str:
+def command_to_type(command: str) -> str:
     """Return a command as this user has to type it."""
     program = command.partition(" ")[0]
     if program == NAME and _is_repeated:
         return _start + command.removeprefix(NAME)
     if program == "$EDITOR" and _is_repeated and not os.environ.get("EDITOR"):
         command = "vi" + command.removeprefix(program)  # or else the shell would run the file
-    if program in ON_OUR_FILES and has_sudo():
+    if program in FILE_PROGRAMS and has_sudo():
         return f"sudo sh -c {shlex.quote(command)}" if re.search(r"[>|&;]", command) else f"sudo {command}"
     return command
 
 
-def in_prose(text: str) -> str:
+def adapt_commands_in_prose(text: str) -> str:
     """Do the same for the commands within a sentence: in backticks, or after a colon."""
     return _IN_PROSE.sub(lambda _: _start, text) if _is_repeated else text
 
@@ -87,7 +90,7 @@ def _sudo_words() -> list[str]:
     has_started_other_program = sudo_command and verb not in sudo_command.split()
     if os.geteuid() or not os.environ.get("SUDO_USER") or has_started_other_program:
         return []
-    return ["sudo", *(f"{name}={os.environ[name]}" for name in CARRIED if os.environ.get(name))]
+    return ["sudo", *(f"{name}={os.environ[name]}" for name in CARRIED_VARIABLES if os.environ.get(name))]
 
 
 def _program_words() -> list[str]:
@@ -98,7 +101,7 @@ def _program_words() -> list[str]:
     if not os.path.isfile(program):
         return [NAME]
     if not os.access(program, os.X_OK):  # on a file system with noexec
-        return ["sh" if one_file.standalone() else "python3", program]
+        return ["sh" if one_file.is_standalone() else "python3", program]
     name = Path(program).name
     # After `sudo env PATH=… runbook`, a plain sudo would search only its secure_path.
     if shutil.which(name) == program and " PATH=" not in os.environ.get("SUDO_COMMAND", ""):

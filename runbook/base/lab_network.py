@@ -9,7 +9,7 @@ from pathlib import Path
 ROOT = Path("/run/runbook-lab")
 """Has a directory for each lab."""
 KNOWN_HOSTS = "known_hosts"
-HOLDER = "holder.pid"
+HOLDER_FILE = "holder.pid"
 """The file in that directory with the ID and the start time of the process that holds the lab's namespaces."""
 _CLONE_NEWNET = 0x40000000
 _STATE_FIELD = 0
@@ -22,13 +22,13 @@ def is_known_hosts(path: Path) -> bool:
     return path.name == KNOWN_HOSTS and path.parent.parent == ROOT
 
 
-def holder_of(known_hosts: Path) -> int | None:
+def find_holder_pid(known_hosts: Path) -> int | None:
     """Return the holder's process ID if this known-hosts file is that of a running lab; else None."""
     real = Path(os.path.realpath(known_hosts))
     if not is_known_hosts(real):
         return None
     try:
-        pid, start = real.with_name(HOLDER).read_text().split()
+        pid, start = real.with_name(HOLDER_FILE).read_text().split()
         fields = Path(f"/proc/{int(pid)}/stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError, ValueError):
         return None

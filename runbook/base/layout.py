@@ -19,9 +19,9 @@ from typing import Protocol
 from runbook.base import invocation, pasting
 from runbook.base.text import clipped
 
-LABEL = 15
+LABEL_WIDTH = 15
 """Columns for a label, such as ``What it means:``."""
-WIDEST = 100
+MAX_PROSE_WIDTH = 100
 """Longer lines of prose are hard to read, also in a wide window."""
 
 _PROGRAM = (
@@ -37,7 +37,7 @@ _WORD = re.compile(
 _MARK = re.compile(r"(?:[✓✗!?-]|do:|\d+\.) ")
 
 
-class Noted(Protocol):
+class NotedCommand(Protocol):
     """A command with a note; either may be empty."""
 
     @property
@@ -69,24 +69,24 @@ class Screen:
         return cls(_number_from_environment("COLUMNS") or columns, _number_from_environment("LINES") or lines)
 
     @property
-    def room(self) -> int:
+    def visible_rows(self) -> int:
         """The rows that are still visible when the shell has printed its prompt."""
         return self.lines - 1
 
-    def rows(self, lines: Iterable[str]) -> int:
+    def count_rows(self, lines: Iterable[str]) -> int:
         """Return how many rows the lines take; the terminal continues a long command on the next row."""
         if not self.columns:
             return sum(1 for _ in lines)
         return sum(max(1, math.ceil(len(line) / self.columns)) for line in lines)
 
-    def wrapped(self, text: str, first: str = "", rest: str | None = None) -> list[str]:
+    def wrap(self, text: str, first: str = "", rest: str | None = None) -> list[str]:
         """Wrap each line of a text at words. ``first`` begins the first row, and ``rest`` all others.
 
         ``rest`` is by default as many spaces as ``first`` is long. A line keeps its own indent in all of its rows,
         and its mark or number is outdented.
         """
         rest = " " * len(first) if rest is None else rest
-        text = text if self is UNLIMITED else invocation.in_prose(text)
+        text = text if self is UNLIMITED else invocation.adapt_commands_in_prose(text)
         rows: list[str] = []
         for line in text.split("\n"):
             words = line.lstrip(" ")
@@ -100,15 +100,15 @@ class Screen:
     def _fill_rows(self, words: str, first: str, rest: str) -> list[str]:
         rows = [first]
         for number, (spaces, word) in enumerate(_WORD.findall(words)):
-            if number and self.columns and len(rows[-1] + spaces + word) > min(self.columns, WIDEST):
+            if number and self.columns and len(rows[-1] + spaces + word) > min(self.columns, MAX_PROSE_WIDTH):
                 rows.append(rest + word)
             else:
                 rows[-1] += spaces + word
         return [row.rstrip(" ") for row in rows]
 
-    def labelled(self, label: str, text: str, width: int = LABEL) -> list[str]:
+    def labelled(self, label: str, text: str, width: int = LABEL_WIDTH) -> list[str]:
         """Wrap a text in a column to the right of its label. An empty text has no rows."""
-        return self.wrapped(text, f"{label:{width}}") if text else []
+        return self.wrap(text, f"{label:{width}}") if text else []
 
     def table(self, rows: Sequence[Sequence[str]], indent: str = "") -> list[list[str]]:
         """Align the cells in columns, and return the lines of each row. The widest columns wrap until all fit."""
@@ -120,17 +120,16 @@ class Screen:
             if not shrinkable:
                 break
             widths[max(shrinkable, key=widths.__getitem__)] -= 1
-        return [self._row(row, widths, indent) for row in rows]
+        return [self._format_row(row, widths, indent) for row in rows]
 
-    def _row(self, row: Sequence[str], widths: Sequence[int], indent: str) -> list[str]:
+    def _format_row(self, row: Sequence[str], widths: Sequence[int], indent: str) -> list[str]:
         parts = [
-            [cell] if len(cell) <= width else Screen(width).wrapped(cell)
-            for cell, width in zip(row, widths, strict=True)
+            [cell] if len(cell) <= width else Screen(width).wrap(cell) for cell, width in zip(row, widths, strict=True)
         ]
         lines = itertools.zip_longest(*parts, fillvalue="")
         return [(indent + "  ".join(map(str.ljust, line, widths))).rstrip() for line in lines]
 
-    def commands(self, steps: Iterable[Noted], indent: str = "  ") -> list[str]:
+    def commands(self, steps: Iterable[NotedCommand], indent: str = "  ") -> list[str]:
         """Put each command on one line, below its note. A shell reads the note as a comment.
 
         A line feed in a host's name or a path is escaped, so that it cannot begin another command.
@@ -147,7 +146,7 @@ class Screen:
                 rows += self.comment(step.command, indent)
                 follows_note = True
                 continue
-            command = step.command if self is UNLIMITED else invocation.typed(step.command)
+            command = step.command if self is UNLIMITED else invocation.command_to_type(step.command)
             if command:
                 rows.append(indent + _one_line(command))
         return rows
@@ -157,24 +156,24 @@ class Screen:
         lead = f"{indent}# "
         for room_for_quotes in ("", "  "):
             margin = lead + room_for_quotes
-            rows = self.wrapped(pasting.softened(text), margin, margin)
-            rows = [lead + pasting.inert(row[len(margin) :]) for row in rows]
-            if self.rows(rows) == len(rows):
+            rows = self.wrap(pasting.soften(text), margin, margin)
+            rows = [lead + pasting.make_inert(row[len(margin) :]) for row in rows]
+            if self.count_rows(rows) == len(rows):
                 break
         return rows
 
-    def shortened(self, lines: Sequence[str], rows: int, more: str = "… (the rest is above)") -> list[str]:
+    def shorten(self, lines: Sequence[str], rows: int, more: str = "… (the rest is above)") -> list[str]:
         """Return the first lines that fit into so many rows, but at least one. ``more`` replaces the others."""
         kept = list(lines)
-        if self.rows(kept) <= rows:
+        if self.count_rows(kept) <= rows:
             return kept
-        while len(kept) > 1 and self.rows(kept) >= rows:
+        while len(kept) > 1 and self.count_rows(kept) >= rows:
             kept.pop()
         return [*kept, f"  {more}"] if len(kept) < len(lines) else kept
 
     def cut(self, line: str) -> str:
         """Cut a line of progress after a word, so that it fits one row."""
-        return clipped(line, (self.columns or WIDEST) - 1)
+        return clipped(line, (self.columns or MAX_PROSE_WIDTH) - 1)
 
 
 UNLIMITED = Screen(0, sys.maxsize)

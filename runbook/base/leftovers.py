@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 
-def remover(path: Path) -> subprocess.Popen[bytes]:
+def start_remover(path: Path) -> subprocess.Popen[bytes]:
     """Start a process that removes the path once its input is closed, by the caller or by the caller's end."""
     return subprocess.Popen(
         ["/bin/sh", "-c", 'read -r _; exec /bin/rm -rf -- "$0"', str(path.absolute())],

@@ -15,7 +15,7 @@ NAMES = {"x86_64": "runbook", "aarch64": "runbook-arm64"}
 """That program's name in a release, by machine."""
 
 
-def standalone() -> bool:
+def is_standalone() -> bool:
     """Return True if this is the program with its own interpreter."""
     return Path(sys.prefix, MARKER).is_file()
 
@@ -25,7 +25,7 @@ def as_started() -> str:
 
     Both kinds name it in a variable, which their children inherit.
     """
-    if standalone():
+    if is_standalone():
         return os.environ.get("RUNBOOK_PROGRAM", "")
     return os.environ.get("PEX", "") if Path(sys.prefix, "PEX-INFO").is_file() else ""
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
-HEAD = 512
+HEAD_BYTES = 512
 """Bytes that are enough to tell."""
-READABLE = ("gzip", "zstd", "xz", "bzip2", "tar", "zip")
+READABLE_FORMATS = ("gzip", "zstd", "xz", "bzip2", "tar", "zip")
 """The formats that runbook unpacks."""
-TAR = b"ustar"
-TAR_AT = 257
+TAR_MAGIC = b"ustar"
+TAR_MAGIC_OFFSET = 257
 _CHECKSUM = slice(148, 156)
 _MAGIC_NUMBERS = {
     b"\x1f\x8b": "gzip",
@@ -25,7 +25,7 @@ _MAGIC_NUMBERS = {
 }
 
 
-def packing(head: bytes) -> str:
+def detect_format(head: bytes) -> str:
     """Return the format of a packed file; "" for any other file."""
     if head.startswith(bytes(8)):  # bbolt's first page begins with its number, and a tar with a name
         return ""
@@ -34,7 +34,7 @@ def packing(head: bytes) -> str:
     format_name = next((name for magic, name in _MAGIC_NUMBERS.items() if head.startswith(magic)), "")
     if format_name:
         return format_name
-    return "tar" if head.startswith(TAR, TAR_AT) else ""
+    return "tar" if head.startswith(TAR_MAGIC, TAR_MAGIC_OFFSET) else ""
 
 
 def _is_tar_header(head: bytes) -> bool:
@@ -42,7 +42,7 @@ def _is_tar_header(head: bytes) -> bool:
     if not head[_CHECKSUM].strip(b" ")[:1].isdigit():  # tarfile takes an empty field for 0, which a signed sum can be
         return False
     try:
-        tarfile.TarInfo.frombuf(head[:HEAD], "utf-8", "replace")
+        tarfile.TarInfo.frombuf(head[:HEAD_BYTES], "utf-8", "replace")
     except tarfile.HeaderError:
         return False
     return True
@@ -54,6 +54,6 @@ def is_packed(path: Path) -> bool:
         if not path.is_file():
             return False
         with path.open("rb") as file:
-            return packing(file.read(HEAD)) in READABLE
+            return detect_format(file.read(HEAD_BYTES)) in READABLE_FORMATS
     except (OSError, ValueError):
         return False

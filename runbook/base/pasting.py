@@ -29,7 +29,7 @@ class Prose(str):
 
 def comment(text: str) -> str:
     """Return one line that is a comment in bash, and runs nothing in zsh."""
-    return f"# {inert(softened(text))}"
+    return f"# {make_inert(soften(text))}"
 
 
 def as_root_on(host: str) -> str:
@@ -37,7 +37,7 @@ def as_root_on(host: str) -> str:
     return comment(f"as root on {host}:")
 
 
-def softened(text: str) -> str:
+def soften(text: str) -> str:
     """Give a sentence punctuation that a shell ignores. Commands in backticks and quoted words stay as they are."""
     text = text.replace("\n", "\\n").replace(_SET_ASIDE, "\\0")
     quoted = iter(_CODE_OR_QUOTED.findall(text))
@@ -54,7 +54,7 @@ def without_backticks(text: str) -> str:
     return _CODE.sub(lambda code: _quote_command(code[1]), text)
 
 
-def inert(row: str) -> str:
+def make_inert(row: str) -> str:
     """Quote what a shell would act on in one row of a softened sentence: the commands, or else the whole row."""
     with_quoted_commands = without_backticks(row)
     if _INERT.fullmatch(f" {with_quoted_commands}"):

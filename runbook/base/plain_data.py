@@ -12,7 +12,7 @@ from pathlib import Path
 from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
-from runbook.base.untrusted import ParseError, shown
+from runbook.base.untrusted import ParseError, short_repr
 
 _hints: Callable[[Any], dict[str, Any]] = functools.cache(get_type_hints)
 _MAX_NUMBER = 2**64
@@ -94,7 +94,7 @@ def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms:
             )
     with contextlib.suppress(ValueError):
         return _parse_scalar(kind, value)
-    raise ParseError(f"{path or 'the document'} cannot be {shown(value)}")
+    raise ParseError(f"{path or 'the document'} cannot be {short_repr(value)}")
 
 
 def _parse_union(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, forms: Forms | None) -> Any:

@@ -30,8 +30,8 @@ _had_terminal = False
 """Whether standard input was a terminal at the start. After a hang-up, the system denies that it is one."""
 _HANGUP_POLL_INTERVAL = 0.2
 """Seconds between two looks for a hang-up while a question is open."""
-SIMPLE = {"…": "...", "→": "->", "✓": "+", "✗": "x", "•": "*", "·": ".", "●": "*", "○": "o", "▶": ">", "↶": "<"}
-SIMPLE |= {"─": "-", "═": "=", "▲": "^", "▼": "v", "−": "-", "–": "-", "µ": "u", "μ": "u"}
+ASCII_SYMBOLS = {"…": "...", "→": "->", "✓": "+", "✗": "x", "•": "*", "·": ".", "●": "*", "○": "o", "▶": ">", "↶": "<"}
+ASCII_SYMBOLS |= {"─": "-", "═": "=", "▲": "^", "▼": "v", "−": "-", "–": "-", "µ": "u", "μ": "u"}
 """ASCII for the symbols that the program prints, for encodings such as Latin-1."""
 
 
@@ -45,14 +45,14 @@ def _replace_unencodable(error: UnicodeError) -> tuple[str, int]:
         raise error
     characters = error.object[error.start : error.end]
     return "".join(
-        SIMPLE.get(char) or char.encode("ascii", "backslashreplace").decode() for char in characters
+        ASCII_SYMBOLS.get(char) or char.encode("ascii", "backslashreplace").decode() for char in characters
     ), error.end
 
 
 codecs.register_error("runbook", _replace_unencodable)
 
 
-def hold() -> None:
+def prepare_streams() -> None:
     """Ensure that the three streams are open and that writes to them can be interrupted.
 
     If a stream were closed, the next file to be opened would get its number and receive its output by mistake.
@@ -77,13 +77,13 @@ def hold() -> None:
         setattr(sys, name, io.TextIOWrapper(_RawStream(number), encoding, "runbook", write_through=True))
 
 
-def reader_left() -> bool:
+def has_reader_left() -> bool:
     """Return True if standard output has no reader any more."""
     raw = getattr(sys.stdout, "buffer", None)
     return isinstance(raw, _RawStream) and raw.reader_left
 
 
-def hurry(patience: float = 1.0) -> None:
+def limit_output_wait(patience: float = 1.0) -> None:
     """From now on, let the main thread wait at most ``patience`` seconds for a reader, then continue without it.
 
     For commands that work on a run and must not stop. Other threads wait without a limit.
@@ -97,15 +97,15 @@ def outlive_terminal() -> None:
     """From now on, let neither a slow reader nor a closed terminal stop this process. Call it before starting a thread.
 
     A shell sends SIGHUP to the whole process group. A handler would protect only this process, whereas children inherit
-    that the signal is ignored. It is also blocked, because Linux then keeps it pending for :func:`terminal_lost`.
+    that the signal is ignored. It is also blocked, because Linux then keeps it pending for :func:`is_terminal_lost`.
     """
-    hurry()
+    limit_output_wait()
     if _owns_process():
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
 
 
-def terminal_lost() -> bool:
+def is_terminal_lost() -> bool:
     """Return True if nobody would see a question: the terminal has hung up, or standard error has lost its reader."""
     if signal.SIGHUP in signal.sigpending() or (_had_terminal and not os.isatty(0)):
         return True
@@ -115,23 +115,23 @@ def terminal_lost() -> bool:
 
 def read_answer() -> str | None:
     """Return a line of standard input; None if the terminal is lost before the line is complete."""
-    while _had_terminal and not terminal_lost():
+    while _had_terminal and not is_terminal_lost():
         if select.select([0], [], [], _HANGUP_POLL_INTERVAL)[0]:
             break
-    if terminal_lost():
+    if is_terminal_lost():
         return None
     try:
         line = sys.stdin.readline()
     except OSError:  # also in the background of a shell that has ended
         return None
-    return None if not line and terminal_lost() else line
+    return None if not line and is_terminal_lost() else line
 
 
 _AT_EXIT: list[Callable[[], object]] = []
 
 
 def at_exit(hook: Callable[[], object]) -> None:
-    """Call ``hook`` when :func:`leave` ends the process. It must not block. The last one is called first."""
+    """Call ``hook`` when :func:`exit_now` ends the process. It must not block. The last one is called first."""
     _AT_EXIT.append(hook)
 
 
@@ -141,7 +141,7 @@ def _run_exit_hooks() -> None:
             hook()
 
 
-def leave(exit_argument: object) -> NoReturn:
+def exit_now(exit_argument: object) -> NoReturn:
     """Exit at once with the code of a :class:`SystemExit`; 2 instead of 0 if the last output could not be written."""
     code = exit_argument if isinstance(exit_argument, int) else int(exit_argument is not None)
     _run_exit_hooks()
@@ -247,7 +247,7 @@ class _RawStream(io.RawIOBase):
                 done.put(failure)
 
 
-USUAL = (signal.SIGTERM, signal.SIGINT)
+INTERRUPT_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _USABLE_TERMINAL = "\x1b[0m\x1b[?25h"
 """Resets the colours, and shows the cursor."""
 _parting_line: str | None = None
@@ -267,7 +267,7 @@ def _owns_process() -> bool:
 
 
 @contextlib.contextmanager
-def interrupt_on_signals(numbers: tuple[signal.Signals, ...] = USUAL) -> Iterator[None]:
+def interrupt_on_signals(numbers: tuple[signal.Signals, ...] = INTERRUPT_SIGNALS) -> Iterator[None]:
     """Raise KeyboardInterrupt on the first of these signals; a second one ends the process at once."""
 
     def interrupt(*_: object) -> NoReturn:
@@ -290,7 +290,7 @@ def interrupt_on_signals(numbers: tuple[signal.Signals, ...] = USUAL) -> Iterato
 def _end_at_once(*_: object) -> NoReturn:
     """Exit within a second, even if nobody reads the output."""
     try:
-        for number in USUAL:  # the key may be held down
+        for number in INTERRUPT_SIGNALS:  # the key may be held down
             signal.signal(number, signal.SIG_IGN)
         writer = threading.Thread(target=_hand_back_terminal, daemon=True)
         writer.start()

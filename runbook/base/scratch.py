@@ -30,27 +30,27 @@ _MEMORY_SHARE = 4
 """The file may take one of so many parts of the memory, because etcd may run on this machine."""
 
 
-def place() -> str:
+def directory() -> str:
     """Return the directory for the copy."""
     usual = "/var/tmp" if os.access("/var/tmp", os.W_OK | os.X_OK) else tempfile.gettempdir()  # noqa: S108
     return os.environ.get("TMPDIR") or usual
 
 
-def room(size: int) -> IO[bytes]:
+def create_file(size: int) -> IO[bytes]:
     """Create an unnamed file for ``size`` bytes. Raises OSError if there is not enough room."""
-    where = place()
+    where = directory()
     require_room(where, size)
-    with own_disk(where):
+    with naming_local_errors(where):
         return tempfile.TemporaryFile(dir=where)
 
 
-def spooled() -> IO[bytes]:
+def create_spooled_file() -> IO[bytes]:
     """Create an unnamed file that stays in memory while it is small, so that a full disk stops only large work."""
-    return tempfile.SpooledTemporaryFile(4 << 20, dir=place())
+    return tempfile.SpooledTemporaryFile(4 << 20, dir=directory())
 
 
 @contextlib.contextmanager
-def held(size: int, get_private_dir: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Path]]:
+def file_with_path(size: int, get_private_dir: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Path]]:
     """Yield a file for ``size`` bytes, and a path by which this process and its children can open it.
 
     The path is valid until the block ends. ``get_private_dir`` returns a directory that only this user can access.
@@ -63,27 +63,27 @@ def held(size: int, get_private_dir: Callable[[], Path]) -> Iterator[tuple[IO[by
     """
     proc_entry = PROC / str(os.getpid())
     if _can_children_open(proc_entry):
-        with room(size) as file:
+        with create_file(size) as file:
             yield file, proc_entry / "fd" / str(file.fileno())
         return
     private_dir = get_private_dir()
     remove_abandoned_copies(private_dir)
     require_room(str(private_dir), size)
-    with own_disk(str(private_dir)):
+    with naming_local_errors(str(private_dir)):
         named = tempfile.NamedTemporaryFile(dir=private_dir, prefix=PLAIN_COPY, delete=False)  # noqa: SIM115 # closed below
     path = Path(named.name)
     with contextlib.ExitStack() as stack:
         stack.enter_context(named)
         stack.callback(path.unlink, missing_ok=True)
         fcntl.flock(named, fcntl.LOCK_EX)
-        stack.enter_context(leftovers.remover(path))
+        stack.enter_context(leftovers.start_remover(path))
         _NAMED_FILES.add(path)
         stack.callback(_NAMED_FILES.discard, path)
         yield named.file, path
 
 
 def _remove_named() -> None:
-    """A command may end within the block of :func:`held`, and its copies must be gone before it is."""
+    """A command may end within the block of :func:`file_with_path`, and its copies must be gone before it is."""
     for path in list(_NAMED_FILES):
         path.unlink(missing_ok=True)
 
@@ -102,7 +102,7 @@ def _can_children_open(proc_entry: Path) -> bool:
 def has_room(size: int) -> bool:
     """Return True if ``size`` more bytes fit."""
     try:
-        require_room(place(), size)
+        require_room(directory(), size)
     except OSError:
         return False
     return True
@@ -110,7 +110,7 @@ def has_room(size: int) -> bool:
 
 def require_room(where: str, size: int) -> None:
     """Raise OSError unless this directory has room for ``size`` bytes and the reserve."""
-    with own_disk(where):
+    with naming_local_errors(where):
         disk = os.statvfs(where)
     free = disk.f_bavail * disk.f_frsize
     if free < size + RESERVE:
@@ -119,7 +119,7 @@ def require_room(where: str, size: int) -> None:
 
 
 @contextlib.contextmanager
-def own_disk(where: str) -> Iterator[None]:
+def naming_local_errors(where: str) -> Iterator[None]:
     """Add "on this machine" to disk errors, because all other errors here concern the host."""
     try:
         yield
@@ -130,14 +130,14 @@ def own_disk(where: str) -> Iterator[None]:
 def write(pieces: Iterable[bytes], into: IO[bytes], where: str) -> None:
     """Write all pieces to a file in the directory ``where``. Their own errors are passed on as they are."""
     for piece in pieces:
-        with own_disk(where):
+        with naming_local_errors(where):
             into.write(piece)
-    with own_disk(where):
+    with naming_local_errors(where):
         into.flush()
 
 
 # An unnamed file in memory, for a plain copy that should stay off the disk. Only Linux has one.
-def in_memory(size: int) -> IO[bytes] | None:
+def create_in_memory(size: int) -> IO[bytes] | None:
     """Return a file for ``size`` bytes; None unless there is plenty of memory."""
     with contextlib.suppress(OSError, ValueError):
         if sys.platform == "linux" and _MEMORY_SHARE * size <= min(_memory_limits()):

@@ -40,15 +40,15 @@ def new_key(comment: str) -> tuple[bytes, bytes]:
 
 def sign(data: bytes, key: Key, namespace: str) -> bytes:
     """Return what `ssh-keygen -Y sign` writes."""
-    return _signature_file(key.public_key().public_bytes_raw(), key.sign(message(data, namespace)), namespace)
+    return _signature_file(key.public_key().public_bytes_raw(), key.sign(signed_message(data, namespace)), namespace)
 
 
-def message(data: bytes, namespace: str) -> bytes:
+def signed_message(data: bytes, namespace: str) -> bytes:
     """Return the bytes that the key signs."""
     return _MAGIC + _encode_strings(namespace.encode(), b"", b"sha512", hashlib.sha512(data).digest())
 
 
-def parts(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
+def split_signature(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
     """Return the raw public key and signature. Both are empty unless the file has exactly the form of :func:`sign`."""
     blob = _unarmor(signature)
     _, _, after_algorithm = blob.partition(_ALGORITHM)
@@ -66,18 +66,18 @@ def public_keys(texts: Sequence[str]) -> list[PublicKey]:
     return [key for key in keys if isinstance(key, Ed25519PublicKey)]
 
 
-def verifies(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
+def is_valid_signature(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
     """Return True if this key made the raw signature of the data."""
     from cryptography.exceptions import InvalidSignature
 
     try:
-        key.verify(raw, message(data, namespace))
+        key.verify(raw, signed_message(data, namespace))
     except InvalidSignature:
         return False
     return True
 
 
-def signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
+def find_signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
     """Return the principal in this allowed-signers text who signed the data, or "". Raises Unavailable."""
     blob = _unarmor(signature)
     # OpenSSH ignores text after the signature, and accepts the version 0.
@@ -171,7 +171,7 @@ def load_key(file: Path) -> Key:
     raise UsageError(
         f"cannot sign with {file}: {why}",
         reference="signing-key-invalid",
-        true="nothing was changed",
-        means="signing needs a private Ed25519 key without a passphrase",
+        facts="nothing was changed",
+        meaning="signing needs a private Ed25519 key without a passphrase",
         next=(NextStep("ssh-keygen -t ed25519 -N '' -f FILE", "creates such a key"),),
     )

@@ -7,7 +7,7 @@ import tarfile
 from collections.abc import Iterable, Iterator
 from typing import IO, Any, cast
 
-DAMAGE = (tarfile.TarError, RecursionError, IndexError, OverflowError, ValueError)
+DAMAGE_ERRORS = (tarfile.TarError, RecursionError, IndexError, OverflowError, ValueError)
 """What tarfile raises for a damaged archive, while it reads a header or an entry's content."""
 _PIECE = 1 << 20
 _MAX_HEADER_BYTES = 4 << 20

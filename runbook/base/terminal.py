@@ -16,7 +16,7 @@ from runbook.base import process
 ASKING = threading.Event()
 """Set while a question is on the terminal. Nothing else may redraw it or read keys meanwhile."""
 _QUESTION_LOCK = threading.Lock()
-SETTLE = 0.3
+SETTLE_SECONDS = 0.3
 """Seconds for other threads to notice :data:`ASKING`."""
 WARNERS: list[Callable[[str], object]] = []
 """The last one prints warnings: the command line's, or that of a view which redraws. A child process has none."""
@@ -32,14 +32,14 @@ def is_terminal(stream: TextIO) -> bool:
 
 def has_keyboard() -> bool:
     """Return True if this process has a terminal, and is in its foreground."""
-    with contextlib.suppress(OSError), _terminal() as fd:
-        return os.tcgetpgrp(fd) == os.getpgrp() and not process.terminal_lost()
+    with contextlib.suppress(OSError), _open_terminal() as fd:
+        return os.tcgetpgrp(fd) == os.getpgrp() and not process.is_terminal_lost()
     return False
 
 
 def tell(text: str) -> None:
     """Show a line on the terminal, if there is one."""
-    with contextlib.suppress(OSError), _terminal() as fd:
+    with contextlib.suppress(OSError), _open_terminal() as fd:
         os.write(fd, f"\r{text}\n".encode())
 
 
@@ -64,7 +64,7 @@ def _read_answer(question: str, seconds: float, *, echo: bool) -> bytes | None:
     if not has_keyboard():
         return None
     try:
-        with _others_paused(), _terminal() as fd, _line_mode(fd, echo=echo):
+        with _others_paused(), _open_terminal() as fd, _line_mode(fd, echo=echo):
             os.write(fd, f"\n{question.rstrip()} ".encode())
             line = os.read(fd, 4096) if select.select([fd], [], [], seconds)[0] else b""
             if not (echo and line):
@@ -83,7 +83,7 @@ def reserved_for_question() -> Iterator[None]:
             for pause_view in VIEW_PAUSERS[-1:]:
                 stack.enter_context(pause_view())
             with contextlib.suppress(OSError, termios.error):
-                fd = stack.enter_context(_terminal())
+                fd = stack.enter_context(_open_terminal())
                 stack.enter_context(_line_mode(fd, echo=True))
                 os.write(fd, b"\n")
         yield
@@ -94,14 +94,14 @@ def _others_paused() -> Iterator[None]:
     with _QUESTION_LOCK:
         ASKING.set()
         try:
-            time.sleep(SETTLE)
+            time.sleep(SETTLE_SECONDS)
             yield
         finally:
             ASKING.clear()
 
 
 @contextlib.contextmanager
-def _terminal() -> Iterator[int]:
+def _open_terminal() -> Iterator[int]:
     fd = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
     try:
         yield fd

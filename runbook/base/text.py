@@ -55,7 +55,7 @@ def utc(moment: datetime | None) -> str:
     return f"{moment.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if moment else ""
 
 
-def stamp(text: str) -> str:
+def format_timestamp(text: str) -> str:
     """Format an RFC 3339 time from a journal or lock for people; return any other text unchanged."""
     try:
         return utc(datetime.fromisoformat(text))
@@ -100,7 +100,7 @@ def size(byte_count: int) -> str:
     return f"{value:.1f} GiB"
 
 
-def so_far(received: int, total: int) -> str:
+def format_progress(received: int, total: int) -> str:
     """Format progress in bytes, as ``3 of 12 MiB``, with the unit chosen by the total."""
     units = (("MiB", 2**20), ("KiB", 2**10))
     unit, unit_bytes = next(((name, factor) for name, factor in units if total >= factor), ("B", 1))
@@ -108,7 +108,7 @@ def so_far(received: int, total: int) -> str:
     return f"all {end}" if received >= total else f"{received / unit_bytes:.0f} of {end}"
 
 
-def some(words: Sequence[str], limit: int = 5, *, total: int = 0) -> str:
+def list_first_few(words: Sequence[str], limit: int = 5, *, total: int = 0) -> str:
     """Name the first few, and count the rest. ``total`` is their number if ``words`` has only some of them."""
     rest = (total or len(words)) - len(words[:limit])
     return listed([*words[:limit], f"and {rest} more"] if rest > 0 else words[:limit])

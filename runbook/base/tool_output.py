@@ -16,7 +16,7 @@ _FRAME = re.compile(r"\s+\S+\.(?:go|s):\d+(?: .*)?")
 _GOROUTINE = re.compile(r"goroutine \d+ .*\]:")
 
 
-def readable(lines: list[str]) -> list[str]:
+def readable_lines(lines: list[str]) -> list[str]:
     """Return the lines without stack traces and routine log entries, and other entries as ``message: error``.
 
     If nothing else is left, return the routine entries: they show how far the program got.

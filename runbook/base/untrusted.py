@@ -16,19 +16,19 @@ from typing import Any
 import yaml
 
 _UINT64 = 2**64
-CUT = "[cut here:"
+CUT_MARK = "[cut here:"
 """Marks the end of an answer that was truncated."""
 
 
-DEEP = 100
+MAX_YAML_DEPTH = 100
 """Maximum depth of YAML. A manifest has a depth of about ten."""
-NODES = 20_000
+MAX_YAML_VALUES = 20_000
 """Maximum number of YAML values, counting aliases at each use. A manifest has some hundred."""
-VALUES = 2_000_000
+MAX_JSON_VALUES = 2_000_000
 """Maximum number of JSON values. More would take too much memory for the size of the answer."""
 PLAIN_TAGS = ("!", "tag:yaml.org,2002:str")
 """Tags that do not change a scalar's value."""
-MANIFEST = 512 * 1024
+MAX_YAML_CHARACTERS = 512 * 1024
 """Maximum number of YAML characters, counting aliases at each use. A manifest has a hundredth of that."""
 
 
@@ -41,23 +41,23 @@ def from_json(text: str, what: str) -> Any:
     try:
         return load(text)
     except ValueError as error:
-        if CUT in text[-80:]:
-            raise ParseError(f"{what}: the answer is too long: {text[text.rindex(CUT) :].strip()}") from None
+        if CUT_MARK in text[-80:]:
+            raise ParseError(f"{what}: the answer is too long: {text[text.rindex(CUT_MARK) :].strip()}") from None
         raise ParseError(f"{what}: not JSON ({brief(error)}): {brief(text)}") from None
 
 
 def load(text: str | bytes) -> Any:
     """Parse one JSON document. Raises only ValueError, also if it is nested too deep or has too many values."""
     comma, brace, bracket = (",", "{", "[") if isinstance(text, str) else (b",", b"{", b"[")
-    if len(text) > VALUES and text.count(comma) + text.count(brace) + text.count(bracket) > VALUES:  # type: ignore[arg-type]
-        raise ValueError(f"more than {VALUES} values")
+    if len(text) > MAX_JSON_VALUES and text.count(comma) + text.count(brace) + text.count(bracket) > MAX_JSON_VALUES:  # type: ignore[arg-type]
+        raise ValueError(f"more than {MAX_JSON_VALUES} values")
     try:
         return json.loads(text)
     except RecursionError:
         raise ValueError("nested too deep") from None
 
 
-def whole(text: str, max_digits: int = 19) -> int | None:
+def parse_digits(text: str, max_digits: int = 19) -> int | None:
     """Return the number if the text is 1 to ``max_digits`` ASCII digits, else None. No file size has more than 19."""
     return int(text) if 0 < len(text) <= max_digits and text.isascii() and text.isdecimal() else None
 
@@ -68,8 +68,8 @@ def from_yaml(text: str) -> Any:
     The kubelet also reads only the first document. libyaml is ten times as fast as Python but crashes on deep nesting,
     so the parser's events are used first to measure depth and size, aliases included.
     """
-    if len(text) > MANIFEST:
-        raise ParseError(f"the YAML is too long: more than {MANIFEST} characters")
+    if len(text) > MAX_YAML_CHARACTERS:
+        raise ParseError(f"the YAML is too long: more than {MAX_YAML_CHARACTERS} characters")
     loader = _loader()
     try:
         _require_bounded(text, loader)
@@ -82,7 +82,7 @@ def from_yaml(text: str) -> Any:
         raise ParseError(f"not YAML: {brief(error)}") from None
 
 
-def syntax_error(text: str) -> str:
+def describe_syntax_error(text: str) -> str:
     """Return where a text stops being YAML, without quoting it; "" if it is YAML."""
     try:
         for event in yaml.parse(text, yaml.BaseLoader):
@@ -160,12 +160,12 @@ def _require_bounded(text: str, loader: Any) -> None:
 
 
 def _require_within_limits(depth: int, values: int, characters: int) -> None:
-    if depth > DEEP:
-        raise ParseError(f"the YAML is nested too deep: more than {DEEP} levels")
-    if values > NODES:
-        raise ParseError(f"the YAML is too long: more than {NODES} values")
-    if characters > MANIFEST:
-        raise ParseError(f"the YAML is too long: more than {MANIFEST} characters with all aliases expanded")
+    if depth > MAX_YAML_DEPTH:
+        raise ParseError(f"the YAML is nested too deep: more than {MAX_YAML_DEPTH} levels")
+    if values > MAX_YAML_VALUES:
+        raise ParseError(f"the YAML is too long: more than {MAX_YAML_VALUES} values")
+    if characters > MAX_YAML_CHARACTERS:
+        raise ParseError(f"the YAML is too long: more than {MAX_YAML_CHARACTERS} characters with all aliases expanded")
 
 
 def _require_supported(scalar: Any) -> None:
@@ -182,7 +182,7 @@ def brief(thing: object, limit: int = 120) -> str:
     return line if len(line) <= limit else line[: limit - 1] + "…"
 
 
-def cut(text: str, max_length: int = 4000) -> str:
+def cut_middle(text: str, max_length: int = 4000) -> str:
     """Cut out the middle of a long text, for messages that quote another program."""
     if len(text) <= max_length:
         return text
@@ -198,7 +198,7 @@ _SHOWN = reprlib.Repr()
 _SHOWN.maxstring = _SHOWN.maxother = _SHOWN.maxlong = 100
 
 
-def shown(value: object) -> str:
+def short_repr(value: object) -> str:
     """Return a short ``repr`` of a value that may be large or contain itself."""
     return brief(_SHOWN.repr(value))
 
@@ -208,7 +208,7 @@ class Untrusted:
 
     def __init__(self, value: Any, path: str) -> None:
         if not isinstance(value, dict):
-            raise ParseError(f"{path}: expected an object, found {shown(value)}")
+            raise ParseError(f"{path}: expected an object, found {short_repr(value)}")
         self._value: dict[Any, Any] = value
         self.path = path
 
@@ -227,7 +227,7 @@ class Untrusted:
         if value is None and default is not None:
             return default
         if not isinstance(value, str):
-            raise ParseError(f"{self.path}.{key}: expected a string, found {shown(value)}")
+            raise ParseError(f"{self.path}.{key}: expected a string, found {short_repr(value)}")
         return value
 
     def number(self, key: str, default: int | None = None, *, signed: bool = False) -> int:
@@ -244,13 +244,13 @@ class Untrusted:
             return False
         if value is True or value == "true":
             return True
-        raise ParseError(f"{self.path}.{key}: expected true or false, found {shown(value)}")
+        raise ParseError(f"{self.path}.{key}: expected true or false, found {short_repr(value)}")
 
     def child(self, key: str) -> Untrusted:
         """Return an object that must exist."""
         return Untrusted(self._get(key), f"{self.path}.{key}")
 
-    def maybe(self, key: str) -> Untrusted:
+    def optional_child(self, key: str) -> Untrusted:
         """Return an object; empty if missing or null (YAML's ``key:`` is read as the empty text)."""
         value = self._get(key)
         return Untrusted({} if value is None or value == "" else value, f"{self.path}.{key}")
@@ -264,7 +264,7 @@ class Untrusted:
         items = self._list(key)
         for index, item in enumerate(items):
             if not isinstance(item, str):
-                raise ParseError(f"{self.path}.{key}[{index}]: expected a string, found {shown(item)}")
+                raise ParseError(f"{self.path}.{key}[{index}]: expected a string, found {short_repr(item)}")
         return tuple(items)
 
     def _list(self, key: str) -> list[Any]:
@@ -272,7 +272,7 @@ class Untrusted:
         if value is None or value == "":
             return []
         if not isinstance(value, list):
-            raise ParseError(f"{self.path}.{key}: expected a list, found {shown(value)}")
+            raise ParseError(f"{self.path}.{key}: expected a list, found {short_repr(value)}")
         return value
 
 
@@ -281,7 +281,7 @@ def number(value: Any, path: str, *, signed: bool = False) -> int:
     if isinstance(value, str) and len(value) <= 20 and value.isascii() and value.removeprefix("-").isdigit():
         value = int(value)
     if isinstance(value, bool) or not isinstance(value, int):
-        raise ParseError(f"{path}: expected a whole number, found {shown(value)}")
+        raise ParseError(f"{path}: expected a whole number, found {short_repr(value)}")
     if value >= _UINT64 or value < (-_UINT64 // 2 if signed else 0):
         raise ParseError(f"{path}: {brief(value)} does not fit into 64 bits")
     return value

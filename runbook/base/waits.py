@@ -26,7 +26,7 @@ class Waits:
     """Without data, after which a host gives up an upload."""
     kill_grace: int = 5
     """Between SIGTERM and SIGKILL for a changing command that exceeds its timeout."""
-    silence_look: float = 0.2
+    silence_poll: float = 0.2
     """Between two looks for hosts that have fallen silent."""
     followers_stop: int = 5
     """For the followers to stop, before etcd's leader is stopped anyway."""
@@ -37,7 +37,7 @@ class Waits:
     stored_nodes: float = 45.0
     """For reading the nodes from all copies of the data. The restore works without workers, so a slow link must not
     delay the plan."""
-    source_look: float = 3.0
+    source_check: float = 3.0
     """For a store to show whether it still has a staged snapshot. The answer is only for a warning."""
     source_proof: float = 8.0
     """For a source to show a rollback that it still has the staged snapshot. Otherwise a host keeps its copy."""
@@ -61,7 +61,7 @@ class Waits:
     """Without progress, after which a command no longer waits for the reader of its output at the end."""
     last_words: float = 30.0
     """How long a command's last message waits for a reader, if nothing else depends on the command."""
-    board_look: float = 1.0
+    board_poll: float = 1.0
     """Between two looks of the status page at the journal."""
 
     # Webhooks.

@@ -24,7 +24,7 @@ class _Splice(NamedTuple):
     text: str
 
 
-def edited(text: str, change: Callable[[Any], object]) -> str:
+def edit_yaml(text: str, change: Callable[[Any], object]) -> str:
     """Return the text after ``change`` has altered its first document in place. Raises ParseError.
 
     ``change`` gets what ``from_yaml`` returns, so each scalar is a text, and each new one is written as a text. All

@@ -7,14 +7,14 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from runbook.base.text import duration
-from runbook.checks.surveyed import Fact, Seen, Surveyed, is_slow
+from runbook.checks.surveyed import Fact, SurveyAnswers, Surveyed, is_slow
 from runbook.model.check import Check
 from runbook.model.plan import Node, Worker
 from runbook.model.sequels import ask_with_sequels
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
-from runbook.survey.collecting import Job, Visit
+from runbook.survey.collecting import CollectorJob, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 
 
@@ -33,15 +33,15 @@ class _Collection:
         self.visit = visit
         self.asked: list[_Question] = []
         self._pauses = 0
-        known = getattr(visit.own, fact.field, None)
-        self.job = Job(fact if known is None else replace(fact, is_needed=lambda _: False), visit)
+        known = getattr(visit.host_facts, fact.field, None)
+        self.job = CollectorJob(fact if known is None else replace(fact, is_needed=lambda _: False), visit)
         if known is not None:
-            self.job.found = known
+            self.job.fact = known
 
     @property
     def gap(self) -> NotChecked | None:
         """Why the host does not show the fact; None if it does."""
-        if self.fact.keeps_failures and self.job.found is not None:
+        if self.fact.keeps_failures and self.job.fact is not None:
             return None
         return self.job.gap
 
@@ -56,7 +56,7 @@ class _Collection:
             self.asked += questions.values()
             if "pause" in questions:
                 self._pauses += 1
-            self.job.go_on({name: results[question] for name, question in questions.items()})
+            self.job.advance({name: results[question] for name, question in questions.items()})
         return []
 
 
@@ -93,7 +93,7 @@ class Survey:
             if not self._make_round_trip(checks):
                 return
 
-    def follow_up(self, answers_by_check: Mapping[Check, Seen]) -> None:
+    def follow_up(self, answers_by_check: Mapping[Check, SurveyAnswers]) -> None:
         """Put the follow-ups of slow checks, whose answers have the result of their ``look`` by now."""
         for check, answers in answers_by_check.items():
             self._add_follow_ups(check, answers)
@@ -134,7 +134,7 @@ class Survey:
             unanswered += collection.advance(self._results)
         return unanswered
 
-    def _add_follow_ups(self, check: Check, answers: Seen) -> None:
+    def _add_follow_ups(self, check: Check, answers: SurveyAnswers) -> None:
         if not isinstance(check, Surveyed):
             return
         lost = self.lost_answers(check)
@@ -206,7 +206,7 @@ class Survey:
         """Return the hosts that have left a question of this check, or of its collectors, unanswered."""
         return {question.host: result for question, result in self._results_of(check).items() if result.unknown}
 
-    def answers(self, check: Check) -> Seen:
+    def answers(self, check: Check) -> SurveyAnswers:
         """Return what a check judges. A host that has lost one of its answers has no facts, and only lost answers."""
         lost = self.lost_answers(check)
         results_by_host = {
@@ -219,9 +219,9 @@ class Survey:
             facts = {fact.field: {} for fact in check.collectors}
         for target in self._targets:
             for collection in self._collections_on(check, target.name):
-                if target.name not in lost and collection.job.found is not None:
-                    facts[collection.fact.field][target.host] = collection.job.found
-        return Seen(results_by_host, facts)
+                if target.name not in lost and collection.job.fact is not None:
+                    facts[collection.fact.field][target.host] = collection.job.fact
+        return SurveyAnswers(results_by_host, facts)
 
     def gaps(self, check: Check) -> dict[Node | Worker, str]:
         """Return the hosts that answer, but do not show a fact that this check needs, each with the reason."""

@@ -13,7 +13,7 @@ from runbook.model.repair import Repair
 from runbook.model.repairs import Restart
 
 
-def stopped(plan: Plan, node: Node) -> set[str]:
+def stopped_services(plan: Plan, node: Node) -> set[str]:
     """Return the services that the plan stops on this host, and waits for."""
     if not plan.repair:
         return set(node.services)
@@ -37,12 +37,12 @@ def is_reissued(plan: Plan, node: Node) -> bool:
     return any(repair.reissues_certificates for repair in repairs_on(plan, node.name))
 
 
-def is_tended(plan: Plan, node: Node) -> bool:
+def is_whole_host_repaired(plan: Plan, node: Node) -> bool:
     """Return True if a repair concerns all services of this host, whatever the layout is."""
     return any(repair.concerns_whole_host for repair in repairs_on(plan, node.name))
 
 
-def only_leaves(plan: Plan, node: Node) -> bool:
+def is_only_removed(plan: Plan, node: Node) -> bool:
     """Return True if the plan does nothing to this node but remove its member."""
     repairs = repairs_on(plan, node.name)
     return bool(repairs) and all(repair.removes_member and not repair.adds_member for repair in repairs)
@@ -60,7 +60,7 @@ def needs_etcd(plan: Plan, node: Node) -> bool:
 
 def handles_etcd(plan: Plan, node: Node) -> bool:
     """Return True if the plan may stop etcd on this host, or start it, if only by starting the kubelet."""
-    return node.is_member and bool(stopped(plan, node) or may_start_etcd(plan, node))
+    return node.is_member and bool(stopped_services(plan, node) or may_start_etcd(plan, node))
 
 
 def moves_data(plan: Plan, node: Node) -> bool:
@@ -73,9 +73,9 @@ def is_only_fenced(plan: Plan, node: Node) -> bool:
     return node.name in repair_order.fenced_nodes(plan.repair)
 
 
-def or_leave_out(plan: Plan, node: Node) -> str:
+def suggest_leaving_out(plan: Plan, node: Node) -> str:
     """Return the end of the advice for a faulty host that the plan only removes; "" for any other."""
-    return "; or, to remove only the member, take the node out of spec.nodes" if only_leaves(plan, node) else ""
+    return "; or, to remove only the member, take the node out of spec.nodes" if is_only_removed(plan, node) else ""
 
 
 def _is_member_with_repair(plan: Plan, node: Node, matches: Callable[[Repair], bool]) -> bool:

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed
-from runbook.cluster.k3s_server import NAMES, Server
+from runbook.cluster.k3s_server import NAMES, K3sServer
 from runbook.hosts.commands import ssh_command
 from runbook.model.plan import Node
 
-ServerHost = tuple[Node, Server]
+ServerHost = tuple[Node, K3sServer]
 _STORES = {"sqlite": "SQLite", "external": "an external database"}
 _WITHOUT_RESTORE = (
     "If a quorum serves, you need no restore: delete the lost server's Node, and let it join again without its data.",
@@ -27,7 +27,7 @@ _WITHOUT_RESTORE = (
 
 
 @dataclass(frozen=True)
-class Task:
+class RestoreTask:
     """One numbered part of the order: what to know, and the commands, each with its host."""
 
     note: str
@@ -35,28 +35,28 @@ class Task:
 
 
 @dataclass(frozen=True)
-class Order:
+class RestoreOrder:
     """``warning`` is what must not be missed. There are no ``tasks`` for a cluster without its own etcd."""
 
     warning: str
-    tasks: tuple[Task, ...] = ()
-    first: tuple[str, ...] = ()
+    tasks: tuple[RestoreTask, ...] = ()
+    alternatives: tuple[str, ...] = ()
     """The ways that lose less than a restore."""
 
-    def lines(self) -> list[str]:
+    def as_script(self) -> list[str]:
         """Return comments, and commands to type on this machine."""
         screen = Screen(76)
         lines: list[str] = []
-        for alternative in self.first:
+        for alternative in self.alternatives:
             lines += screen.comment(alternative)
         for number, task in enumerate(self.tasks, 1):
             lines += screen.comment(f"{number}. {task.note}")
             lines += [ssh_command(node, *words) for node, words in task.commands]
         return lines
 
-    def line(self) -> str:
+    def as_one_line(self) -> str:
         """Return the order as one line, for a finding."""
-        parts = [f"{self.warning}.", *self.first]
+        parts = [f"{self.warning}.", *self.alternatives]
         for number, task in enumerate(self.tasks, 1):
             hosts: dict[tuple[str, ...], list[str]] = {}
             for node, words in task.commands:
@@ -72,14 +72,14 @@ def _rank_for_reset(host: ServerHost) -> tuple[bool, bool, bool]:
     return server.store != "etcd", server.joins, not server.newest
 
 
-def order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> Order:
+def build_restore_order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> RestoreOrder:
     """Return the order for at least one server. ``silent`` names the hosts that did not answer."""
     first = min(servers, key=_rank_for_reset)
     node, server = first
     other_stores = [_STORES[peer.store] for _, peer in servers if peer.store in _STORES]
     if other_stores and server.store != "etcd":
         do = f"restore that database from its own backup, with the token in {server.path('token')}"
-        return Order(
+        return RestoreOrder(
             f"this {NAMES[server.kind]} keeps its data in {other_stores[0]}, so it has no etcd snapshots: {do}"
         )
     others = [host for host in servers if host is not first]
@@ -98,18 +98,18 @@ def order(servers: Sequence[ServerHost], silent: Sequence[str] = ()) -> Order:
         f"deleting {db}, as the vendor's manual says for the other servers, also deletes the local snapshots in it"
     )
     loses = "a restore loses all changes since the snapshot; with a quorum or an intact disk, you need no restore"
-    return Order(f"{loses}; {warning}: move it instead", tuple(tasks), _WITHOUT_RESTORE)
+    return RestoreOrder(f"{loses}; {warning}: move it instead", tuple(tasks), _WITHOUT_RESTORE)
 
 
-def _task_on_each(note: str, hosts: Sequence[ServerHost], words: Callable[[Server], tuple[str, ...]]) -> Task:
-    return Task(note, tuple((node, words(server)) for node, server in hosts))
+def _task_on_each(note: str, hosts: Sequence[ServerHost], words: Callable[[K3sServer], tuple[str, ...]]) -> RestoreTask:
+    return RestoreTask(note, tuple((node, words(server)) for node, server in hosts))
 
 
-def _start_words(server: Server) -> tuple[str, ...]:
+def _start_words(server: K3sServer) -> tuple[str, ...]:
     return ("systemctl", "start", server.unit)
 
 
-def _choose_snapshot_task(first: ServerHost, others: Sequence[ServerHost]) -> Task:
+def _choose_snapshot_task(first: ServerHost, others: Sequence[ServerHost]) -> RestoreTask:
     node, server = first
     with_snapshots = [(peer_node, peer) for peer_node, peer in (first, *others) if peer.newest]
     where = (
@@ -122,7 +122,7 @@ def _choose_snapshot_task(first: ServerHost, others: Sequence[ServerHost]) -> Ta
     return _task_on_each(note, with_snapshots, lambda peer: ("ls", "-lt", peer.snapshots))
 
 
-def _reset_task(first: ServerHost) -> Task:
+def _reset_task(first: ServerHost) -> RestoreTask:
     node, server = first
     note = f"Restore on {node.name}. If its unit has options, add them."
     if server.joins:
@@ -133,10 +133,10 @@ def _reset_task(first: ServerHost) -> Task:
     path = posixpath.join(server.snapshots, "SNAPSHOT")
     words = (server.program, "server", "--cluster-reset", f"--cluster-reset-restore-path={path}", "--etcd-s3=false")
     data_dir_option = () if server.data_dir == f"/var/lib/rancher/{server.kind}" else (f"--data-dir={server.data_dir}",)
-    return Task(note, ((node, (*words, *data_dir_option)),))
+    return RestoreTask(note, ((node, (*words, *data_dir_option)),))
 
 
-def _set_aside_task(others: Sequence[ServerHost], db: str) -> Task:
+def _set_aside_task(others: Sequence[ServerHost], db: str) -> RestoreTask:
     note = f"On the other servers with etcd, move {db} away. Deleting it also deletes the local snapshots in it."
     members = [(node, server) for node, server in others if server.store == "etcd"]
     return _task_on_each(
@@ -144,7 +144,7 @@ def _set_aside_task(others: Sequence[ServerHost], db: str) -> Task:
     )
 
 
-def _join_task(others: Sequence[ServerHost], first: str) -> Task:
+def _join_task(others: Sequence[ServerHost], first: str) -> RestoreTask:
     note = f"Start the other servers, one at a time. Their setting `server` must lead to {first}."
     if founders := [node.name for node, server in others if not server.joins]:
         note += f" It was not found on {listed(founders)}: add it first, or a new, empty cluster starts there."

@@ -10,11 +10,11 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.model.network_address import host_and_port, is_self_url, share_one_machine, url_names_host
 from runbook.model.plan import Node
 
-EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
+WILDCARD_HOSTS = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
 """Hosts in a listen URL that stand for all addresses."""
 
 
-def differences(
+def find_differences(
     node: Node, member: MemberConfig, members: Sequence[Node], volume_at: Callable[[str], str] = str
 ) -> Iterator[str]:
     """Yield what etcd's settings say otherwise than the plan.
@@ -79,7 +79,7 @@ def _find_urls_without_listener(
     for (planned_host, planned_port), planned_url in planned.items():
         hosts_by_url = {url: host for url, (host, port) in listening.items() if port == planned_port}
         has_same_scheme = any(url.partition(":")[0] == planned_url.partition(":")[0] for url in hosts_by_url)
-        is_only_loopback = all(is_self_url(url) and host not in EVERYWHERE for url, host in hosts_by_url.items())
+        is_only_loopback = all(is_self_url(url) and host not in WILDCARD_HOSTS for url, host in hosts_by_url.items())
         if not hosts_by_url:
             value = member.flag(flag) or "not set"
             yield f"--{flag} is {value}, but the plan has port {planned_port}, on which the restore waits for etcd"

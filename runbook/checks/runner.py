@@ -20,7 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
-from runbook.checks.surveyed import ExaminingCheck, LookingCheck, Seen, Surveyed, is_slow
+from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, Surveyed, is_slow
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
@@ -32,8 +32,8 @@ from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, workers_beyond_limit
 from runbook.survey.facts import Facts
 
-POLL = 0.5
-LONGEST_POLL = 5.0
+MIN_POLL_SECONDS = 0.5
+MAX_POLL_SECONDS = 5.0
 """Seconds between two attempts of checks that may still pass. The pause grows, to spare a struggling cluster."""
 
 STAGES = {
@@ -43,7 +43,7 @@ STAGES = {
 }
 """The progress message of each round; see ``Check.round``."""
 
-FINDINGS = 1000
+MAX_FINDINGS = 1000
 """Maximum number of findings per check, besides one for each worker, because hosts decide how many there are."""
 
 LOCAL = ""
@@ -78,7 +78,7 @@ def inspect(
         while pending := _find_pending_checks(applicable, findings_by_check, plan, elapsed):
             note_awaited(_describe_pending(pending))
             pauses = [finding.retry_pause for findings in pending.values() for finding in findings]
-            clock.sleep(max(POLL, min(LONGEST_POLL, elapsed / 20), *pauses))
+            clock.sleep(max(MIN_POLL_SECONDS, min(MAX_POLL_SECONDS, elapsed / 20), *pauses))
             findings_by_check |= new_pass(repeats=True).run(list(pending))
             elapsed = clock.monotonic() - start
         is_blocked = any(
@@ -240,10 +240,10 @@ class _Pass:
                 self.survey.silent[finding.host] = Result(None, err=finding.saw)
                 self.reported.add(finding.host)
 
-    def _answers(self, check: Check, local: _LocalAnswers) -> Seen:
+    def _answers(self, check: Check, local: _LocalAnswers) -> SurveyAnswers:
         answers = self.survey.answers(check)
         answers[LOCAL] = local.results
-        answers.looked = local.looked
+        answers.look_result = local.looked
         return answers
 
     def _report_timeouts(
@@ -270,7 +270,7 @@ class _Pass:
     def _ask_this_machine(self, check: Check) -> _LocalAnswers:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
-            run = run_here if check.retry_seconds(self.plan) else _run_here_patiently
+            run = run_locally if check.retry_seconds(self.plan) else _run_here_patiently
             results = tuple(run(command) for command in check.local_commands(self.plan, self.inputs))
             return _LocalAnswers(
                 results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None
@@ -280,7 +280,7 @@ class _Pass:
             return _LocalAnswers()
 
     def _look_slowly(self, check: Check, local: dict[Check, _LocalAnswers]) -> None:
-        is_away = check.fetches_snapshot and self._is_away(self.plan.restore.snapshot.node or "")
+        is_away = check.fetches_snapshot and self._is_away(self.plan.as_restore.snapshot.node or "")
         local[check] = _LocalAnswers() if is_away else self._ask_this_machine(check)
 
     def _is_away(self, host: str) -> bool:
@@ -292,19 +292,19 @@ class _Pass:
     def _judge(self, check: Check, local: _LocalAnswers) -> list[Finding]:
         if check in self.survey.failed:
             return [_report_check_failure(check, self.survey.failed[check])]
-        limit = FINDINGS + len(self.plan.workers)
+        limit = MAX_FINDINGS + len(self.plan.workers)
         answers = self._answers(check, local)
         try:
             if isinstance(check, ExaminingCheck):
-                answers.examined = check.examine(self.plan, self.inputs, answers, self.hosts)
+                answers.examine_result = check.examine(self.plan, self.inputs, answers, self.hosts)
             findings = list(itertools.islice(check.judge(self.plan, self.inputs, answers), limit + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_report_check_failure(check, error)]
         if len(findings) > limit:  # no cluster has so many; the rest is unknown
-            saw = f"this check has more than {FINDINGS} findings"
+            saw = f"this check has more than {MAX_FINDINGS} findings"
             findings[limit:] = [check.blocks("", saw, "fix the first ones, then try again")]
         for host, why in self.survey.gaps(check).items():
-            if isinstance(check, Surveyed) and (gap := check.unknown(self.plan, host, why)):
+            if isinstance(check, Surveyed) and (gap := check.report_gap(self.plan, host, why)):
                 kept = (
                     finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
                 )
@@ -348,11 +348,11 @@ def _report_check_failure(check: Check, error: Exception) -> Finding:
 
 def _run_here_patiently(command: Command) -> Result:
     """Run a command on the responder's machine. If it times out, repeat it once with more time."""
-    result = run_here(command)
-    return run_here(with_longer_timeout(command)) if has_timed_out(result) else result
+    result = run_locally(command)
+    return run_locally(with_longer_timeout(command)) if has_timed_out(result) else result
 
 
-def run_here(command: Command) -> Result:
+def run_locally(command: Command) -> Result:
     """Run a command on the responder's machine. Code 124: timed out; 126 or 127: did not start."""
     try:
         child = subprocess.Popen(

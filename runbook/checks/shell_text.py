@@ -21,14 +21,14 @@ _CHANGES_THE_SEARCH = re.compile(r"\bPATH=|[\w-]+\s*\(\s*\)|\(\(|`|\$\{|\"[^\"]*
 """A new PATH, a function, or text that only a shell can split into words."""
 
 
-class Script(NamedTuple):
+class StartedScript(NamedTuple):
     """A file that a shell text runs. It need not be executable if an interpreter reads it."""
 
     path: str
     is_interpreted: bool
 
 
-def scripts_in(text: str) -> Iterator[Script]:
+def scripts_in(text: str) -> Iterator[StartedScript]:
     """Yield the scripts that a shell text plainly runs. What only a shell can work out is passed over."""
     for words in _split_commands(text):
         while words and _BEFORE_A_PROGRAM.fullmatch(words[0]):
@@ -39,7 +39,7 @@ def scripts_in(text: str) -> Iterator[Script]:
         if program in ("cd", "pushd"):
             return
         if "/" in program and _LITERAL.fullmatch(program):
-            yield Script(program, is_interpreted=False)
+            yield StartedScript(program, is_interpreted=False)
         if _INTERPRETER.fullmatch(program.rpartition("/")[2]):
             yield from _find_interpreted_script(arguments)
 
@@ -57,12 +57,12 @@ def first_program(text: str) -> str | None:
     return None
 
 
-def _find_interpreted_script(arguments: list[str]) -> Iterator[Script]:
+def _find_interpreted_script(arguments: list[str]) -> Iterator[StartedScript]:
     for word in arguments:
         if _INLINE.fullmatch(word) or not _LITERAL.fullmatch(word):
             return
         if not word.startswith("-") and word != "pipefail":
-            yield Script(word, is_interpreted=True)
+            yield StartedScript(word, is_interpreted=True)
             return
 
 

@@ -17,7 +17,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.step_places import places_of
 
-PARSE = shell("parse_step", "step_syntax.PARSE")
+PARSE_SCRIPT = shell("parse_step", "step_syntax.PARSE")
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class _StepText:
         return program
 
     def parse_command(self) -> Command:
-        argv = ("sh", "-c", PARSE, "runbook", Secret(self.text), self.program or "")
+        argv = ("sh", "-c", PARSE_SCRIPT, "runbook", Secret(self.text), self.program or "")
         return Command(argv, QUERY_TIMEOUT, changes=False)
 
     def halts_if_it_fails(self, inputs: RunInputs) -> bool:

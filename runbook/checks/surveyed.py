@@ -13,11 +13,11 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.survey.collecting import Collecting, Collector, Found, Visit
+from runbook.survey.collecting import Collected, Collecting, Collector, Visit
 
 
-class Seen(dict[str, tuple[Result, ...]]):
-    """The answers to a check's own questions, with what its collectors have ``found`` on the hosts that answered."""
+class SurveyAnswers(dict[str, tuple[Result, ...]]):
+    """The answers to a check's own questions, with what its collectors have ``facts`` on the hosts that answered."""
 
     def __init__(
         self,
@@ -27,31 +27,31 @@ class Seen(dict[str, tuple[Result, ...]]):
         examined: object = None,
     ) -> None:
         super().__init__(answers)
-        self.found = found
-        self.looked = looked
-        self.examined = examined
+        self.facts = found
+        self.look_result = looked
+        self.examine_result = examined
 
 
 @dataclass(frozen=True)
-class Fact(Collector, Generic[Found]):
+class Fact(Collector, Generic[Collected]):
     """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already.
 
     One fact builds on another with ``yield from CONFIG.collect(visit)``. No question is put twice.
     """
 
-    collect: Callable[[Visit], Collecting[Found]]
+    collect: Callable[[Visit], Collecting[Collected]]
     keeps_failures: bool = False
     """The fact also holds an answer that has failed, for the check to judge. So such an answer leaves no gap."""
 
-    def everywhere(self, answers: Answers) -> Mapping[Node | Worker, Found]:
+    def with_workers(self, answers: Answers) -> Mapping[Node | Worker, Collected]:
         """Return the fact by host. Raises KeyError for a check that has not named this collector."""
-        if not isinstance(answers, Seen):
+        if not isinstance(answers, SurveyAnswers):
             raise KeyError(self.field)
-        return answers.found[self.field]
+        return answers.facts[self.field]
 
-    def of(self, answers: Answers) -> dict[Node, Found]:
+    def of(self, answers: Answers) -> dict[Node, Collected]:
         """Return the same without the workers."""
-        return {host: fact for host, fact in self.everywhere(answers).items() if isinstance(host, Node)}
+        return {host: fact for host, fact in self.with_workers(answers).items() if isinstance(host, Node)}
 
 
 def on_nodes(visit: Visit) -> bool:
@@ -73,7 +73,7 @@ class Surveyed(Check):
     """A check that gets the facts of its ``collectors``, from the hosts that it concerns."""
 
     collectors: ClassVar[tuple[Fact[Any], ...]] = ()
-    judges_accepted: ClassVar[bool] = True
+    judges_changed_config: ClassVar[bool] = True
     """If it needs only the configuration, it also judges a changed one before a halted run accepts that."""
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
@@ -106,37 +106,37 @@ class Surveyed(Check):
         commands += [*self.host_commands(target), *self.possible_follow_ups(target)]
         return tuple(dict.fromkeys(commands))
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Return the finding for a host that answers, but does not show a fact; None if another check blocks then."""
         report = self.warns if self.severity is Severity.WARNS else self.blocks
         return report(host.name, f"cannot look at {why}", "check the host, then try again")
 
 
-class LookingCheck(Check, Generic[Found]):
+class LookingCheck(Check, Generic[Collected]):
     """A check that needs something from the responder's machine that no command provides."""
 
     slow: ClassVar[bool] = False
     """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
 
     @abstractmethod
-    def look(self, plan: Plan, inputs: RunInputs) -> Found:
+    def look(self, plan: Plan, inputs: RunInputs) -> Collected:
         """Look at this machine, read-only. An exception blocks, or warns if the check only warns."""
 
-    def look_result(self, answers: Answers) -> Found | None:
+    def look_result(self, answers: Answers) -> Collected | None:
         """Return the result of ``look``; None if it was skipped (see ``fetches_snapshot``)."""
-        return cast("Found | None", answers.looked) if isinstance(answers, Seen) else None
+        return cast("Collected | None", answers.look_result) if isinstance(answers, SurveyAnswers) else None
 
 
-class ExaminingCheck(Check, Generic[Found]):
+class ExaminingCheck(Check, Generic[Collected]):
     """A check that reads more from the hosts, such as a member's disk, if their answers call for it."""
 
     @abstractmethod
-    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Found:
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Collected:
         """Read from the hosts, after they have answered. An exception blocks, or warns if the check only warns."""
 
-    def examine_result(self, answers: Answers) -> Found:
+    def examine_result(self, answers: Answers) -> Collected:
         """Return the result of ``examine``."""
-        return cast("Found", cast("Seen", answers).examined)
+        return cast("Collected", cast("SurveyAnswers", answers).examine_result)
 
 
 def is_slow(check: Check) -> bool:

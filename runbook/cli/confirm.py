@@ -28,14 +28,14 @@ def build_confirmer(
     ``expected_answer``: what has to be typed; `run` asks for the plan's name, so that nobody restores the wrong
     cluster. ``require_terminal_now``: without a terminal, raise now, because the question is certain.
     """
-    error_fields: dict[str, Any] = {"true": "nothing was changed", "means": "no step was started"}
+    error_fields: dict[str, Any] = {"facts": "nothing was changed", "meaning": "no step was started"}
 
     def closed_error() -> TerminalClosed:
         message = "this command has to ask for confirmation, but its terminal was closed"
         return TerminalClosed(message, reference="terminal-closed", **error_fields, next=(retry_command,))
 
     def require_terminal() -> None:
-        if process.terminal_lost():
+        if process.is_terminal_lost():
             raise closed_error()
         if not sys.stdin.isatty():
             next_steps: list[str | NextStep] = [f"{retry_command} --yes"]

@@ -11,13 +11,13 @@ from runbook.base.text import as_json, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT
-from runbook.diagnose.archive import refuse_existing
+from runbook.diagnose.archive import require_new_path
 from runbook.diagnose.collect import default_path
 from runbook.diagnose.collect import diagnose as collect_archive
-from runbook.diagnose.subject import Subject, find, of_hosts
-from runbook.discovery.init import Request, login
+from runbook.diagnose.subject import Subject, find_subject, subject_of_hosts
+from runbook.discovery.init import InitRequest, parse_login
 from runbook.model.login_options import LoginOptions
-from runbook.triage.examine import Options
+from runbook.triage.examine import TriageOptions
 from runbook.triage.run import survey
 
 
@@ -47,9 +47,13 @@ def diagnose(
     if not hosts and login_options != LoginOptions():
         raise click.UsageError("the options for the login go with --host: a plan and a run have their own login")
     if file and hosts:  # before the survey, which takes a while
-        refuse_existing(file)
-    subject = _survey_hosts(Request(hosts, login(login_options), verb="diagnose")) if hosts else find(plan_or_run)
-    click.echo(f"Asking the hosts of {subject.what}; nothing is changed on them.", err=True)
+        require_new_path(file)
+    subject = (
+        _survey_hosts(InitRequest(hosts, parse_login(login_options), verb="diagnose"))
+        if hosts
+        else find_subject(plan_or_run)
+    )
+    click.echo(f"Asking the hosts of {subject.description}; nothing is changed on them.", err=True)
     archive = collect_archive(
         subject, file or default_path(subject.name), lambda text: click.echo(visible(text), err=True)
     )
@@ -59,7 +63,7 @@ def diagnose(
         click.echo(visible(archive.contents.summary(archive.path, archive.octets)))
 
 
-def _survey_hosts(request: Request) -> Subject:
+def _survey_hosts(request: InitRequest) -> Subject:
     click.echo("Looking at the hosts as triage does.", err=True)
-    facts, _, surveyed = survey(request, Options(since=time.time() - 2 * 3600, despite_locks=True), str)
-    return of_hosts(facts, {host.name: host.silent for host in surveyed if host.silent})
+    facts, _, surveyed = survey(request, TriageOptions(since=time.time() - 2 * 3600, despite_locks=True), str)
+    return subject_of_hosts(facts, {host.name: host.why_silent for host in surveyed if host.why_silent})

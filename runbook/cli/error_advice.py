@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from runbook.base.errors import Interrupted, NextStep, RunbookError
-from runbook.base.process import USUAL, interrupt_on_signals
+from runbook.base.process import INTERRUPT_SIGNALS, interrupt_on_signals
 from runbook.base.references import references
 from runbook.cli.lazy_group import LazyGroup
 
@@ -19,8 +19,8 @@ UNCHANGED = "no cluster and no snapshot was changed"
 def add_advice(error: RunbookError, command: str, note: str = "") -> None:
     """Give an error the cause and the remedy of its reference, and the next command."""
     cause, remedy = references()[error.reference]
-    error.true = UNCHANGED
-    error.means = f"{cause}\n{remedy}"
+    error.facts = UNCHANGED
+    error.meaning = f"{cause}\n{remedy}"
     error.next = (NextStep(command, note),)
 
 
@@ -30,15 +30,15 @@ class AdvisingGroup(LazyGroup):
     def invoke(self, ctx: click.Context) -> Any:
         """Run the verb."""
         try:
-            with interrupt_on_signals((*USUAL, signal.SIGHUP)):
+            with interrupt_on_signals((*INTERRUPT_SIGNALS, signal.SIGHUP)):
                 return super().invoke(ctx)
         except KeyboardInterrupt:
             retry_step = NextStep(shlex.join(["runbook", *ctx.meta["words"]]), "starts again")
-            means = "the command has no result, and its temporary files are removed"
+            meaning = "the command has no result, and its temporary files are removed"
             raise Interrupted(
-                "interrupted", reference="interrupted", true=UNCHANGED, means=means, next=(retry_step,)
+                "interrupted", reference="interrupted", facts=UNCHANGED, meaning=meaning, next=(retry_step,)
             ) from None
         except RunbookError as error:
-            if not error.true:
+            if not error.facts:
                 add_advice(error, f"{ctx.command_path} {ctx.invoked_subcommand} --help")
             raise

@@ -31,8 +31,8 @@ def internal_error(error: BaseException) -> RunbookError:
     return RunbookError(
         f"internal error: {type(error).__name__}: {redact(str(error))}{details}",
         reference="internal-error",
-        true="this command started no step of a run",
-        means="the journal of each run shows what earlier commands did",
+        facts="this command started no step of a run",
+        meaning="the journal of each run shows what earlier commands did",
         next=(NextStep("runbook runs", "lists all runs and their states"), "runbook status"),
     )
 
@@ -42,8 +42,8 @@ def unwritable_output_error(error: process.OutputLost) -> UsageError:
     return UsageError(
         f"the output could not be written: {error.strerror}",
         reference="output-unwritable",
-        true="the command ended here; everything before this output is done",
-        means="the printed text is incomplete",
+        facts="the command ended here; everything before this output is done",
+        meaning="the printed text is incomplete",
         next=(NextStep("df -h", "find a place with room for the output, then repeat the command"),),
     )
 
@@ -54,22 +54,22 @@ def interrupted_error(command: str | None, argv: Sequence[str]) -> Interrupted:
         return Interrupted(
             "interrupted",
             reference="interrupted",
-            true="the lab may be incomplete",
+            facts="the lab may be incomplete",
             next=("runbook lab status", "runbook lab down"),
         )
     if command == "snapshot":
         return Interrupted(
             "interrupted",
             reference="interrupted",
-            true="no partial file was left, and no host was changed",
-            means="stored snapshots are unchanged, except for the changes reported above",
+            facts="no partial file was left, and no host was changed",
+            meaning="stored snapshots are unchanged, except for the changes reported above",
             next=(NextStep(shlex.join(["runbook", *argv]), "starts again"),),
         )
     return Interrupted(
         "interrupted",
         reference="interrupted",
-        true="nothing was changed",
-        means="no step was started",
+        facts="nothing was changed",
+        meaning="no step was started",
         next=("runbook runs",),
     )
 
@@ -92,8 +92,8 @@ def exit_with_usage(error: click.UsageError, argv: Sequence[str]) -> NoReturn:
     usage_error = UsageError(
         error.format_message(),
         reference="wrong-usage",
-        true="nothing was changed",
-        means="no step was started",
+        facts="nothing was changed",
+        meaning="no step was started",
         next=(f"{command_path} --help",),
     )
     error.show()
@@ -103,11 +103,11 @@ def exit_with_usage(error: click.UsageError, argv: Sequence[str]) -> NoReturn:
 
 def exit_with_error(error: RunbookError, argv: Sequence[str]) -> NoReturn:
     """Print the message without control characters, because it may contain text from hosts, and exit."""
-    process.hurry(WAITS.last_words)
+    process.limit_output_wait(WAITS.last_words)
     files = dict.fromkeys(problem.file for problem in getattr(error, "problems", ()))
     if files:  # one line per problem, like a compiler's: it begins with the file's name
-        error.true = "nothing was changed, and no host was contacted"
-        error.means = "a plan with errors is not used"
+        error.facts = "nothing was changed, and no host was contacted"
+        error.meaning = "a plan with errors is not used"
         error.next = tuple(dict.fromkeys(map(_next_step_for_plan, files)))
     screen = Screen.current()
     label = "" if files or error.reference == "paused" else "Error: "  # a pause is what the plan asks for
@@ -121,7 +121,7 @@ def _print_json_and_exit(error: RunbookError, argv: Sequence[str]) -> NoReturn:
     ``argv`` are the arguments as typed: after a usage error there are no parsed ones.
     """
     wants_json = "--output=json" in argv or ("--output", "json") in itertools.pairwise(argv)
-    if wants_json and not error.told:
+    if wants_json and not error.is_reported:
         with contextlib.suppress(OSError):
             if _needs_format_line(argv):
                 click.echo(as_json(formats.first_event()))

@@ -39,7 +39,7 @@ def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
             and all(known_run.is_closed for known_run in run_selection.list_local_runs())
             and shared_copy.remove_fetched()
         ):
-            error.true = f"no host was changed; {_COPIES_REMOVED}"
+            error.facts = f"no host was changed; {_COPIES_REMOVED}"
         raise
     ask_to_confirm = build_confirmer(yes, f"runbook finish {selected_run.id}{' --accept' if accept else ''}")
     outcome = finish_run(selected_run, accept, ask_to_confirm, listener_for(output))

@@ -13,10 +13,10 @@ from runbook.base.layout import Screen
 from runbook.cli.error_advice import add_advice
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT, namespace_option, parse_since
-from runbook.discovery.init import Request, login, make
+from runbook.discovery.init import InitRequest, make_plan, parse_login
 from runbook.hosts.connecting import enter_lab
-from runbook.members.recovery.disks import host_disks
-from runbook.members.recovery.history import events, newest_log
+from runbook.members.recovery.disks import open_host_disks
+from runbook.members.recovery.history import read_events, read_newest_log
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Plan
@@ -58,13 +58,13 @@ def history(
     """
     if bool(plan) == bool(hosts):
         raise click.UsageError("give either a restore plan or --host")
-    selection = view.Selection(
+    selection = view.ChangeFilter(
         _parse_object_option(name, namespace), since, deleted, everything, "" if name else namespace
     )
     if plan:
         loaded_plan = planfile.load(plan)
     else:
-        generated = make(Request(hosts, login(login_options)))
+        generated = make_plan(InitRequest(hosts, parse_login(login_options)))
         loaded_plan, _ = planfile.read(generated.text.encode(), Path("plan.yaml"))
     try:
         _print_changes(loaded_plan, selection, output)
@@ -80,27 +80,25 @@ def _parse_object_option(name: str, namespace: str) -> ObjectName | None:
         raise click.UsageError(f"--object {name!r} {error}") from None
 
 
-def _print_changes(plan: Plan, selection: view.Selection, output: str) -> None:
+def _print_changes(plan: Plan, selection: view.ChangeFilter, output: str) -> None:
     enter_lab(plan)
     with contextlib.ExitStack() as stack:
         try:
             members = [Target(plan, RunInputs(), node) for node in plan.members]
-            disk = newest_log(stack.enter_context(host_disks(members, SSH_WINDOW_SIZE)))
+            disk = read_newest_log(stack.enter_context(open_host_disks(members, SSH_WINDOW_SIZE)))
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
-        search = view.Search(selection)
-        matches = filter(search, events(disk))
+        search = view.ChangeSearch(selection)
+        matches = filter(search, read_events(disk))
         first_match = list(itertools.islice(matches, 1))
         if not first_match and selection.name and selection.name.fault and not search.left_out:
             raise click.UsageError(" ".join([f"--object {selection.name} {selection.name.fault}.", *search.hints()]))
         changes = itertools.chain(first_match, matches)
         if output == "json":
-            lines = view.document(disk.name, changes, search)
+            lines = view.format_json(disk.name, changes, search)
         else:
-            lines = view.text(changes, search, folded=not (selection.everything or selection.name))
+            lines = view.format_table(changes, search, folded=not (selection.everything or selection.name))
         for line in lines:
             click.echo(line)
         early_end_note = f" It ends early: {disk.log.why}." if disk.log and disk.log.why else ""
-        click.echo(
-            "\n".join(Screen.current().wrapped(f"From the log of {disk.name}.{early_end_note} {HINT}")), err=True
-        )
+        click.echo("\n".join(Screen.current().wrap(f"From the log of {disk.name}.{early_end_note} {HINT}")), err=True)

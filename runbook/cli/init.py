@@ -13,14 +13,14 @@ import click
 import yaml
 
 from runbook.base import invocation
-from runbook.base.errors import NextStep, UsageError, closing, command
+from runbook.base.errors import NextStep, UsageError, command, format_closing
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.discovery import protection
-from runbook.discovery.init import Made, Request, login, make, tools_in
-from runbook.discovery.output_file import Again, may_write, write
+from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
+from runbook.discovery.output_file import RetypeWithFile, require_writable, write
 from runbook.drill import plan as drill_plan
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Cluster, StoreLocation
@@ -62,7 +62,10 @@ from runbook.view.progress import waiting
     "--key",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help=f"With --store: the private age key, created if missing. Default: {protection.KEY} beside the plan.",
+    help=(
+        "With --store: the private age key, created if missing. Default: "
+        f"{protection.DEFAULT_KEY_FILE} beside the plan."
+    ),
 )
 @click.option(
     "--recipient",
@@ -119,38 +122,40 @@ def init(
         return
     if not hosts:
         raise missing_host_error()
-    ssh, tools_to_upload = login(login_options), tools_in(tools)
-    request = Request(
+    ssh, tools_to_upload = parse_login(login_options), resolve_tools_directory(tools)
+    request = InitRequest(
         hosts, ssh, snapshot or "", out, tools_to_upload, kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet
     )
     request = replace(request, name=name or "")
     if store:
         store_location, plan_directory = StoreLocation(store, endpoint, region), out.parent if out else Path()
-        request = replace(request, protection=protection.of(store_location, key, recipients, metrics, plan_directory))
+        request = replace(
+            request, protection=protection.from_options(store_location, key, recipients, metrics, plan_directory)
+        )
     if kind == "backup" and snapshot:
         raise UsageError(
             "--snapshot is for restore plans only: a backup plan takes snapshots",
             reference="options-exclude-each-other",
-            true="no plan was written",
-            next=(replace(request, snapshot="").typed(),),
+            facts="no plan was written",
+            next=(replace(request, snapshot="").command_line(),),
         )
 
     def retry_command(file: Path) -> str:
-        return replace(request, out=file).typed().removesuffix(" --force")
+        return replace(request, out=file).command_line().removesuffix(" --force")
 
-    may_write(out, force, retry_command)
-    with waiting.busy(sys.stderr, "reading the hosts' configuration"):
-        generated = make(request)
+    require_writable(out, force, retry_command)
+    with waiting.showing_activity(sys.stderr, "reading the hosts' configuration"):
+        generated = make_plan(request)
     if request.protection:
         request.protection.create()
     if out:
         _write_or_print(generated, out, force, retry_command, output)
     for warning in generated.warnings:
-        click.echo(visible(f"warning: {invocation.in_prose(warning)}"), err=True)
+        click.echo(visible(f"warning: {invocation.adapt_commands_in_prose(warning)}"), err=True)
     _show_result(generated, out, output)
 
 
-def _plan_as_json(generated: Made) -> dict[str, Any]:
+def _plan_as_json(generated: GeneratedPlan) -> dict[str, Any]:
     """Programs rely on the key bumpRevision. The text leaves the default out, because a written number never grows."""
     plan = copy.deepcopy(dict(generated.document))
     if "cluster" in plan["spec"]:
@@ -158,7 +163,7 @@ def _plan_as_json(generated: Made) -> dict[str, Any]:
     return plan
 
 
-def _show_result(generated: Made, out: Path | None, output: str) -> None:
+def _show_result(generated: GeneratedPlan, out: Path | None, output: str) -> None:
     if output == "json":
         document: dict[str, Any] = {
             "plan": _plan_as_json(generated),
@@ -180,7 +185,7 @@ def _init_drill_plan(
     """Write a drill plan. It names a store and no host."""
     if not snapshot:
         raise click.UsageError("a drill plan needs --snapshot, with a store or a snapshot")
-    text = drill_plan.written(snapshot, out, tools and tools.absolute(), name)
+    text = drill_plan.render_plan(snapshot, out, tools and tools.absolute(), name)
 
     def retry_command(file: Path) -> str:
         return command(
@@ -188,19 +193,21 @@ def _init_drill_plan(
         )
 
     if out:
-        may_write(out, force, retry_command)
+        require_writable(out, force, retry_command)
         write(out, text, force, retry_command)
     if output == "json":
         document = {"plan": yaml.safe_load(text), "text": text, "file": out and str(out), "warnings": []}
         click.echo(as_json({**document, "exit_code": 0}, 2))
     elif out:
         step = NextStep(shlex.join(["runbook", "drill", str(out)]), "after checking metadata.name and the targets")
-        click.echo(visible("\n".join([f"{out}: a drill plan", *closing("", "", [step])])))
+        click.echo(visible("\n".join([f"{out}: a drill plan", *format_closing("", "", [step])])))
     else:
         click.echo(text, nl=False)
 
 
-def _write_or_print(generated: Made, out: Path, force: bool, retry_command: Again, output: str) -> None:
+def _write_or_print(
+    generated: GeneratedPlan, out: Path, force: bool, retry_command: RetypeWithFile, output: str
+) -> None:
     """Write the plan. If that fails, print it: the hosts may not answer a second time."""
     try:
         write(out, generated.text, force, retry_command)
@@ -209,10 +216,10 @@ def _write_or_print(generated: Made, out: Path, force: bool, retry_command: Agai
         raise
 
 
-def _format_summary(generated: Made, out: Path | None) -> str:
+def _format_summary(generated: GeneratedPlan, out: Path | None) -> str:
     """Return a summary of the plan, and the next commands."""
     counts = ((len(generated.draft.nodes), "node"), (len(generated.draft.workers), "worker"))
     host_counts = [plural(count, kind) for count, kind in counts if count]
-    origin = "to be built from the backup" if generated.draft.fresh else "made from the hosts' configuration"
+    origin = "to be built from the backup" if generated.draft.fresh_hosts else "made from the hosts' configuration"
     headline = f"{out or 'the plan'}: a plan for {', '.join(host_counts)}, {origin}"
-    return "\n".join([headline, *closing("no host was changed", "", generated.next)])
+    return "\n".join([headline, *format_closing("no host was changed", "", generated.next_steps)])

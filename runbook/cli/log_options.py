@@ -17,7 +17,7 @@ from runbook import __version__
 from runbook.base import debug_log
 from runbook.base.errors import RunbookError
 from runbook.base.text import printable
-from runbook.view.progress.relay import Outlet
+from runbook.view.progress.relay import NonBlockingStream
 
 VERBOSE_KEY = "runbook.verbose"
 """Key in click's context: the log is printed, so the view must not redraw the terminal."""
@@ -86,8 +86,10 @@ def _open_private(path: str, flags: int) -> int:
 @contextlib.contextmanager
 def _log_to_stream(stream: TextIO, format_line: Callable[[str], str]) -> Iterator[None]:
     """Write the log to a stream. A full disk or a slow reader never stops the command."""
-    outlet = Outlet(stream, lambda count: format_line(json.dumps({"event": "dropped", "lines": count}) + "\n"))
-    with debug_log.also_to(lambda line: outlet.write(format_line(line))):
+    outlet = NonBlockingStream(
+        stream, lambda count: format_line(json.dumps({"event": "dropped", "lines": count}) + "\n")
+    )
+    with debug_log.also_logging_to(lambda line: outlet.write(format_line(line))):
         try:
             yield
         finally:

@@ -11,7 +11,7 @@ from typing import Any, TypeVar, cast, get_args
 import click
 
 from runbook.base.layout import Screen
-from runbook.discovery.named_hosts import Named, resolved
+from runbook.discovery.named_hosts import HostOptions, resolve_hosts
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import local_host_argument
 from runbook.model.durations import parse_duration
@@ -63,10 +63,10 @@ def with_host_options(host_help: str, *, required: bool = True, etcd_first: bool
         @functools.wraps(verb)
         def with_hosts(*args: Any, **kwargs: Any) -> object:
             login = LoginOptions(**{field.name: kwargs.pop(field.name) for field in fields(LoginOptions)})
-            host_sources = Named(**{field.name: kwargs.pop(field.name) for field in fields(Named)})
+            host_sources = HostOptions(**{field.name: kwargs.pop(field.name) for field in fields(HostOptions)})
             if host_sources.inventory_group is not None and not host_sources.inventory:
                 raise click.UsageError("--inventory-group names a group of an Ansible inventory: add --inventory FILE")
-            hosts = resolved(host_sources, login, _print_notice, etcd_first=etcd_first)
+            hosts = resolve_hosts(host_sources, login, _print_notice, etcd_first=etcd_first)
             if required and not hosts:
                 raise missing_host_error()
             return verb(*args, hosts=hosts, login_options=login, **kwargs)
@@ -99,4 +99,4 @@ def pick_one_host(hosts: tuple[str, ...]) -> str:
 
 
 def _print_notice(text: str) -> None:
-    click.echo("\n".join(Screen.current().wrapped(text)), err=True)
+    click.echo("\n".join(Screen.current().wrap(text)), err=True)

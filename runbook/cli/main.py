@@ -16,7 +16,7 @@ import click
 
 from runbook import __version__
 from runbook.base import invocation, manual_pages, process, state_directory, terminal
-from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
+from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError
 from runbook.cli.errors import (
     exit_with_error,
     exit_with_usage,
@@ -94,7 +94,7 @@ class _RootGroup(LazyGroup):
         except RunbookError as error:
             command_line = shlex.join(["runbook", *argv])
             error.next = tuple(
-                NextStep(command_line, step.note) if isinstance(step, Again) else step for step in error.next
+                NextStep(command_line, step.note) if isinstance(step, RepeatCommand) else step for step in error.next
             )
             exit_with_error(error, argv)
         except KeyboardInterrupt:
@@ -149,11 +149,11 @@ def _print_warning(text: str) -> None:
 def main() -> NoReturn:
     """Run the command line. Exit without the interpreter's cleanup, which would wait for a stalled reader."""
     gc.set_threshold(20_000)  # the default would search the modules for cycles again and again while they are imported
-    process.hold()
+    process.prepare_streams()
     invocation.record()
     terminal.WARNERS.append(_print_warning)
     try:
         cli(prog_name="runbook")
     except SystemExit as system_exit:
-        process.leave(system_exit.code)
+        process.exit_now(system_exit.code)
     raise AssertionError("click always exits")

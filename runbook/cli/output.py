@@ -8,7 +8,7 @@ from typing import TextIO
 
 import click
 
-from runbook.base.errors import LABELS, NextStep, closing, last_screen
+from runbook.base.errors import LABELS, NextStep, format_closing, format_last_screen
 from runbook.base.formats import first_event
 from runbook.base.layout import Screen
 from runbook.base.terminal import is_terminal
@@ -21,15 +21,15 @@ from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.operate.outcome import NothingToDo, Outcome
 from runbook.runs import crash_log
 from runbook.runs.directory import Run, state_dir
-from runbook.view.progress.json_lines import Json, Summary
-from runbook.view.progress.listener import Progress, dropped, not_shown
-from runbook.view.progress.live import Live
-from runbook.view.progress.plain import Plain
-from runbook.view.progress.relay import Outlet
+from runbook.view.progress.json_lines import JsonView, ResultFields
+from runbook.view.progress.listener import ProgressView, describe_dropped, make_dropped_event
+from runbook.view.progress.live import LiveView
+from runbook.view.progress.plain import PlainView
+from runbook.view.progress.relay import NonBlockingStream
 from runbook.view.report import aftercare
 
 
-def listener_for(output: str) -> Progress:
+def listener_for(output: str) -> ProgressView:
     """Return the listener that shows a run's progress."""
     return make_listener(output, sys.stderr, sys.stdout, redraws=not is_verbose(), summary=aftercare.document)
 
@@ -86,21 +86,21 @@ def _format_outcome(outcome: Outcome, status_text: str) -> str:
     headline = _format_headline(outcome, status_text)
     current_state = ""
     if isinstance(outcome, NothingToDo):
-        current_state = next_steps.describe_from_journal(history, history.run_id)["true"]
+        current_state = next_steps.describe_from_journal(history, history.run_id)["facts"]
     elif history.outages:
         headline += f"; {outage.describe_outage(history)}"
     screen = Screen.current()
     advice = run_commands.advice_for_run(history, history.run_id)
     if isinstance(outcome, NothingToDo) or status_text:
-        meaning = closing("", explanation.describe_meaning(history), ())
-        return "\n".join(last_screen(headline, closing(current_state, "", ()), meaning, advice, screen))
+        meaning = format_closing("", explanation.describe_meaning(history), ())
+        return "\n".join(format_last_screen(headline, format_closing(current_state, "", ()), meaning, advice, screen))
     plan = try_load_plan(Run(state_dir() / "runs" / history.run_id), history)
     advice = tuple(NextStep(step.command) if step.verb == "report" else step for step in advice)  # it needs no note
-    tasks = aftercare.text(history, plan)
-    loss = aftercare.essentials(history, plan)
-    above = aftercare.above(history, plan)
-    summary = aftercare.summary(history)
-    return "\n".join(last_screen(headline, tasks, summary, advice, screen, essentials=loss, above=above))
+    tasks = aftercare.format_tasks_and_warnings(history, plan)
+    loss = aftercare.format_loss(history, plan)
+    above = aftercare.count_tasks_and_warnings(history, plan)
+    summary = aftercare.format_summary(history)
+    return "\n".join(format_last_screen(headline, tasks, summary, advice, screen, essentials=loss, above=above))
 
 
 def _print_result(text: str) -> None:
@@ -112,14 +112,16 @@ def _print_result(text: str) -> None:
 
 
 def make_listener(
-    output: str, stream_err: TextIO, stream_out: TextIO, *, redraws: bool = True, summary: Summary | None = None
-) -> Progress:
+    output: str, stream_err: TextIO, stream_out: TextIO, *, redraws: bool = True, summary: ResultFields | None = None
+) -> ProgressView:
     """Return a listener: JSON lines on ``stream_out``, else a live view or (no terminal) text on ``stream_err``.
 
     ``redraws``: False if other lines appear on the terminal, too.
     """
     if output == "json":
-        return Json(Outlet(stream_out, lambda count: json.dumps(dropped(count)) + "\n"), summary)
+        return JsonView(
+            NonBlockingStream(stream_out, lambda count: json.dumps(make_dropped_event(count)) + "\n"), summary
+        )
     if redraws and is_terminal(stream_err):
-        return Live(stream_err, terminal=0)
-    return Plain(Outlet(stream_err, lambda count: f"{not_shown(count)}\n"))
+        return LiveView(stream_err, terminal=0)
+    return PlainView(NonBlockingStream(stream_err, lambda count: f"{describe_dropped(count)}\n"))

@@ -90,7 +90,7 @@ def show_preview(
             stakes = stakes_of_plan(loaded_plan, inputs, verdict.findings)
             checked_run = approval.with_cluster_digest(checked_run, stakes)
         inputs = checked_run.inputs
-    earlier_timing = estimate.measured(loaded_plan)
+    earlier_timing = estimate.find_earlier_timings(loaded_plan)
     snapshot_bytes = estimate.snapshot_bytes(verdict.findings if verdict else ())
     if output == "json":
         document = preview_view.document(loaded_plan, inputs, procedure) | (verdict.document() if verdict else {})
@@ -105,16 +105,16 @@ def show_preview(
         )
         _print_with_pager(full_text)
     elif verdict and not explain:
-        duration_text = estimate.words(earlier_timing, snapshot_bytes) if earlier_timing else ""
+        duration_text = estimate.describe_estimate(earlier_timing, snapshot_bytes) if earlier_timing else ""
         click.echo(colourise(checked.render(loaded_plan, inputs, procedure, verdict, duration_text), sys.stdout))
     else:
-        duration_text = estimate.words(earlier_timing, snapshot_bytes)
+        duration_text = estimate.describe_estimate(earlier_timing, snapshot_bytes)
         summary_text = summary.render(
             loaded_plan, inputs, procedure, note=prepared.snapshot_note, checked=verdict, estimate=duration_text
         )
         click.echo(colourise(summary_text, sys.stdout))
     if verdict and verdict.error:
-        verdict.error.told = output == "json"
+        verdict.error.is_reported = output == "json"
         raise verdict.error
 
 

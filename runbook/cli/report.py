@@ -41,8 +41,8 @@ def report(run: str | None, output: str) -> None:
     elif output == "html":
         from runbook.view.report import html
 
-        click.echo(html.page(report_view.contents(lines, history, plan)), nl=False)
+        click.echo(html.render_page(report_view.gather_contents(lines, history, plan)), nl=False)
     elif sys.stdout.isatty():
-        click.echo(visible(terminal.text(report_view.contents(lines, history, plan), Screen.current())))
+        click.echo(visible(terminal.render_report(report_view.gather_contents(lines, history, plan), Screen.current())))
     else:
         click.echo(visible(report_view.markdown(lines, history, plan)))

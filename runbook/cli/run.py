@@ -25,8 +25,8 @@ from runbook.operate.planning import approval
 from runbook.operate.planning.prepare import PreparedRun, prepare_run
 from runbook.operate.run import start_run
 from runbook.planfile import load as planfile
-from runbook.undelete import sight
-from runbook.view.preview.own_steps import announcement
+from runbook.undelete import cluster_objects
+from runbook.view.preview.own_steps import format_announcement
 
 
 class _RunCommand(click.Command):
@@ -124,7 +124,7 @@ def _build_question(plan: Plan, prepared: PreparedRun, retry_command: str) -> Ca
         "" if retry_command or options.skip else "DIGEST: from the preview; runs exactly the commands that it shows"
     )
     # Deleted objects are saved even if nobody can be asked: etcd may have dropped them by the next attempt.
-    require_terminal_now = not sight.entries(plan)
+    require_terminal_now = not cluster_objects.undelete_entries(plan)
     ask = build_confirmer(
         False,
         retry_command or f"runbook run {prepared.arguments}",
@@ -132,7 +132,7 @@ def _build_question(plan: Plan, prepared: PreparedRun, retry_command: str) -> Ca
         plan.name,
         require_terminal_now=require_terminal_now,
     )
-    return _with_preamble(announcement(plan, options.pause_at, options.skip), ask)
+    return _with_preamble(format_announcement(plan, options.pause_at, options.skip), ask)
 
 
 def _with_preamble(preamble: str, ask: Callable[[str], None]) -> Callable[[str], None]:

@@ -17,8 +17,8 @@ from runbook.base.process import interrupt_on_signals
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
 from runbook.guidance import run_selection
-from runbook.view.status_page.access import Access
-from runbook.view.status_page.content import follow
+from runbook.view.status_page.access import PageAccess
+from runbook.view.status_page.content import make_content_reader
 from runbook.view.status_page.server import PageServer
 
 LOOPBACK = "127.0.0.1"
@@ -56,10 +56,10 @@ def serve(
     address = _parse_listen_address(listen) if listen is not None else (LOOPBACK, 0)
     listen_ip, _ = address
     on_all_addresses = ip_address(listen_ip).is_unspecified
-    access = Access(name or (socket.gethostname() if on_all_addresses else listen_ip), secure=bool(tls))
+    access = PageAccess(name or (socket.gethostname() if on_all_addresses else listen_ip), secure=bool(tls))
     tls_context = _build_tls_context(*tls) if tls else None
     try:
-        server = PageServer(address, access, follow(selected_run), tls_context)
+        server = PageServer(address, access, make_content_reader(selected_run), tls_context)
     except OSError as error:
         raise _unusable_address_error(f"{with_port(*address)}: {error.strerror}") from error
     with server, contextlib.suppress(KeyboardInterrupt), interrupt_on_signals():
@@ -87,8 +87,8 @@ def _build_tls_context(certificate: str, key: str) -> ssl.SSLContext:
         raise UsageError(
             f"--tls {shlex.join((certificate, key))}: {error.strerror or error}",
             reference="tls-files-unusable",
-            true=UNCHANGED,
-            means="the first file must have the certificate in PEM format, and the second one its private key",
+            facts=UNCHANGED,
+            meaning="the first file must have the certificate in PEM format, and the second one its private key",
             next=(f"ls -l {shlex.join((certificate, key))}",),
         ) from error
     return context
@@ -98,8 +98,8 @@ def _unusable_address_error(detail: str) -> UsageError:
     return UsageError(
         f"the page cannot be served at {detail}",
         reference="listen-address-unusable",
-        true=UNCHANGED,
-        means="--listen needs an IP address of this machine, and a port that no other program uses",
+        facts=UNCHANGED,
+        meaning="--listen needs an IP address of this machine, and a port that no other program uses",
         next=(NextStep("ip -brief address", "lists the addresses of this machine"),),
     )
 
@@ -109,8 +109,8 @@ def _needs_tls_error(run_id: str, listen: str) -> UsageError:
     return UsageError(
         "--listen needs TLS",
         reference="listen-needs-tls",
-        true=UNCHANGED,
-        means="without TLS, everybody in the network can read the page and the token in its URL",
+        facts=UNCHANGED,
+        meaning="without TLS, everybody in the network can read the page and the token in its URL",
         next=(
             NextStep(f"{retry_command} --tls CERTIFICATE KEY", "with two PEM files"),
             NextStep(f"{retry_command} --insecure", "only in a network that you trust"),

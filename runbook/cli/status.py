@@ -75,11 +75,11 @@ def _show_status(readings: Iterator[StatusReading], *, output: str, follow: bool
             if current != last_shown:
                 click.echo(as_json(document))
         else:
-            current = status_view.position(document, reading.history)
+            current = status_view.describe_progress(document, reading.history)
             if last_shown is None or not reading.is_in_progress:
                 show(document, "" if output == "json" else reading.format_text(), output)
             elif current != last_shown:
                 click.echo(f"{datetime.now(UTC):%H:%M:%S} UTC  {current}")
         last_shown = current
-        if not (follow and reading.is_in_progress) or process.reader_left():
+        if not (follow and reading.is_in_progress) or process.has_reader_left():
             return reading.exit_code

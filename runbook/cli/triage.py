@@ -17,16 +17,16 @@ from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import hosts_or_this_machine, with_host_options
 from runbook.cli.options import OUTPUT, parse_since
-from runbook.discovery.init import Request, login, tools_in
+from runbook.discovery.init import InitRequest, parse_login, resolve_tools_directory
 from runbook.model.login_options import LoginOptions
 from runbook.operate.planning.prepare import prepare_preview
 from runbook.planfile import load as planfile
 from runbook.stores.copying import shared_copy
 from runbook.survey import saved
-from runbook.triage.examine import Options
-from runbook.triage.other_hosts import Finder
-from runbook.triage.report import Report
-from runbook.triage.run import replay, run
+from runbook.triage.examine import TriageOptions
+from runbook.triage.other_hosts import HostFinder
+from runbook.triage.report import TriageReport
+from runbook.triage.run import replay, run_triage
 from runbook.view.progress import waiting
 
 
@@ -100,11 +100,15 @@ def triage(
     if facts:
         report = replay(saved.read(facts), facts)
     else:
-        request = Request(
-            hosts_or_this_machine(hosts), login(login_options), snapshot, tools=tools_in(tools), verb="triage"
+        request = InitRequest(
+            hosts_or_this_machine(hosts),
+            parse_login(login_options),
+            snapshot,
+            tools=resolve_tools_directory(tools),
+            verb="triage",
         )
-        finder = Finder(discover=discover, agrees=None if exit_code else build_optional_prompt())
-        report = _triage_hosts(request, finder, Options(since, deep, exit_code), out)
+        finder = HostFinder(discover=discover, agrees=None if exit_code else build_optional_prompt())
+        report = _triage_hosts(request, finder, TriageOptions(since, deep, exit_code), out)
     code = report.monitoring_code if exit_code else 0
     click.echo(
         as_json(report.document(code), 2) if output == "json" else report.text(Screen.current(), explain=explain)
@@ -113,7 +117,7 @@ def triage(
         sys.exit(code)
 
 
-def _triage_hosts(request: Request, finder: Finder, options: Options, out: Path | None) -> Report:
+def _triage_hosts(request: InitRequest, finder: HostFinder, options: TriageOptions, out: Path | None) -> TriageReport:
     try:
         if out:
             out.mkdir(parents=True, exist_ok=True)
@@ -124,13 +128,15 @@ def _triage_hosts(request: Request, finder: Finder, options: Options, out: Path 
     try:
         with (
             shared_copy.keeping(partial(waiting.say, sys.stderr)) as copies,
-            waiting.notices(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - started_at:.0f} s"),
+            waiting.printing_notices(
+                sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - started_at:.0f} s"
+            ),
         ):
-            report = run(request, options, out, _plan_digest, stages.append, finder)
+            report = run_triage(request, options, out, _plan_digest, stages.append, finder)
             if not any(way.downloads for way in (*report.ways, *(history.way for history in report.histories))):
                 copies.discard()
     except Refused as error:
-        if not error.true:
+        if not error.facts:
             add_advice(error, "runbook init --help", "writes a plan for a source that you choose")
         raise
     return report

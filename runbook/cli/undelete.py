@@ -11,15 +11,15 @@ from pathlib import Path
 import click
 
 from runbook.base import process
-from runbook.base.background import beside
-from runbook.base.errors import NextStep, NotFound, closing
+from runbook.base.background import run_in_thread
+from runbook.base.errors import NextStep, NotFound, format_closing
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.result import show
 from runbook.cli.run import run_plan
 from runbook.discovery import output_file, repair_writer
-from runbook.discovery.init import Request, login
+from runbook.discovery.init import InitRequest, parse_login
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import parse_objects
 from runbook.model.repairs import Undelete
@@ -81,16 +81,16 @@ def undelete(
     ]
     if partial:
         arguments.append("--partial")
-    request = Request(hosts, login(login_options), snapshot, out, verb="undelete", arguments=tuple(arguments))
+    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=tuple(arguments))
 
     def retry_command(file: Path | None) -> str:
-        return replace(request, out=file).typed().removesuffix(" --force")
+        return replace(request, out=file).command_line().removesuffix(" --force")
 
-    output_file.may_write(out, force, retry_command)
+    output_file.require_writable(out, force, retry_command)
     process.outlive_terminal()
     with process.interrupt_on_signals():
         # in another thread, because no store is reached from a lab's network
-        plan_text = beside(lambda: repair_writer.for_undelete(request, entries)).result()
+        plan_text = run_in_thread(lambda: repair_writer.make_undelete_plan(request, entries)).result()
         file = out or _default_plan_path()
         output_file.write(file, plan_text, force, retry_command)
         if not out:
@@ -104,18 +104,19 @@ def undelete(
     note = "asks before it changes anything" if snapshot else "at once: etcd's next compaction drops the objects"
     run_step = NextStep(f"runbook run {shlex.quote(str(out))}", note)
     document = {"plan": str(out), "next": [run_step.command], "next_notes": [note]}
-    show(document, "\n".join([f"Wrote {out}. Nothing was changed.", *closing("", "", (run_step,))]), output)
+    show(document, "\n".join([f"Wrote {out}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)
 
 
-def _suggest_corrections(request: Request, error: NotFound) -> Iterator[NextStep]:
+def _suggest_corrections(request: InitRequest, error: NotFound) -> Iterator[NextStep]:
     """Yield the command with the nearest name, and with another source. A guess never gets ``--yes``."""
     if error.instead:
         yield error.instead
     elif error.nearest and error.wanted in request.arguments:
         arguments = tuple(error.nearest[0] if argument == error.wanted else argument for argument in request.arguments)
-        yield NextStep(replace(request, arguments=arguments).typed(), "if you meant this name")
+        yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
     yield NextStep(
-        replace(request, snapshot="URL").typed(), "if the name is right: replace URL with a backup that has the object"
+        replace(request, snapshot="URL").command_line(),
+        "if the name is right: replace URL with a backup that has the object",
     )
 
 
@@ -136,4 +137,4 @@ def _default_plan_path() -> Path:
     directory = state_dir() / "plans"
     directory.mkdir(mode=0o700, exist_ok=True)
     file = directory / f"undelete-{datetime.now(UTC):%Y%m%dt%H%M%S}z.yaml"
-    return output_file.free_name(file) if file.exists() else file
+    return output_file.find_free_name(file) if file.exists() else file

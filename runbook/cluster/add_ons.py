@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.untrusted import Untrusted
-from runbook.cluster.kubernetes import items
+from runbook.cluster.kubernetes import parse_items
 
 PART_OF = "app.kubernetes.io/part-of"
 GITOPS = {"argocd": "Argo CD", "flux": "Flux"}
@@ -28,7 +28,7 @@ CONTROLLERS = {
     **AUTOSCALERS,
 }
 """The tools that change a cluster by themselves, with the words by which a name or an image shows each."""
-SIGNS = [word.encode() for word in itertools.chain(GITOPS, *CONTROLLERS.values())]
+CONTROLLER_WORDS = [word.encode() for word in itertools.chain(GITOPS, *CONTROLLERS.values())]
 """A stored workload without any of these is none of them."""
 
 _CNI_DIRECTORY = re.compile(r"/cni(/net\.d|/bin)?/?$")
@@ -39,7 +39,7 @@ _NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 
 def _valid_items(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
     """Yield namespace, name and object. The names are valid in Kubernetes, so a command can have them."""
-    for item in items(text, kind):
+    for item in parse_items(text, kind):
         metadata = item.child("metadata")
         namespace = metadata.text("namespace")
         name = metadata.text("name")
@@ -47,30 +47,30 @@ def _valid_items(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
             yield namespace, name, item
 
 
-def network(text: str) -> tuple[list[str], list[str]]:
+def find_network_add_ons(text: str) -> tuple[list[str], list[str]]:
     """Return NAMESPACE/NAME of kube-proxy and of the network plugins in :data:`DAEMON_SETS`. Raises ParseError."""
     proxies = []
     plugins = []
     for namespace, name, item in _valid_items(text, "DaemonSetList"):
-        volumes = item.maybe("spec").maybe("template").maybe("spec").children("volumes")
-        paths = [volume.maybe("hostPath").text("path", "") for volume in volumes]
-        if "kube-proxy" in (name, item.child("metadata").maybe("labels").text("k8s-app", "")):
+        volumes = item.optional_child("spec").optional_child("template").optional_child("spec").children("volumes")
+        paths = [volume.optional_child("hostPath").text("path", "") for volume in volumes]
+        if "kube-proxy" in (name, item.child("metadata").optional_child("labels").text("k8s-app", "")):
             proxies.append(f"{namespace}/{name}")
         elif name in _CNI_WITHOUT_THAT_MOUNT or any(map(_CNI_DIRECTORY.search, paths)):
             plugins.append(f"{namespace}/{name}")
     return proxies, plugins
 
 
-def gitops(text: str) -> list[str]:
+def find_gitops_tools(text: str) -> list[str]:
     """Return NAMESPACE/TOOL of each installation in :data:`GITOPS_DEPLOYMENTS`, once. Raises ParseError."""
     installations = (
-        (namespace, item.child("metadata").maybe("labels").text(PART_OF, ""))
+        (namespace, item.child("metadata").optional_child("labels").text(PART_OF, ""))
         for namespace, _, item in _valid_items(text, "DeploymentList")
     )
     return sorted({f"{namespace}/{tool}" for namespace, tool in installations if tool in GITOPS})
 
 
-def controller(name: str, labels: Mapping[str, str], images: Sequence[str]) -> str:
+def identify_controller(name: str, labels: Mapping[str, str], images: Sequence[str]) -> str:
     """Return which of :data:`CONTROLLERS` a workload belongs to, or "".
 
     Only labels that name the workload count: a GitOps tool puts others on everything that it manages.

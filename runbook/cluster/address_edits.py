@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 from runbook.model.network_address import host_and_port, is_self_url
 
 _TOKEN_FLAGS = ("service-account-issuer", "api-audiences")
@@ -23,50 +23,53 @@ CONFIG_MAPS = (
 
 
 @dataclass(frozen=True)
-class Change:
+class AddressChange:
     """``addresses`` has the new address for each old one. ``endpoint`` is ``HOST:PORT``, or "" if it follows them."""
 
     addresses: Mapping[str, str]
     endpoint: str = ""
 
-    def reversed(self) -> Change:
+    def reversed(self) -> AddressChange:
         """Return the way back, for a file that somebody has edited since. Its old endpoint is not known."""
-        return Change({new: old for old, new in self.addresses.items()})
+        return AddressChange({new: old for old, new in self.addresses.items()})
 
-    def repeatable(self) -> Change:
+    def repeatable(self) -> AddressChange:
         """Return the change for a text that may have it already: without an address that another host has taken."""
         taken = self.addresses.values()
         return replace(self, addresses={old: new for old, new in self.addresses.items() if old not in taken})
 
-    def in_text(self, text: str) -> str:
+    def edit_text(self, text: str) -> str:
         """Replace all old addresses at once, because hosts may have exchanged theirs."""
         if not self.addresses:
             return text
         patterns = (rf"(?<!:){re.escape(old)}(?!:)" if ":" in old else re.escape(old) for old in self.addresses)
         return re.sub(rf"(?<![\w.])(?:{'|'.join(patterns)})(?!\.?\w)", lambda old: self.addresses[old[0]], text)
 
-    def in_hosts_file(self, text: str) -> str:
+    def edit_hosts_file(self, text: str) -> str:
         """Edit /etc/hosts, which may have been brought up to date before the run."""
-        return self.repeatable().in_text(text)
+        return self.repeatable().edit_text(text)
 
-    def in_kubeconfig(self, text: str, own: str = "") -> str:
-        """Edit the servers. The endpoint replaces neither a local proxy, nor the server at the address ``own``."""
+    def edit_kubeconfig(self, text: str, host_address: str = "") -> str:
+        """Edit the servers.
+
+        The endpoint replaces neither a local proxy, nor the server at the address ``host_address``.
+        """
 
         def change(config: Any) -> None:
             for cluster in (entry["cluster"] for entry in config["clusters"]):
-                server = self.in_text(cluster["server"])
+                server = self.edit_text(cluster["server"])
                 host, _ = host_and_port(server, 0) or ("", 0)
-                stays = not self.endpoint or host == own or is_self_url(server)
+                stays = not self.endpoint or host == host_address or is_self_url(server)
                 cluster["server"] = server if stays else f"https://{self.endpoint}"
 
-        if not self.endpoint and self.in_text(text) == text:
+        if not self.endpoint and self.edit_text(text) == text:
             return text
         try:
-            return edited(text, change)
+            return edit_yaml(text, change)
         except (ParseError, AttributeError, KeyError, TypeError):
             raise ParseError("it is not a valid kubeconfig") from None  # the parser's message may quote a key
 
-    def in_cluster_configuration(self, text: str) -> str:
+    def edit_cluster_configuration(self, text: str) -> str:
         """Edit kubeadm's settings, from which an upgrade writes manifests, and a join certificates."""
 
         def change(config: Any) -> None:
@@ -76,17 +79,17 @@ class Change:
             if self.endpoint:
                 config["controlPlaneEndpoint"] = self.endpoint
 
-        return edited(text, change)
+        return edit_yaml(text, change)
 
     def _edit_value(self, value: Any) -> Any:
         if isinstance(value, list):
             return [self._edit_value(inner) for inner in value]
         if isinstance(value, dict) and value.get("name") not in _TOKEN_FLAGS:
             return {key: inner if key in _TOKEN_FLAGS else self._edit_value(inner) for key, inner in value.items()}
-        return self.in_text(value) if isinstance(value, str) else value
+        return self.edit_text(value) if isinstance(value, str) else value
 
 
-def in_kubeconfig(text: str, old: str, new: str) -> str:
+def edit_kubeconfig_endpoint(text: str, old: str, new: str) -> str:
     """Return the kubeconfig with the new endpoint. Another address, such as a local proxy, stays. Raises ParseError."""
 
     def change(config: Any) -> None:
@@ -95,15 +98,15 @@ def in_kubeconfig(text: str, old: str, new: str) -> str:
                 entry["cluster"]["server"] = f"https://{new}"
 
     try:
-        return edited(text, change)
+        return edit_yaml(text, change)
     except (ParseError, AttributeError, KeyError, TypeError):
         raise ParseError("it is not a valid kubeconfig") from None  # the parser's message may quote a key
 
 
-def in_config_map(text: str, key: str, old: str, new: str) -> str:
+def edit_config_map_endpoint(text: str, key: str, old: str, new: str) -> str:
     """Return the ConfigMap with the new endpoint, in JSON; "" if it is missing or stays. Raises ParseError."""
     config_map: Any = from_json(text, "ConfigMap") if text.strip() else {}
-    before = Untrusted(config_map, "ConfigMap").maybe("data").text(key, "")
+    before = Untrusted(config_map, "ConfigMap").optional_child("data").text(key, "")
     if not before:
         return ""
 
@@ -112,5 +115,5 @@ def in_config_map(text: str, key: str, old: str, new: str) -> str:
             raise ParseError(f"{key} is not a mapping")
         config["controlPlaneEndpoint"] = new
 
-    after = edited(before, announce) if key == "ClusterConfiguration" else in_kubeconfig(before, old, new)
+    after = edit_yaml(before, announce) if key == "ClusterConfiguration" else edit_kubeconfig_endpoint(before, old, new)
     return "" if after == before else json.dumps({**config_map, "data": {**config_map["data"], key: after}})

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from runbook.base.untrusted import Untrusted
 
 KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
-FAILED = re.compile(r'failed calling webhook \\?"([a-z0-9.-]{1,253})')
+FAILED_CALL = re.compile(r'failed calling webhook \\?"([a-z0-9.-]{1,253})')
 """The API server's message for a webhook that does not answer, with the webhook's name."""
-UNTIL = "set failurePolicy to Fail again once it answers"
+REENABLE_ADVICE = "set failurePolicy to Fail again once it answers"
 
 
 @dataclass(frozen=True)
@@ -31,11 +31,11 @@ class Webhook:
         return any(resource.partition("/")[0] in ("nodes", "*") for resource in self.resources)
 
 
-def fail_closed(configuration: Untrusted) -> Iterator[Webhook]:
+def find_fail_closed(configuration: Untrusted) -> Iterator[Webhook]:
     """Yield the webhooks of a configuration whose failure refuses the request. Raises ParseError."""
     configuration_name = f"{configuration.text('kind').lower()}/{configuration.child('metadata').text('name')}"
     for hook in configuration.children("webhooks"):
-        service = hook.maybe("clientConfig").maybe("service")
+        service = hook.optional_child("clientConfig").optional_child("service")
         resources = dict.fromkeys(resource for rule in hook.children("rules") for resource in _resources(rule))
         if resources and hook.text("failurePolicy", "Fail") == "Fail":
             service_name = f"{service.text('namespace')}/{service.text('name')}" if "name" in service else ""
@@ -48,13 +48,13 @@ def _resources(rule: Untrusted) -> Iterator[str]:
             yield resource if group in ("", "*") else f"{resource.partition('/')[0]}.{group}"
 
 
-def served(endpoints: Untrusted, lost_nodes: Collection[str]) -> str:
+def service_with_ready_pod(endpoints: Untrusted, lost_nodes: Collection[str]) -> str:
     """Return the Service of an Endpoints or EndpointSlice that has a ready pod, or else "". Raises ParseError."""
     metadata = endpoints.child("metadata")
-    name = metadata.maybe("labels").text("kubernetes.io/service-name", metadata.text("name"))
+    name = metadata.optional_child("labels").text("kubernetes.io/service-name", metadata.text("name"))
     ready = [address for subset in endpoints.children("subsets") for address in subset.children("addresses")]
     for endpoint in endpoints.children("endpoints"):
-        conditions = endpoint.maybe("conditions")
+        conditions = endpoint.optional_child("conditions")
         if "ready" not in conditions or conditions.flag("ready"):
             ready.append(endpoint)
     has_pod = any(endpoint.text("nodeName", "") not in lost_nodes for endpoint in ready)

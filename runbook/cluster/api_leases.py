@@ -14,14 +14,14 @@ _DIRECTORY = "/masterleases/"
 PREFIX = f"/registry{_DIRECTORY}"
 
 
-def question(target: Target) -> Command:
+def leases_question(target: Target) -> Command:
     """Return the question for these keys. It needs no quorum, and none of a run's tools."""
     usual = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
-    elsewhere = below_prefix.get(target, below_prefix.UNKNOWN, _DIRECTORY, "--prefix --keys-only")
+    elsewhere = below_prefix.keys_question(target, below_prefix.UNKNOWN, _DIRECTORY, "--prefix --keys-only")
     return below_prefix.or_else(replace(usual, always_retry_timeout=True), elsewhere)
 
 
-def addresses(keys: Iterable[str]) -> list[str]:
+def addresses_in_keys(keys: Iterable[str]) -> list[str]:
     """Return the IP addresses in these keys."""
     names = (key.rpartition(_DIRECTORY)[2] for key in keys)
     return [name for name in names if parse_ip_address(name)]

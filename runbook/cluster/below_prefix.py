@@ -33,7 +33,7 @@ def prefix_of(api: ApiServerConfig | None) -> str:
     return api.etcd_prefix if api else UNKNOWN
 
 
-def get(target: Target, prefix: str, ends: str, options: str) -> Command:
+def keys_question(target: Target, prefix: str, ends: str, options: str) -> Command:
     """Return the question for the keys with these ends, which are separated by spaces."""
     words = (*clients.etcdctl_words(target, 6), f"--endpoints={''.join(target.node.client_urls[:1])}")
     return script(GET, prefix, ends, options, *words, timeout=30, changes=False)
@@ -45,17 +45,17 @@ def or_else(first: Command, then: Command) -> Command:
 
 
 def setup_question(target: Target, setup: Setup, prefix: str) -> Command:
-    """Return the question for keys that may show a cluster's setup; :func:`shows` judges them."""
+    """Return the question for keys that may show a cluster's setup; :func:`shows_setup` judges them."""
     first_prefix = ETCD_PREFIX if prefix == UNKNOWN else prefix
     usual = clients.etcdctl(target, *setup.question(first_prefix), timeout=30, early=True)
     if setup == BY_WORKLOADS == setup_of(target.plan):
-        return or_else(usual, get(target, prefix, " ".join(IN_USE), "--keys-only --prefix --limit=100"))
+        return or_else(usual, keys_question(target, prefix, " ".join(IN_USE), "--keys-only --prefix --limit=100"))
     if prefix != UNKNOWN:
         return usual
     options = "--keys-only --prefix --limit=1" if setup == BY_WORKLOADS else "--keys-only"
-    return or_else(usual, get(target, prefix, setup.key, options))
+    return or_else(usual, keys_question(target, prefix, setup.key, options))
 
 
-def shows(answer: Result) -> bool:
+def shows_setup(answer: Result) -> bool:
     """Return True if the answer to :func:`setup_question` has a key that no empty cluster has."""
     return any(not is_automatic(key.encode()) for key in answer.out.split())

@@ -10,7 +10,7 @@ from runbook.base.shell import Script, load
 from runbook.base.untrusted import ParseError
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 
-KUBECONFIGS = (".conf", "config")
+KUBECONFIG_ENDINGS = (".conf", "config")
 """How the names of kubeconfigs end."""
 
 READ = Script("certificates.READ", KUBECONFIG + load(__file__, "read_certificates"))
@@ -26,7 +26,11 @@ class HostCertificates:
     def pem(self, path: str) -> str:
         """Return a certificate or public key; "" if it is missing."""
         text = self.texts.get(path) or ""
-        return decoded(text.partition("\n")[0]).decode(errors="replace") if path.endswith(KUBECONFIGS) else text
+        return (
+            decode_base64(text.partition("\n")[0]).decode(errors="replace")
+            if path.endswith(KUBECONFIG_ENDINGS)
+            else text
+        )
 
     def has_key(self, path: str) -> bool:
         """Return True if the file has a private key."""
@@ -38,7 +42,7 @@ class HostCertificates:
         return next((rest for first, _, rest in rows if first == word), None)
 
 
-def decoded(text: str | None) -> bytes:
+def decode_base64(text: str | None) -> bytes:
     """Decode base64; nothing if it is invalid."""
     try:
         return base64.b64decode(text or "", validate=True)
@@ -46,7 +50,7 @@ def decoded(text: str | None) -> bytes:
         return b""
 
 
-def seen(text: str) -> HostCertificates:
+def parse_host_certificates(text: str) -> HostCertificates:
     """Parse the output of :data:`READ`. Raises ParseError."""
     head, *parts = ("\n" + text).split("\n== ")
     try:

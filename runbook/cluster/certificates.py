@@ -15,7 +15,7 @@ from runbook.model.network_address import parse_ip_address
 if TYPE_CHECKING:
     from cryptography import x509
 
-BACKDATED = 300
+BACKDATED_SECONDS = 300
 """Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
 
 
@@ -36,7 +36,7 @@ class Certificate:
     for_clients: bool
 
 
-def certificate(text: str) -> Certificate:
+def parse_certificate(text: str) -> Certificate:
     """Parse the first certificate of a PEM text. Raises ParseError if there is none, or it is invalid."""
     from cryptography import x509  # imported here: the preview lists the checks, but reads no certificate
     from cryptography.hazmat.primitives.hashes import SHA256
@@ -66,7 +66,7 @@ def certificate(text: str) -> Certificate:
         raise ParseError(f"not a readable certificate: {brief(error)}") from None
 
 
-def issued(text: str, ca_pem: str) -> bool:
+def is_issued_by(text: str, ca_pem: str) -> bool:
     """Whether the first certificate of ``text`` was signed by one in ``ca_pem``, or by a later one in ``text``.
 
     Raises ParseError if one of them is invalid.
@@ -87,9 +87,9 @@ def issued(text: str, ca_pem: str) -> bool:
     return False
 
 
-def lasting(text: str) -> Certificate:
+def parse_longest_lasting(text: str) -> Certificate:
     """Parse the CA that lasts longest: a rotation leaves several in one file. Raises ParseError."""
-    return max(map(certificate, _pem_blocks(text, "CERTIFICATE") or [text]), key=lambda ca: ca.not_after)
+    return max(map(parse_certificate, _pem_blocks(text, "CERTIFICATE") or [text]), key=lambda ca: ca.not_after)
 
 
 def public_keys(text: str) -> tuple[str, ...]:

@@ -20,7 +20,7 @@ API_SERVER_NAME = "kubernetes"
 
 
 ONCE_ALLOWED = load(__file__, "once_allowed", "kube.ONCE_ALLOWED")
-FORBIDDEN = 5.0
+FORBIDDEN_RETRY_SECONDS = 5.0
 """Maximum seconds for these retries; never more than a part of the command's own time."""
 
 
@@ -29,7 +29,7 @@ WITHOUT_ETCD = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
 CUT_OFF = load(__file__, "cut_off", "kube.CUT_OFF")
 FIND_PREFIX = load(__file__, "find_prefix", "kube.FIND_PREFIX")
 WITHOUT_LEADER = Script("kube.WITHOUT_LEADER", FIND_PREFIX + load(__file__, "without_leader"))
-LEADER = 2.0
+LEADER_CHECK_SECONDS = 2.0
 """Seconds that this script may take before it asks the question."""
 
 
@@ -42,7 +42,7 @@ def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     wrapper = ("sh", "-c", WITHOUT_ETCD, "runbook", etcd_socket_filter(target)) if early else ()
 
     def argv_for(seconds: float) -> tuple[str, ...]:
-        retry_seconds = str(int(min(FORBIDDEN, seconds * 0.6)))
+        retry_seconds = str(int(min(FORBIDDEN_RETRY_SECONDS, seconds * 0.6)))
         return (*wrapper, "sh", "-c", ONCE_ALLOWED, "runbook", retry_seconds, *kubectl_words(target, seconds), *args)
 
     return _timed_question(argv_for, timeout)
@@ -94,12 +94,12 @@ def peer_port(node: Node) -> int:
     return address[1] if address else 2380
 
 
-def of_quorum(target: Target, question: Command) -> Command:
+def requiring_quorum(target: Target, question: Command) -> Command:
     """Return an early etcdctl question that needs a quorum, so that it does not wait for a lone member."""
     return _unless_hopeless(target, question, "etcd")
 
 
-def early_nodes(target: Target, path: str, timeout: float) -> Command:
+def early_nodes_question(target: Target, path: str, timeout: float) -> Command:
     """Return the request for a list of Nodes. It waits only for an API server that may have some to show."""
     question = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)
     if retry := question.retry_variant:
@@ -113,7 +113,7 @@ def _unless_hopeless(target: Target, question: Command, subject: str) -> Command
     ports = dict.fromkeys(
         str(port(node)) for node in (target.node, *target.plan.members) for port in (client_port, peer_port)
     )
-    etcdctl_argv = etcdctl(target, timeout=LEADER, early=True).argv
+    etcdctl_argv = etcdctl(target, timeout=LEADER_CHECK_SECONDS, early=True).argv
     argv = (
         "sh",
         "-c",
@@ -127,7 +127,11 @@ def _unless_hopeless(target: Target, question: Command, subject: str) -> Command
     )
     retry = question.retry_variant and _unless_hopeless(target, question.retry_variant, subject)
     return replace(
-        question, argv=argv, timeout=question.timeout + LEADER, retry_variant=retry, needs_quorum=subject == "etcd"
+        question,
+        argv=argv,
+        timeout=question.timeout + LEADER_CHECK_SECONDS,
+        retry_variant=retry,
+        needs_quorum=subject == "etcd",
     )
 
 
@@ -142,16 +146,16 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     port is closed.
     """
     calls = _calls_for_all_members(target) if everyone or "--cluster" in args else 1
-    by_name = everyone and (bool(target.inputs.absent or target.inputs.joining) or len(target.plan.members) == 1)
+    by_name = everyone and (bool(target.inputs.absent or target.inputs.returning_node) or len(target.plan.members) == 1)
     nodes = target.present_members if by_name else (target.node,)
     endpoints = ",".join(url for node in nodes for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:
         args = (*args, "--cluster")
     if early:
         port = None if by_name else client_port(target.node)
-        tool = tools.early(target, "etcdctl", port)
+        tool = tools.early_argv(target, "etcdctl", port)
     else:
-        tool = (tools.staged(target, "etcdctl"),)
+        tool = (tools.staged_path(target, "etcdctl"),)
 
     def argv_for(seconds: float) -> tuple[str, ...]:
         command_timeout = max(1.0, (seconds - 1) / calls)
@@ -161,7 +165,7 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     return _timed_question(argv_for, timeout)
 
 
-def hashing(target: Target) -> float:
+def hashing_timeout(target: Target) -> float:
     """Return the seconds for all members to hash their data in turn: half of ``timeouts.quorum`` each.
 
     etcd takes about 5 s for 8 GB in memory (etcd-io/etcd#8910), and as long as the disk needs for what is not.
@@ -177,7 +181,7 @@ def _calls_for_all_members(target: Target) -> int:
 def etcdctl_words(target: Target, timeout: float, *, early: bool = True) -> tuple[str, ...]:
     """Return etcdctl with its flags, for a script that adds the endpoints. ``early``: without the run's tools."""
     command_timeout = max(1.0, timeout - 1)
-    tool = tools.early(target, "etcdctl") if early else (tools.staged(target, "etcdctl"),)
+    tool = tools.early_argv(target, "etcdctl") if early else (tools.staged_path(target, "etcdctl"),)
     return (*tool, *_etcdctl_flags(target, min(2.0, command_timeout), command_timeout))
 
 

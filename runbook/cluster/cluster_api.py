@@ -11,32 +11,32 @@ from runbook.base.text import printable
 from runbook.base.untrusted import Untrusted
 from runbook.model.finding import Finding
 
-WHERE = "the management cluster"
+MANAGEMENT_CLUSTER = "the management cluster"
 
 
-class Cluster(NamedTuple):
+class ClusterApiCluster(NamedTuple):
     """The object in the management cluster. A kubelet can write any text into these names."""
 
     namespace: str
     name: str
 
-    def command(self, *, paused: bool) -> str:
+    def pause_command(self, *, paused: bool) -> str:
         """Return the command that pauses or resumes it."""
         patch = json.dumps({"spec": {"paused": paused}}, separators=(",", ":"))
         object_words = (f"clusters.cluster.x-k8s.io/{self.name}", f"--namespace={self.namespace}")
         return shlex.join(["kubectl", "patch", *map(printable, object_words), "--type=merge", "-p", patch])
 
 
-def named_in(annotations: Untrusted) -> Cluster | None:
+def cluster_in_annotations(annotations: Untrusted) -> ClusterApiCluster | None:
     """Return the Cluster of a Node, if it has one. Raises ParseError."""
     namespace = annotations.text("cluster.x-k8s.io/cluster-namespace", "")
     name = annotations.text("cluster.x-k8s.io/cluster-name", "")
-    return Cluster(namespace, name) if namespace and name else None
+    return ClusterApiCluster(namespace, name) if namespace and name else None
 
 
-def clusters_in(findings: Iterable[Finding]) -> Iterator[Cluster]:
+def clusters_in_findings(findings: Iterable[Finding]) -> Iterator[ClusterApiCluster]:
     """Yield the Clusters that the responder was told to pause."""
     for finding in findings:
         match finding.data:
             case {"cluster_api": {"namespace": str(namespace), "name": str(name)}}:
-                yield Cluster(namespace, name)
+                yield ClusterApiCluster(namespace, name)

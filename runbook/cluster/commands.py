@@ -29,19 +29,24 @@ def guarded(action: AnyAction, text: str, *words: str) -> AnyAction:
     return replace(action, source_command=guarded(action.source_command, text, *words))
 
 
-def yes(result: Result) -> str:
+def judge_exit_code(result: Result) -> str:
     """Judge by the exit code alone."""
     return "" if result.ok else (result.tail() or f"exit code {result.code}")
 
 
 def script_probe(
-    description: str, text: str, *words: str, timeout: float, judge: Callable[[Result], str] = yes, slow: bool = False
+    description: str,
+    text: str,
+    *words: str,
+    timeout: float,
+    judge: Callable[[Result], str] = judge_exit_code,
+    slow: bool = False,
 ) -> Probe:
     """A probe that runs a constant, read-only shell script."""
     return probe(description, script(text, *words, timeout=timeout, changes=False), judge, slow=slow)
 
 
-def silent(result: Result) -> str:
+def judge_no_output(result: Result) -> str:
     """Judge by the output: no output means yes."""
     return " / ".join(result.out.splitlines()) or ("" if result.ok else result.tail())
 

@@ -14,7 +14,7 @@ from runbook.base.text import printable
 from runbook.cluster import mounts, repair_files
 from runbook.cluster.commands import script
 from runbook.cluster.host_config import MemberConfig
-from runbook.cluster.mounts import Mount
+from runbook.cluster.mounts import UnmountedDisk
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
@@ -35,10 +35,10 @@ class OpenDatabase:
 
 
 @dataclass(frozen=True)
-class Location:
+class DataLocation:
     """What speaks against the data directory. ``unmounted`` is in the order in which the disks must be mounted."""
 
-    unmounted: tuple[Mount, ...] = ()
+    unmounted: tuple[UnmountedDisk, ...] = ()
     running_on: OpenDatabase | None = None
     off_volume: str = ""
     """The flag, with its value, that names a directory inside etcd's container."""
@@ -47,17 +47,17 @@ class Location:
     """Why the host could not be examined."""
 
 
-def question(node: Node) -> Command:
+def location_question(node: Node) -> Command:
     """Return the read-only question to a member's host."""
     address = host_and_port(node.peer_urls[0], _PEER_PORT) if node.peer_urls else None
     port = address[1] if address else _PEER_PORT
-    return script(LOOK, node.paths.data_dir, repair_files.wal(node), str(port), timeout=30, changes=False)
+    return script(LOOK, node.paths.data_dir, repair_files.wal_directory(node), str(port), timeout=30, changes=False)
 
 
-def answered(result: Result, member: MemberConfig | None = None) -> Location:
-    """Parse the answer to :func:`question`. Only with etcd's settings is ``off_volume`` known."""
+def parse_location(result: Result, member: MemberConfig | None = None) -> DataLocation:
+    """Parse the answer to :func:`location_question`. Only with etcd's settings is ``off_volume`` known."""
     if not result.ok:
-        return Location(unknown=printable(result.tail(1)) or "no answer in time")
+        return DataLocation(unknown=printable(result.tail(1)) or "no answer in time")
     other_database = None
     uses_data_directory = False
     has_database = False
@@ -70,7 +70,9 @@ def answered(result: Result, member: MemberConfig | None = None) -> Location:
             case ["database"]:
                 has_database = True
     off_volume = _find_flag_off_volume(member, uses_data_directory) if member else ""
-    return Location(mounts.unmounted(result), None if uses_data_directory else other_database, off_volume, has_database)
+    return DataLocation(
+        mounts.parse_unmounted(result), None if uses_data_directory else other_database, off_volume, has_database
+    )
 
 
 def _find_flag_off_volume(member: MemberConfig, uses_data_directory: bool) -> str:

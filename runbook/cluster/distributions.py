@@ -20,7 +20,7 @@ class Distribution:
 
 
 _CLUSTER_RESET = "server --cluster-reset --cluster-reset-restore-path=FILE"
-OTHERS = (
+OTHER_DISTRIBUTIONS = (
     Distribution("EKS", ("/etc/eks", "/usr/bin/nodeadm"), provider="AWS"),
     Distribution(
         "GKE", ("/home/kubernetes/kube-env", "/home/kubernetes/bin/kubelet", "/etc/srv/kubernetes"), provider="Google"
@@ -41,10 +41,10 @@ OTHERS = (
 )
 LAST_RESORT = "a restore loses all changes since the snapshot, so first try to recover from a member's own data"
 """Stands beside every advice to use a distribution's own restore: runbook has not examined these disks."""
-SIGNS = tuple(sign for distribution in OTHERS for sign in distribution.signs)
+SIGNS = tuple(sign for distribution in OTHER_DISTRIBUTIONS for sign in distribution.signs)
 """All paths to look for."""
 
 
-def recognised(paths: Collection[str]) -> list[Distribution]:
+def recognise(paths: Collection[str]) -> list[Distribution]:
     """Return the distributions with a sign among the paths that exist on a host."""
-    return [distribution for distribution in OTHERS if any(sign in paths for sign in distribution.signs)]
+    return [distribution for distribution in OTHER_DISTRIBUTIONS if any(sign in paths for sign in distribution.signs)]

@@ -18,25 +18,25 @@ _SAMPLES = 3
 
 
 @dataclass(frozen=True)
-class Point:
+class RevisionPoint:
     """A member's revision at the entry ``applied``, which is 0 if unknown. It may include ``pending`` later entries."""
 
     applied: int = 0
     revision: int = 0
     pending: int = 0
 
-    def is_ahead_of(self, other: Point) -> bool:
+    def is_ahead_of(self, other: RevisionPoint) -> bool:
         """Return True if it has more revisions than its later entries can explain."""
         if not (self.applied and other.applied):
             return False
         return self.revision - other.revision > max(0, self.applied + self.pending - other.applied)
 
-    def differs_from(self, other: Point) -> bool:
+    def differs_from(self, other: RevisionPoint) -> bool:
         """Return True if the two cannot be states of the same data."""
         return self.is_ahead_of(other) or other.is_ahead_of(self)
 
 
-def sides(points: Mapping[str, Point]) -> Sides:
+def group_into_sides(points: Mapping[str, RevisionPoint]) -> Sides:
     """Group the members that differ, the largest side first. A member that lags so far that it fits all is in none."""
     groups: list[list[str]] = []
     for name, point in points.items():
@@ -51,29 +51,29 @@ def sides(points: Mapping[str, Point]) -> Sides:
     return sorted(map(tuple, groups), key=len, reverse=True)
 
 
-def of_statuses(statuses: Mapping[str, EndpointStatus]) -> dict[str, Point]:
+def points_from_statuses(statuses: Mapping[str, EndpointStatus]) -> dict[str, RevisionPoint]:
     """Return the points of the members that follow the same leader as most do. The others may have another log."""
     leaders = [(status.cluster_id, status.leader) for status in statuses.values() if status.leader]
     usual = max(leaders, key=leaders.count, default=None)
     return {
-        name: Point(status.applied_index, status.revision, max(0, status.raft_index - status.applied_index))
+        name: RevisionPoint(status.applied_index, status.revision, max(0, status.raft_index - status.applied_index))
         for name, status in statuses.items()
         if (status.cluster_id, status.leader) == usual
     }
 
 
-def confirmed(
+def confirm_divergence(
     statuses: Mapping[str, EndpointStatus], ask_again: Callable[[], Mapping[str, EndpointStatus]]
-) -> dict[str, Point]:
+) -> dict[str, RevisionPoint]:
     """Return the points of running members if they differ twice; otherwise none.
 
-    etcd reads its revision and then its indexes, without a lock (``Status`` in ``v3rpc/maintenance.go``).
+    etcd reads its revision and then its indexes, without a lock (``MemberStatus`` in ``v3rpc/maintenance.go``).
     Silence neither confirms nor refutes. Different applied indexes can hide a difference, so they get a second look.
     """
-    known: dict[str, Point] = {}
+    known: dict[str, RevisionPoint] = {}
     suspects: set[tuple[str, str]] = set()
     for sample in range(_SAMPLES):
-        points = of_statuses(ask_again() if sample else statuses)
+        points = points_from_statuses(ask_again() if sample else statuses)
         known |= points
         pairs = set(itertools.permutations(points, 2))
         ahead = {(name, other) for name, other in pairs if points[name].is_ahead_of(points[other])}
@@ -86,7 +86,7 @@ def confirmed(
     return {}
 
 
-def described(points: Mapping[str, Point]) -> str:
+def describe_points(points: Mapping[str, RevisionPoint]) -> str:
     """Return each member's figures."""
     known = ((name, point) for name, point in points.items() if point.applied)
     return listed(f"{name} has revision {point.revision} at log entry {point.applied}" for name, point in known)

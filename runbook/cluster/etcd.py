@@ -39,12 +39,12 @@ class EndpointStatus:
         return {(int(match[1] or 0), match[2]) for match in matches if match}
 
 
-def endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
+def parse_endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
     """Parse ``etcdctl endpoint status [--cluster] -w json``.
 
     Endpoints that do not answer are missing (and the exit code is 1), so the result may be empty.
     """
-    return tuple(_parse_status_entry(entry) for entry in _list(text, "endpoint status"))
+    return tuple(_parse_status_entry(entry) for entry in _parse_list(text, "endpoint status"))
 
 
 def _parse_status_entry(entry: Untrusted) -> EndpointStatus:
@@ -79,12 +79,12 @@ class HashKV:
     hash_revision: int | None
 
 
-def hashkv(text: str) -> tuple[HashKV, ...]:
+def parse_hashkv(text: str) -> tuple[HashKV, ...]:
     """Parse ``etcdctl endpoint hashkv --cluster --rev N -w json``. Compaction -1 means never compacted."""
-    return tuple(_hashkv(entry) for entry in _list(text, "endpoint hashkv"))
+    return tuple(_parse_hash_entry(entry) for entry in _parse_list(text, "endpoint hashkv"))
 
 
-def _hashkv(entry: Untrusted) -> HashKV:
+def _parse_hash_entry(entry: Untrusted) -> HashKV:
     body = entry.child("HashKV")
     header = body.child("header")
     return HashKV(
@@ -98,7 +98,7 @@ def _hashkv(entry: Untrusted) -> HashKV:
     )
 
 
-def _list(text: str, subcommand: str) -> list[Untrusted]:
+def _parse_list(text: str, subcommand: str) -> list[Untrusted]:
     value = from_json(text, subcommand)
     if value is None:  # Go's nil slice
         return []
@@ -127,7 +127,7 @@ class MemberList:
     members: tuple[Member, ...]
 
 
-def member_list(text: str) -> MemberList:
+def parse_member_list(text: str) -> MemberList:
     """Parse ``etcdctl member list -w json``. The command needs a quorum."""
     document = Untrusted(from_json(text, "member list"), "member list")
     return MemberList(
@@ -160,7 +160,7 @@ DENIED = re.compile(r"(?:auth|etcdserver): (?:user not found|permission denied|u
 ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}  # etcdserverpb.AlarmType
 
 
-def alarms(text: str) -> tuple[Alarm, ...]:
+def parse_alarms(text: str) -> tuple[Alarm, ...]:
     """Parse ``etcdctl alarm list -w json``; etcdctl prints the enum as a number."""
     document = Untrusted(from_json(text, "alarm list"), "alarm list")
     document.child("header")
@@ -185,7 +185,7 @@ class SnapshotStatus:
     version: str | None
 
 
-def snapshot_status(text: str) -> SnapshotStatus:
+def parse_snapshot_status(text: str) -> SnapshotStatus:
     """Parse ``etcdutl snapshot status -w json``; only etcd 3.6 has ``version``."""
     document = Untrusted(from_json(text, "snapshot status"), "snapshot status")
     return SnapshotStatus(
@@ -200,7 +200,7 @@ def snapshot_status(text: str) -> SnapshotStatus:
 _VERSION = re.compile(r"^(?:etcdctl|etcdutl|etcd) [Vv]ersion: v?(\d{1,9})\.(\d{1,9})\.(\d{1,9})", re.MULTILINE)
 
 
-def version(text: str) -> tuple[int, int, int]:
+def parse_version(text: str) -> tuple[int, int, int]:
     """Parse the version in the output of ``etcdctl version``, ``etcdutl version`` or ``etcd --version``."""
     match = _VERSION.search(text)
     if not match:
@@ -226,9 +226,9 @@ def _short_sha1(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")
 
 
-def statuses(result: Result) -> tuple[EndpointStatus, ...]:
+def answering_endpoints(result: Result) -> tuple[EndpointStatus, ...]:
     """Return the endpoints that answered; none if the output cannot be read."""
     try:
-        return endpoint_status(result.out) if result.out.strip() else ()
+        return parse_endpoint_status(result.out) if result.out.strip() else ()
     except ParseError:
         return ()

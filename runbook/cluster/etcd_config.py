@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from runbook.base.untrusted import ParseError, from_yaml
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 
 _TLS = (
     "cert-file",
@@ -38,10 +38,10 @@ SECTIONS = {
 _ONLY_IN_SECTIONS = {flag for section in SECTIONS.values() for flag in section.values()}
 BOOLEANS = {**dict.fromkeys(("y", "yes", "on"), "true"), **dict.fromkeys(("n", "no", "off"), "false")}
 """The further words of YAML 1.1 for true and false, in lower case."""
-FORCE = "force-new-cluster"
+FORCE_NEW_CLUSTER = "force-new-cluster"
 
 
-def flags(text: str) -> Iterator[tuple[str, str, str]]:
+def parse_flags(text: str) -> Iterator[tuple[str, str, str]]:
     """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
     last = {flag: (key, _as_flag_value(value)) for flag, key, value in _parse_settings(text)}
     for flag, (key, value) in last.items():
@@ -49,33 +49,33 @@ def flags(text: str) -> Iterator[tuple[str, str, str]]:
             yield flag, key, value
 
 
-def to_join(members: str) -> dict[str, str]:
+def join_settings(members: str) -> dict[str, str]:
     """Return the settings with which an etcd without data joins these members; none without members."""
     return {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
 
 
-def mending(members: str) -> str:
-    """Describe the edit of :func:`mended`, for a preview."""
-    return f"without {FORCE}, and set to join {members}" if members else f"without {FORCE}"
+def describe_mending(members: str) -> str:
+    """Describe the edit of :func:`mend`, for a preview."""
+    return f"without {FORCE_NEW_CLUSTER}, and set to join {members}" if members else f"without {FORCE_NEW_CLUSTER}"
 
 
 def needs_no_edit(text: str, members: str) -> bool:
     """Return True if that is plain without parsing, so that a broken file does not stop a rollback."""
-    return not members and FORCE not in text.lower().replace("_", "-")
+    return not members and FORCE_NEW_CLUSTER not in text.lower().replace("_", "-")
 
 
-def mended(text: str, members: str = "") -> str:
-    """Return the file without force-new-cluster, and with the settings of :func:`to_join`. Raises ParseError."""
+def mend(text: str, members: str = "") -> str:
+    """Return the file without force-new-cluster, and with the settings of :func:`join_settings`. Raises ParseError."""
     if needs_no_edit(text, members):
         return text
-    wanted = to_join(members)
+    wanted = join_settings(members)
 
     def change(data: Any) -> None:
         if not isinstance(data, dict):
             raise ParseError("the file is not a mapping")
         for key, value in _sorted_mapping(data, "the file").items():
             word = _as_flag_value(value).lower()
-            forces = key.lower() == FORCE and BOOLEANS.get(word, word) != "false"
+            forces = key.lower() == FORCE_NEW_CLUSTER and BOOLEANS.get(word, word) != "false"
             if forces or (key.lower() in wanted and key not in wanted):
                 del data[key]
         written_members = str(data.get("initial-cluster", ""))
@@ -85,7 +85,7 @@ def mended(text: str, members: str = "") -> str:
         ):  # the installer would put its order back
             data["initial-cluster"] = written_members
 
-    return edited(text, change)
+    return edit_yaml(text, change)
 
 
 def _parse_settings(text: str) -> Iterator[tuple[str, str, Any]]:

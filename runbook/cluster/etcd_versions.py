@@ -34,7 +34,7 @@ OLDEST = (3, 5, 0)
 BUMP_SINCE = (3, 5, 10)
 """The first etcdutl with ``--bump-revision``."""
 
-BAD: tuple[tuple[Version, Version, str], ...] = (
+KNOWN_BUGS: tuple[tuple[Version, Version, str], ...] = (
     ((3, 5, 0), (3, 5, 2), "data may become inconsistent after a crash"),
     ((3, 5, 0), (3, 5, 5), "a crash during defragmentation corrupts data"),
     ((3, 5, 0), (3, 5, 22), "a snapshot applied during defragmentation corrupts data"),
@@ -48,23 +48,23 @@ ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "ppc64le": "ppc64le", "s
 """By machine, the architecture in the names of etcd's release files."""
 
 
-def dots(version: Version) -> str:
+def format_version(version: Version) -> str:
     """Format a version, such as 3.5.16."""
     return ".".join(map(str, version))
 
 
-def faults(*versions: Version) -> list[str]:
+def known_bugs(*versions: Version) -> list[str]:
     """Return the known bugs of these versions."""
-    bugs = (bug for first, last, bug in BAD if any(first <= version <= last for version in versions))
+    bugs = (bug for first, last, bug in KNOWN_BUGS if any(first <= version <= last for version in versions))
     return list(dict.fromkeys(bugs))
 
 
-def too_old(version: str) -> str:
+def describe_too_old(version: str) -> str:
     """Return the sentence about a server before :data:`OLDEST`."""
     return f"etcd {version} is not supported: a restore needs etcd 3.5, which also takes the snapshots of 3.4"
 
 
-def refuses(server: tuple[int, int], snapshot: tuple[int, int]) -> bool:
+def refuses_snapshot(server: tuple[int, int], snapshot: tuple[int, int]) -> bool:
     """Return True if a server of this series does not start on a restored snapshot of that series.
 
     From 3.6 on, etcd reads the versions in the database, and ends at a later one (``Validate`` in ``schema.go``, and
@@ -73,14 +73,14 @@ def refuses(server: tuple[int, int], snapshot: tuple[int, int]) -> bool:
     return (3, 6) <= server < snapshot
 
 
-def better(version: Version) -> Version:
-    """Return a version of the series without any bug in :data:`BAD`, from which etcd supports the next upgrade."""
+def recommended_version(version: Version) -> Version:
+    """Return a version of the series without any bug in :data:`KNOWN_BUGS`, from which etcd supports the next upgrade."""
     if version >= (3, 7, 0):
         return version
     return (3, 6, 11) if version[:2] == (3, 6) else (3, 5, 26)
 
 
-def release(version: Version, machine: str) -> tuple[str, str]:
+def release_download(version: Version, machine: str) -> tuple[str, str]:
     """Return how to get etcdctl and etcdutl: the shell command, and the directory that it creates.
 
     ``machine`` is the host's, as ``uname -m`` prints it. A version with known bugs is replaced by a better one. Both
@@ -88,8 +88,8 @@ def release(version: Version, machine: str) -> tuple[str, str]:
     """
     if machine not in ARCHITECTURES:
         return "", ""
-    if faults(version) or version < OLDEST:
-        version = better(version)
-    tag = f"v{dots(version)}"
+    if known_bugs(version) or version < OLDEST:
+        version = recommended_version(version)
+    tag = f"v{format_version(version)}"
     name = f"etcd-{tag}-linux-{ARCHITECTURES[machine]}"
     return f"curl -L https://github.com/etcd-io/etcd/releases/download/{tag}/{name}.tar.gz | tar xz", f"./{name}"

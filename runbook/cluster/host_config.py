@@ -18,25 +18,25 @@ ETCD_PREFIX = "/registry"
 """The default of the API server's ``--etcd-prefix``."""
 DEFAULT_QUOTA = 2 << 30
 """Bytes: etcd's own quota if ``--quota-backend-bytes`` is not set, or 0."""
-FALSE = frozenset({"0", "f", "F", "FALSE", "false", "False"})
+FALSE_VALUES = frozenset({"0", "f", "F", "FALSE", "false", "False"})
 """The values that Go's ``strconv.ParseBool`` takes for false."""
 
 
 @dataclass(frozen=True)
 class Setting:
-    """One setting. ``by``: how it is written (``--name``, ``ETCD_NAME``, ``name in FILE``).
+    """One setting. ``spelling``: how it is written (``--name``, ``ETCD_NAME``, ``name in FILE``).
 
-    ``filled`` is a reference in it that only the supervisor can resolve.
+    ``unresolved`` is a reference in it that only the supervisor can resolve.
     """
 
     value: str
-    by: str
-    filled: str = ""
+    spelling: str
+    unresolved: str = ""
 
     @property
-    def variable(self) -> bool:
+    def is_variable(self) -> bool:
         """Whether an environment variable sets it."""
-        return self.by.startswith("ETCD_")
+        return self.spelling.startswith("ETCD_")
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class SettingPlace:
 
 def is_true(text: str) -> bool:
     """Whether a boolean flag's value switches it on. A value that Go does not accept counts as on."""
-    return text not in FALSE
+    return text not in FALSE_VALUES
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -145,19 +145,19 @@ class MemberConfig(ServiceConfig):
     """Its flags in their order, also those that do not count."""
     refusals: tuple[str, ...] = ()
     """Those of ``unclear`` that only keep it from starting."""
-    has_started_so: bool = field(default=False, compare=False)
+    runs_as_configured: bool = field(default=False, compare=False)
     """Whether its unit's process is known to have this very program and this command line."""
     find_files: Callable[[str], tuple[str, ...]] = field(default=lambda _: (), compare=False)
     """Returns the files that have a flag or a variable, if the service has more files than ``origin``."""
 
-    def place_of(self, name: str) -> SettingPlace:
+    def locate_setting(self, name: str) -> SettingPlace:
         """Return where a setting is written, or else where it can be added."""
         if self.config_file:
             return SettingPlace(name, name, (self.config_file,))
         setting = self.settings.get(name)
         spelling = f"--{name}"
-        if setting and (setting.variable or setting.by.startswith("-")):
-            spelling = setting.by
+        if setting and (setting.is_variable or setting.spelling.startswith("-")):
+            spelling = setting.spelling
         return SettingPlace(name, spelling, self.find_files(spelling) or (self.origin,))
 
     @property

@@ -24,14 +24,14 @@ KUBEADM_CONFIG = "/configmaps/kube-system/kubeadm-config"
 """The end of the ConfigMap's key. The API server's ``--etcd-prefix`` comes before it."""
 KUBE_SYSTEM = "/namespaces/kube-system"
 """The end of the namespace's key."""
-PUBLISHED = "/configmaps/kube-system/extension-apiserver-authentication"
+PUBLISHED_CAS_KEY = "/configmaps/kube-system/extension-apiserver-authentication"
 """The end of the key of the ConfigMap in which API servers publish the CAs that they trust."""
 CLUSTER_INFO = "/configmaps/kube-public/cluster-info"
 """The end of the key of the ConfigMap from which `kubeadm join` takes the cluster's CA."""
 SYSTEM_NAMESPACES = frozenset(["default", "kube-system", "kube-public", "kube-node-lease"])
 """An API server creates these by itself."""
 
-# The results of :func:`mismatch`. Sidecars store them.
+# The results of :func:`find_mismatch`. Sidecars store them.
 EMPTY = "empty-cluster"
 OTHER = "other-cluster"
 NOT_KUBERNETES = "not-kubernetes"
@@ -48,7 +48,7 @@ IN_USE = tuple(f"/{kind}/" for kind in (*_INSTALLED_KINDS, "namespaces"))
 """Parts of the keys which show that somebody uses a cluster, unless a key :func:`is_automatic`."""
 _IN_USE = re.compile("|".join(IN_USE).encode())
 _SHORT_LIVED = (*CONSTANTLY_WRITTEN, "other")
-HASHED = "encrypted-"
+HASHED_UID_PREFIX = "encrypted-"
 """The beginning of a hash that stands for a UID."""
 _CLOCK_SKEW = 60
 """Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
@@ -111,7 +111,7 @@ class Identity:
 
 
 @dataclass(frozen=True)
-class Marks:
+class ClusterMarks:
     """What a database shows of its cluster. ``set_up``: it has the object of its :class:`Setup`."""
 
     uid: str = ""
@@ -125,7 +125,7 @@ class Marks:
     @property
     def readable_uid(self) -> str:
         """The UID, unless a hash stands for it. Only that can be compared with an :class:`Identity`."""
-        return "" if self.uid.startswith(HASHED) else self.uid
+        return "" if self.uid.startswith(HASHED_UID_PREFIX) else self.uid
 
     @property
     def real_uid(self) -> str:
@@ -139,7 +139,7 @@ def is_workload(key: bytes) -> bool:
     return kind.endswith((b"/deployments", b"/daemonsets", b"/statefulsets"))
 
 
-class Stage(IntEnum):
+class SetupStage(IntEnum):
     """How much of a cluster the data has."""
 
     NO_KUBERNETES = 0
@@ -148,7 +148,7 @@ class Stage(IntEnum):
 
 
 @dataclass(frozen=True)
-class Profile:
+class ClusterProfile:
     """What is known about a snapshot or a running etcd; None is unknown.
 
     ``kinds`` counts the objects, ``fingerprints`` are the CAs' by file, and ``taken`` is in seconds since 1970.
@@ -161,14 +161,14 @@ class Profile:
     revision: int = 0
 
     @property
-    def stage(self) -> Stage | None:
+    def stage(self) -> SetupStage | None:
         """A cluster whose kubeadm-config was deleted, or that kubeadm did not make, is set up if it has workloads."""
         identity = self.identity or Identity()
         if identity.kubeadm_config or any((self.kinds or {}).get(kind) for kind in _INSTALLED_KINDS):
-            return Stage.SET_UP
+            return SetupStage.SET_UP
         if self.kinds is None:
             return None
-        return Stage.EMPTY if identity.kube_system or set(self.kinds) - {"other"} else Stage.NO_KUBERNETES
+        return SetupStage.EMPTY if identity.kube_system or set(self.kinds) - {"other"} else SetupStage.NO_KUBERNETES
 
 
 def is_kubeadm_config(key: bytes) -> bool:
@@ -176,43 +176,43 @@ def is_kubeadm_config(key: bytes) -> bool:
     return key.endswith(KUBEADM_CONFIG.encode())
 
 
-def is_same(identity: Identity | None, other: Identity | None) -> bool:
+def is_same_cluster(identity: Identity | None, other: Identity | None) -> bool:
     """Return True if both are proven to be the same Kubernetes cluster."""
     return bool(identity and other and identity.uid and identity.uid == other.uid)
 
 
-def mismatch(new: Profile, known: Profile) -> str:
+def find_mismatch(new: ClusterProfile, known: ClusterProfile) -> str:
     """Return why ``new`` is not the ``known`` cluster's data, or "" if nothing shows that.
 
     Data is never a mismatch if it has more of a cluster than the known data, because it hides nothing.
     """
-    if is_same(new.identity, known.identity):
+    if is_same_cluster(new.identity, known.identity):
         return ""
     if new.stage is not None and known.stage is not None and new.stage != known.stage:
         if new.stage > known.stage:
             return ""
-        return EMPTY if new.stage is Stage.EMPTY else NOT_KUBERNETES
+        return EMPTY if new.stage is SetupStage.EMPTY else NOT_KUBERNETES
     if _is_another_cluster(new, known):
-        return EMPTY if new.stage is Stage.EMPTY else OTHER
+        return EMPTY if new.stage is SetupStage.EMPTY else OTHER
     if new.identity is None and new.kinds is None:
         return UNIDENTIFIED if new.revision < known.revision else ""
     return EMPTY if _has_lost_its_objects(new, known) else ""
 
 
-def running_mismatch(running: Identity, known: Profile | None) -> str:
-    """Like :func:`mismatch`, for a running etcd whose objects were not counted. ``known`` may be None.
+def find_running_mismatch(running: Identity, known: ClusterProfile | None) -> str:
+    """Like :func:`find_mismatch`, for a running etcd whose objects were not counted. ``known`` may be None.
 
     Without kubeadm's ConfigMap it counts as empty, unless the known data is of a cluster that was set up, and is either
     the same cluster or has no such ConfigMap either.
     """
-    if known is None or known.identity is None or known.stage is not Stage.SET_UP:
+    if known is None or known.identity is None or known.stage is not SetupStage.SET_UP:
         return "" if running.kubeadm_config else EMPTY
-    if not running.kubeadm_config and known.identity.kubeadm_config and not is_same(running, known.identity):
+    if not running.kubeadm_config and known.identity.kubeadm_config and not is_same_cluster(running, known.identity):
         return EMPTY
-    return mismatch(Profile(running), known)
+    return find_mismatch(ClusterProfile(running), known)
 
 
-def _is_another_cluster(new: Profile, known: Profile) -> bool:
+def _is_another_cluster(new: ClusterProfile, known: ClusterProfile) -> bool:
     """Without two UIDs to compare, a cluster is another if it is younger than the known data, or shares no CA."""
     identity = new.identity or Identity()
     if identity.uid and known.identity and known.identity.uid:
@@ -224,10 +224,10 @@ def _is_another_cluster(new: Profile, known: Profile) -> bool:
     return bool(files) and all(new.fingerprints[file] != known.fingerprints[file] for file in files)
 
 
-def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
+def _has_lost_its_objects(new: ClusterProfile, known: ClusterProfile) -> bool:
     """Recognise an empty cluster that has no readable UID, and to which clients have already written."""
     identity = new.identity or Identity()
-    if identity.kubeadm_config or identity.uid or known.stage is not Stage.SET_UP:
+    if identity.kubeadm_config or identity.uid or known.stage is not SetupStage.SET_UP:
         return False
     if new.identity and not identity.kube_system:
         if known.identity:
@@ -235,14 +235,17 @@ def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
         had_namespaces = known.kinds and known.kinds.get("namespaces")
         if had_namespaces and new.kinds is not None and not new.kinds.get("namespaces"):
             return True
-    return new.kinds is not None and 2 * lasting(new.kinds) < lasting(known.kinds or {})
+    return new.kinds is not None and 2 * count_lasting(new.kinds) < count_lasting(known.kinds or {})
 
 
-def lasting(kinds: Mapping[str, int]) -> int:
+def count_lasting(kinds: Mapping[str, int]) -> int:
     """Count the objects, without those that come and go by themselves."""
     return sum(count for kind, count in kinds.items() if kind not in _SHORT_LIVED)
 
 
-def described(reason: str) -> str:
-    """Return a result of :func:`mismatch` as a noun phrase. A later release may have stored a reason of its own."""
+def describe_mismatch(reason: str) -> str:
+    """Return a result of :func:`find_mismatch` as a noun phrase.
+
+    A later release may have stored a reason of its own.
+    """
     return _DESCRIPTIONS.get(reason, f"a doubtful source ({reason[:40]!r})")

@@ -9,20 +9,20 @@ from dataclasses import dataclass
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
 
-WORD = "rancher"
+LINE_PREFIX = "rancher"
 """The first word of each line of the answer."""
 NAMES = {"k3s": "k3s", "rke2": "RKE2"}
 """The names of the distributions, by their programs."""
 _READ = load(__file__, "k3s_server")
 
 
-def before(script: Script) -> Script:
+def with_k3s_questions(script: Script) -> Script:
     """Return a script that first asks about k3s and RKE2. It may call the shell function ``of_rke2``."""
     return Script(script.name, _READ + script)
 
 
 @dataclass(frozen=True)
-class Server:
+class K3sServer:
     """``kind`` is k3s or rke2, ``program`` is how to call it. ``joins``: it has the setting ``server``.
 
     ``store`` is etcd, sqlite or external; "" if the server has no data. ``newest`` is a file's name in ``snapshots``.
@@ -42,15 +42,15 @@ class Server:
         return posixpath.join(self.data_dir, "server", name)
 
 
-def parsed(values: Iterable[str]) -> Server | None:
-    """Parse the lines that begin with :data:`WORD`, without that word. None: the host is no such server."""
+def parse_server(values: Iterable[str]) -> K3sServer | None:
+    """Parse the lines that begin with :data:`LINE_PREFIX`, without that word. None: the host is no such server."""
     facts_by_kind: dict[str, dict[str, str]] = {kind: {} for kind in NAMES}
     for value in values:
         kind, _, rest = printable(value).partition(" ")
         word, _, text = rest.partition(" ")
         facts_by_kind.get(kind, {})[word] = text
     servers = [
-        Server(
+        K3sServer(
             kind,
             facts.get("program", kind),
             facts["unit"],

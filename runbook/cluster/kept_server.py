@@ -9,24 +9,24 @@ from runbook.model.step import Command, Result, Target
 
 SERVER = "etcd-server"
 """The kept server, in the run's directory; the file with its version has the suffix ``.version``."""
-KEPT = (SERVER, f"{SERVER}.version")
+KEPT_FILES = (SERVER, f"{SERVER}.version")
 """The files of a kept server."""
 ASK = load(__file__, "kept_server", "SERVER")
 
 
-def server(target: Target) -> str:
+def server_path(target: Target) -> str:
     """Return the path of the run's etcd server on the host."""
     return f"{target.run_dir}/{SERVER}"
 
 
-def ask_server(target: Target) -> Command:
-    """Return a read-only command that prints the version of the kept etcd server; see :func:`kept_version`."""
-    return Command(("sh", "-c", ASK, "runbook", server(target)), target.plan.timeouts.command, changes=False)
+def version_question(target: Target) -> Command:
+    """Return a read-only command that prints the version of the kept etcd server; see :func:`parse_kept_version`."""
+    return Command(("sh", "-c", ASK, "runbook", server_path(target)), target.plan.timeouts.command, changes=False)
 
 
-def kept_version(result: Result) -> tuple[int, int, int] | None:
-    """Parse a host's answer to :func:`ask_server`: the kept server's version, or None if it keeps none."""
+def parse_kept_version(result: Result) -> tuple[int, int, int] | None:
+    """Parse a host's answer to :func:`version_question`: the kept server's version, or None if it keeps none."""
     try:
-        return etcd.version(result.out) if result.ok else None
+        return etcd.parse_version(result.out) if result.ok else None
     except ParseError:
         return None

@@ -12,32 +12,32 @@ import zlib
 from collections.abc import Iterator
 
 from runbook.base.shell import Script, load
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import clients
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.model import kinds
 from runbook.model.step import Result
 
-UNPACKED = 128 << 20
+MAX_UNPACKED_BYTES = 128 << 20
 """Bytes: enough for a million objects, more than etcd holds."""
-MOST_LINES = 2_000_000
+MAX_LINES = 2_000_000
 _ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U000[0-9a-f]{5}|[abfnrtv"\\])')
 
 LIST = Script("lost.LIST", clients.FIND_PREFIX + load(__file__, "key_listing"))
-RESTLESS = " ".join(kinds.CONSTANTLY_WRITTEN)
+CONSTANTLY_WRITTEN_KINDS = " ".join(kinds.CONSTANTLY_WRITTEN)
 """The argument that leaves out what a cluster writes all the time."""
 
 
-def lines(result: Result) -> tuple[list[str], str]:
+def parse_lines(result: Result) -> tuple[list[str], str]:
     """Return the lines that :data:`LIST` printed, or why there are none: "" if this host's etcd does not answer."""
     header, _, body = result.out.partition("\n")
     if header == "packed":
         try:
             decompressor = zlib.decompressobj(wbits=31)
-            unpacked = decompressor.decompress(base64.b64decode(body), UNPACKED)
+            unpacked = decompressor.decompress(base64.b64decode(body), MAX_UNPACKED_BYTES)
         except (ValueError, zlib.error):
             return [], "the host's list of objects was cut off"
-        if decompressor.unconsumed_tail or unpacked.count(b"\n") > MOST_LINES:
+        if decompressor.unconsumed_tail or unpacked.count(b"\n") > MAX_LINES:
             return [], "the host's list of objects is too long"
         body = unpacked.decode(errors="replace")
     elif header.startswith("elsewhere "):
@@ -48,13 +48,13 @@ def lines(result: Result) -> tuple[list[str], str]:
     return body.splitlines(), ""
 
 
-def is_whole(listing: list[str]) -> bool:
+def is_complete(listing: list[str]) -> bool:
     """Return True if the listing has reached its last page."""
     last_words = listing[-1].split() if listing else []
     return last_words[:1] == ["page"] and last_words[3:4] == ["end"]
 
 
-def prefix(listing: list[str]) -> str:
+def listed_prefix(listing: list[str]) -> str:
     """Return the prefix that was listed. The other functions put ``/registry`` in its place."""
     match listing[0].split() if listing else []:
         case ["prefix", etcd_prefix]:
@@ -62,12 +62,12 @@ def prefix(listing: list[str]) -> str:
     return ETCD_PREFIX
 
 
-def objects(listing: list[str]) -> Iterator[tuple[str, int, int]]:
+def listed_objects(listing: list[str]) -> Iterator[tuple[str, int, int]]:
     """Yield each object's place below ``/registry``, and the revisions of its creation and its last change."""
     return ((place, create_revision, mod_revision) for place, create_revision, mod_revision, _ in _rows(listing))
 
 
-def keys(listing: list[str]) -> Iterator[tuple[bytes, int, int]]:
+def listed_keys(listing: list[str]) -> Iterator[tuple[bytes, int, int]]:
     """Yield each object's key, and the revisions of its creation and its last change."""
     for place, create_revision, mod_revision, rest in _rows(listing):
         key = f"/registry/{place}/{rest}".encode()
@@ -80,7 +80,7 @@ def _rows(listing: list[str]) -> Iterator[tuple[str, int, int, str]]:
     for line in listing:
         match line.split(" ", 3):
             case [place, create_revision, mod_revision, rest] if (
-                place != "page" and whole(create_revision) and whole(mod_revision)
+                place != "page" and parse_digits(create_revision) and parse_digits(mod_revision)
             ):
                 yield place, int(create_revision), int(mod_revision), rest
 

@@ -16,7 +16,7 @@ KUBECONFIG = load(__file__, "kubeconfig")
 
 
 @dataclass(frozen=True)
-class Issued:
+class KubeadmCertificate:
     """A certificate, or a kubeconfig with one. ``name`` is the word for it in ``kubeadm certs renew``."""
 
     name: str
@@ -24,13 +24,13 @@ class Issued:
     ca: str
 
 
-def of_member(etcd_pki: str) -> list[Issued]:
+def member_certificates(etcd_pki: str) -> list[KubeadmCertificate]:
     """Return etcd's certificates in this directory."""
     names = ("server", "peer", "healthcheck-client")
-    return [Issued(f"etcd-{name}", f"{etcd_pki}/{name}.crt", f"{etcd_pki}/ca.crt") for name in names]
+    return [KubeadmCertificate(f"etcd-{name}", f"{etcd_pki}/{name}.crt", f"{etcd_pki}/ca.crt") for name in names]
 
 
-def of_api_host(etcd_pki: str, pki: str, kubeconfig_dir: str) -> list[Issued]:
+def api_host_certificates(etcd_pki: str, pki: str, kubeconfig_dir: str) -> list[KubeadmCertificate]:
     """Return those of the API server and of its clients. The kubelet has its own."""
     signers = {
         "apiserver-etcd-client": f"{etcd_pki}/ca.crt",
@@ -40,42 +40,42 @@ def of_api_host(etcd_pki: str, pki: str, kubeconfig_dir: str) -> list[Issued]:
     }
     kubeconfigs = ("admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf")
     return [
-        *(Issued(name, f"{pki}/{name}.crt", ca) for name, ca in signers.items()),
-        *(Issued(name, f"{kubeconfig_dir}/{name}", f"{pki}/ca.crt") for name in kubeconfigs),
+        *(KubeadmCertificate(name, f"{pki}/{name}.crt", ca) for name, ca in signers.items()),
+        *(KubeadmCertificate(name, f"{kubeconfig_dir}/{name}", f"{pki}/ca.crt") for name in kubeconfigs),
     ]
 
 
 def as_shell_function() -> str:
     """Return ``of_kubeadm`` for renewable.sh. It prints the list, with the directories in the script's variables."""
-    certificates = (*of_member("$of_etcd"), *of_api_host("$of_etcd", "$pki", "$configs"))
+    certificates = (*member_certificates("$of_etcd"), *api_host_certificates("$of_etcd", "$pki", "$configs"))
     words = " ".join(f'"{certificate.path}"' for certificate in certificates)
     return f"of_kubeadm() {{ printf '%s\\n' {words}; }}\n"
 
 
-def pki(node: Node) -> str:
+def kubeadm_pki_directory(node: Node) -> str:
     """Return kubeadm's PKI directory, the one above the etcd CA's directory."""
     return posixpath.dirname(posixpath.dirname(node.paths.etcd_ca))
 
 
-def kubeconfigs(node: Node, certificates: str) -> str:
+def kubeconfig_directory(node: Node, certificates: str) -> str:
     """Return the directory of kubeadm's kubeconfigs. Its ``certificatesDir`` moves none of them."""
     usual = posixpath.dirname(Paths().kubeconfig)
     return usual if posixpath.dirname(node.paths.kubeconfig) == usual else posixpath.dirname(certificates)
 
 
-def beside(node: Node) -> str:
+def etcd_certificate_directory(node: Node) -> str:
     """Return the directory of etcd's own certificates. A client certificate may be in the directory above."""
     directory = posixpath.dirname(node.paths.etcd_cert)
-    return posixpath.dirname(node.paths.etcd_ca) if directory == pki(node) else directory
+    return posixpath.dirname(node.paths.etcd_ca) if directory == kubeadm_pki_directory(node) else directory
 
 
-def renewal(path: str) -> str:
+def renewal_name(path: str) -> str:
     """Return the name of an etcd certificate in ``kubeadm certs renew``."""
     name = posixpath.basename(path).removesuffix(".crt")
     return name if name == "apiserver-etcd-client" else f"etcd-{name}"
 
 
-def reissue(node: Node, path: str) -> str:
+def advise_reissue(node: Node, path: str) -> str:
     """Return how to give a certificate of kubeadm's etcd this host's names.
 
     A renewal would keep the wrong ones, and ``kubeadm init phase certs`` takes the address of the default route.

@@ -13,26 +13,28 @@ from runbook.cluster.identity import KUBEADM_CONFIG
 ADMINS = "kubeadm:cluster-admins"
 BIND_ADMINS = ("create", "clusterrolebinding", ADMINS, "--clusterrole=cluster-admin", f"--group={ADMINS}")
 UPLOAD_CONFIG = "kubeadm init phase upload-config kubeadm --config FILE"
-FILE = "FILE is your kubeadm configuration; if you have none, edit the output of `kubeadm config print init-defaults`"
+CONFIG_FILE_REMARK = (
+    "FILE is your kubeadm configuration; if you have none, edit the output of `kubeadm config print init-defaults`"
+)
 _BINDING = f"/clusterrolebindings/{ADMINS}"
 
 
-class Phase(NamedTuple):
+class KubeadmPhase(NamedTuple):
     """A cluster may have skipped an ``optional`` one."""
 
     command: str
     keys: tuple[str, ...]
     optional: bool = False
-    remark: str = FILE
+    remark: str = CONFIG_FILE_REMARK
 
 
 def _role_keys(name: str) -> tuple[str, str]:
     return f"/roles/{name}", f"/rolebindings/{name}"
 
 
-def _add_on_phase(name: str, *keys: str) -> Phase:
+def _add_on_phase(name: str, *keys: str) -> KubeadmPhase:
     common_keys = (f"/configmaps/kube-system/{name}", f"/serviceaccounts/kube-system/{name}")
-    return Phase(f"kubeadm init phase addon {name} --config FILE", (*common_keys, *keys), optional=True)
+    return KubeadmPhase(f"kubeadm init phase addon {name} --config FILE", (*common_keys, *keys), optional=True)
 
 
 _NODE_BINDINGS = (
@@ -42,17 +44,17 @@ _NODE_BINDINGS = (
     "node-autoapprove-certificate-rotation",
 )
 PHASES = (
-    Phase(
+    KubeadmPhase(
         " ".join(("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf", *BIND_ADMINS)),
         (_BINDING,),
         remark="since kubeadm 1.29, admin.conf has no rights without it, so the verification fails",
     ),
-    Phase(UPLOAD_CONFIG, (KUBEADM_CONFIG, *_role_keys("kube-system/kubeadm:nodes-kubeadm-config"))),
-    Phase(
+    KubeadmPhase(UPLOAD_CONFIG, (KUBEADM_CONFIG, *_role_keys("kube-system/kubeadm:nodes-kubeadm-config"))),
+    KubeadmPhase(
         "kubeadm init phase upload-config kubelet --config FILE",
         ("/configmaps/kube-system/kubelet-config", *_role_keys("kube-system/kubeadm:kubelet-config")),
     ),
-    Phase(
+    KubeadmPhase(
         "kubeadm init phase bootstrap-token --config FILE",
         (
             *("/configmaps/kube-public/cluster-info", *_role_keys("kube-public/kubeadm:bootstrap-signer-clusterinfo")),
@@ -72,7 +74,7 @@ PHASES = (
 )
 
 
-def lacking(has: Callable[[str], bool], *, by_kubeadm: bool) -> Iterator[Phase]:
+def find_lacking(has: Callable[[str], bool], *, by_kubeadm: bool) -> Iterator[KubeadmPhase]:
     """Yield each phase with those of its keys that are missing. ``by_kubeadm``: something else shows who set it up."""
     kubeadm_keys = (key for phase in PHASES for key in phase.keys if "kubeadm" in key)
     if not (by_kubeadm or any(map(has, kubeadm_keys))):
@@ -81,5 +83,7 @@ def lacking(has: Callable[[str], bool], *, by_kubeadm: bool) -> Iterator[Phase]:
         missing = tuple(key for key in phase.keys if not has(key))
         was_skipped = phase.optional and missing == phase.keys
         if missing and not was_skipped:
-            remark = f"skip this if you have replaced that add-on; {FILE}" if phase.optional else phase.remark
+            remark = (
+                f"skip this if you have replaced that add-on; {CONFIG_FILE_REMARK}" if phase.optional else phase.remark
+            )
             yield phase._replace(keys=missing, remark=remark)

@@ -7,6 +7,6 @@ from runbook.base.shell import Script, load
 _READ = load(__file__, "kubelet_settings")
 
 
-def before(script: Script) -> Script:
+def with_kubelet_functions(script: Script) -> Script:
     """Return a script that may call the functions of ``kubelet_settings.sh``."""
     return Script(script.name, _READ + script)

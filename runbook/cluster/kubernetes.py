@@ -6,8 +6,8 @@ import re
 from dataclasses import dataclass, field
 
 from runbook.base.ip_versions import with_port
-from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, whole
-from runbook.cluster.cluster_api import Cluster, named_in
+from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, parse_digits
+from runbook.cluster.cluster_api import ClusterApiCluster, cluster_in_annotations
 
 PLACEHOLDER = "runbook/placeholder"
 """The annotation of an object that a salvage has made in the place of a lost one."""
@@ -35,23 +35,23 @@ class KubeNode:
     """All that are true."""
     internals: tuple[str, ...] = field(default=(), compare=False)
     placeholder: bool = field(default=False, compare=False)
-    cluster_api: Cluster | None = field(default=None, compare=False)
+    cluster_api: ClusterApiCluster | None = field(default=None, compare=False)
     """The short list of a large cluster's Nodes leaves it out."""
 
 
 _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 
 
-def nodes(text: str) -> tuple[KubeNode, ...]:
+def parse_nodes(text: str) -> tuple[KubeNode, ...]:
     """Parse ``kubectl get --raw /api/v1/nodes``."""
-    return tuple(node(item) for item in items(text, "NodeList"))
+    return tuple(parse_node(item) for item in parse_items(text, "NodeList"))
 
 
-def node(item: Untrusted) -> KubeNode:
+def parse_node(item: Untrusted) -> KubeNode:
     """Parse one Node. Raises ParseError."""
     metadata = item.child("metadata")
-    status = item.maybe("status")
-    labels = metadata.maybe("labels")
+    status = item.optional_child("status")
+    labels = metadata.optional_child("labels")
     conditions = status.children("conditions")
     addresses = [(entry.text("type", ""), entry.text("address", "")) for entry in status.children("addresses")]
     internals = tuple(address for kind, address in addresses if kind == "InternalIP")
@@ -66,7 +66,7 @@ def node(item: Untrusted) -> KubeNode:
         control_plane=any(role in labels for role in _ROLES),
         addresses=tuple(address for _, address in addresses),
         internal=next(iter(internals), ""),
-        tainted=any(taint.text("key", "") in _ROLES for taint in item.maybe("spec").children("taints")),
+        tainted=any(taint.text("key", "") in _ROLES for taint in item.optional_child("spec").children("taints")),
         since=ready.text("lastTransitionTime", ""),
         status=ready_status,
         message=message or reason,
@@ -74,8 +74,8 @@ def node(item: Untrusted) -> KubeNode:
             condition.text("type", "") for condition in conditions if condition.text("status", "") == "True"
         ),
         internals=internals,
-        placeholder=PLACEHOLDER in metadata.maybe("annotations"),
-        cluster_api=named_in(metadata.maybe("annotations")),
+        placeholder=PLACEHOLDER in metadata.optional_child("annotations"),
+        cluster_api=cluster_in_annotations(metadata.optional_child("annotations")),
     )
 
 
@@ -86,10 +86,10 @@ def _ready_condition(status: Untrusted) -> Untrusted:
     )
 
 
-def leases(text: str) -> dict[str, int]:
+def parse_leases(text: str) -> dict[str, int]:
     """Return the revision of each Lease's last write, by name, from the API's list."""
-    all_metadata = [item.child("metadata") for item in items(text, "LeaseList")]
-    return {metadata.text("name"): whole(metadata.text("resourceVersion")) or 0 for metadata in all_metadata}
+    all_metadata = [item.child("metadata") for item in parse_items(text, "LeaseList")]
+    return {metadata.text("name"): parse_digits(metadata.text("resourceVersion")) or 0 for metadata in all_metadata}
 
 
 @dataclass(frozen=True)
@@ -110,28 +110,30 @@ class KubePod:
     """The URLs of the probes that make it ready. Empty unless it has one container, with only plain HTTP probes."""
 
 
-def pods(text: str) -> tuple[KubePod, ...]:
+def parse_pods(text: str) -> tuple[KubePod, ...]:
     """Parse ``kubectl get --raw /api/v1/pods``."""
-    return tuple(_parse_pod(item) for item in items(text, "PodList"))
+    return tuple(_parse_pod(item) for item in parse_items(text, "PodList"))
 
 
 def _parse_pod(item: Untrusted) -> KubePod:
     metadata = item.child("metadata")
-    status = item.maybe("status")
+    status = item.optional_child("status")
     containers = status.children("containerStatuses")
-    waiting = [container.maybe("state").maybe("waiting").text("reason", "") for container in containers]
+    waiting = [
+        container.optional_child("state").optional_child("waiting").text("reason", "") for container in containers
+    ]
     more_ips = [entry.text("ip", "") for entry in status.children("hostIPs")]
     return KubePod(
         namespace=metadata.text("namespace"),
         name=metadata.text("name"),
-        node=item.maybe("spec").text("nodeName", ""),
+        node=item.optional_child("spec").text("nodeName", ""),
         phase=status.text("phase", ""),
         ready=_ready_condition(status).text("status", "") == "True",
         waiting=next((reason for reason in waiting if reason), ""),
         restarts=sum(container.number("restartCount", 0) for container in containers),
         deleting="deletionTimestamp" in metadata,
         host_ips=tuple(dict.fromkeys(ip for ip in (status.text("hostIP", ""), *more_ips) if ip)),
-        probes=_probe_urls(item.maybe("spec")),
+        probes=_probe_urls(item.optional_child("spec")),
     )
 
 
@@ -145,7 +147,7 @@ def _probe_urls(spec: Untrusted) -> tuple[str, ...]:
     for kind in ("startupProbe", "readinessProbe"):
         if kind not in container:
             continue
-        request = container.child(kind).maybe("httpGet")
+        request = container.child(kind).optional_child("httpGet")
         if "host" not in request or "httpHeaders" in request:
             return ()
         try:
@@ -158,7 +160,7 @@ def _probe_urls(spec: Untrusted) -> tuple[str, ...]:
     return tuple(urls)
 
 
-def items(text: str, kind: str) -> list[Untrusted]:
+def parse_items(text: str, kind: str) -> list[Untrusted]:
     """Return the objects in a list of this kind. Raises ParseError."""
     document = Untrusted(from_json(text, kind), kind)
     actual_kind = document.text("kind", "")
@@ -170,7 +172,7 @@ def items(text: str, kind: str) -> list[Untrusted]:
 _READYZ = re.compile(r"\[([+-])\]([^\s\\]+)")
 
 
-def readyz(text: str) -> tuple[str, ...]:
+def parse_readyz(text: str) -> tuple[str, ...]:
     r"""Return the failed checks in ``kubectl get --raw /readyz?verbose``; () if all passed.
 
     If the server is not ready, it answers 500. Then kubectl prints the list on standard error, as one quoted line with

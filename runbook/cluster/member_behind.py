@@ -13,21 +13,21 @@ ASK = load(__file__, "member_behind", "etcd.MEMBER_BEHIND")
 
 
 @dataclass
-class Replies:
+class MemberReplies:
     """What one host has heard. ``member_ids`` are in hex, by URL. A URL in neither field proves nothing."""
 
     member_ids: dict[str, str] = field(default_factory=dict)
     refused_urls: set[str] = field(default_factory=set)
 
 
-def question(urls: Sequence[str], ca: str, certificate: str, key: str) -> Command:
+def member_question(urls: Sequence[str], ca: str, certificate: str, key: str) -> Command:
     """Return the question for a host that has these files."""
     return script(ASK, ca, certificate, key, *urls, timeout=15, changes=False)
 
 
-def parse_replies(results: Iterable[Result]) -> Replies:
+def parse_replies(results: Iterable[Result]) -> MemberReplies:
     """Return the replies among a host's results."""
-    replies = Replies()
+    replies = MemberReplies()
     for result in results:
         for line in result.out.splitlines():
             match line.split():

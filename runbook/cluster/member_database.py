@@ -11,7 +11,7 @@ NAMED = load(__file__, "member_database", "memberdata.NAMED")
 
 
 @dataclass(frozen=True)
-class Written:
+class StoredMember:
     """A member as stored in a database."""
 
     name: str
@@ -19,11 +19,11 @@ class Written:
     client_urls: tuple[str, ...]
 
 
-def written(text: str) -> Written | None:
+def parse_member(text: str) -> StoredMember | None:
     """Parse one member's JSON from etcd's bucket ``members``; None if it never started or cannot be parsed."""
     try:
         document = Untrusted(from_json(text, "member"), "member")
-        member = Written(document.text("name", ""), document.texts("peerURLs"), document.texts("clientURLs"))
+        member = StoredMember(document.text("name", ""), document.texts("peerURLs"), document.texts("clientURLs"))
     except ParseError:
         return None
     return member if member.name and member.peer_urls else None

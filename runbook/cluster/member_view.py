@@ -1,7 +1,7 @@
 """Judge one host's view of the etcd cluster: the planned members, all answering, the same data, and no alarm.
 
 Each judge returns "" if all is well, else the problem. The verification during the outage and the check after it use
-them. :func:`total` also reports answers that cannot be parsed.
+them. :func:`bind_judge` also reports answers that cannot be parsed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from runbook.model.step import Result, Target
 Judge = Callable[[Target, Result], str | Reason]
 
 
-def total(judge: Judge, target: Target) -> Callable[[Result], str | Reason]:
+def bind_judge(judge: Judge, target: Target) -> Callable[[Result], str | Reason]:
     """Return the judge for an etcd that must answer on this host. A refused login is final. It never raises."""
 
     def judge_result(result: Result) -> str | Reason:
@@ -50,24 +50,24 @@ def _describe_denied(target: Target) -> str:
     )
 
 
-def planned(target: Target) -> tuple[int, dict[int, Node]]:
+def planned_cluster(target: Target) -> tuple[int, dict[int, Node]]:
     """Return the cluster id and the members by id, as etcd computes both from the plan and the token."""
     ids = etcd.member_ids({node.name: node.peer_urls for node in target.plan.members}, target.cluster_token)
     return etcd.cluster_id(ids.values()), {ids[node.name]: node for node in target.plan.members}
 
 
-def present(target: Target) -> tuple[int, dict[int, Node]]:
+def present_cluster(target: Target) -> tuple[int, dict[int, Node]]:
     """Return the cluster id and the members that must answer: all but the absent ones."""
-    cluster, nodes = planned(target)
+    cluster, nodes = planned_cluster(target)
     return cluster, {member_id: node for member_id, node in nodes.items() if node.name not in target.inputs.absent}
 
 
-def members(target: Target, result: Result) -> str:
+def judge_members(target: Target, result: Result) -> str:
     """Judge ``member list``: this host's member answers, in the restored cluster; only planned members, all voters."""
     if not result.ok:
         return f"etcd does not answer: {result.tail(1)}"
-    listing = etcd.member_list(result.out)
-    cluster, nodes = planned(target)
+    listing = etcd.parse_member_list(result.out)
+    cluster, nodes = planned_cluster(target)
     if listing.cluster_id != cluster:
         return f"etcd is in the cluster {listing.cluster_id:x}, not in the restored cluster {cluster:x}"
     if listing.member_id not in nodes or nodes[listing.member_id].name != target.name:
@@ -83,27 +83,27 @@ def members(target: Target, result: Result) -> str:
     return f"these members are still learners: {', '.join(learners)}" if learners else ""
 
 
-def answered(result: Result, nodes: Collection[int]) -> bool:
+def have_all_answered(result: Result, nodes: Collection[int]) -> bool:
     """Whether every one of these members is in ``endpoint status``, even if some endpoints did not answer."""
     try:
-        return {status.member_id for status in etcd.endpoint_status(result.out)} >= set(nodes)
+        return {status.member_id for status in etcd.parse_endpoint_status(result.out)} >= set(nodes)
     except untrusted.ParseError:
         return False
 
 
-def endpoints(target: Target, result: Result) -> str:
+def judge_endpoints(target: Target, result: Result) -> str:
     """Judge ``endpoint status``: every member answers, in the restored cluster, with one leader and no error.
 
     A member may advertise several URLs, and each is an endpoint. One answer per member is enough.
     """
-    cluster, nodes = present(target)
-    if not result.ok and not answered(result, nodes):
-        statuses = etcd.endpoint_status(result.out) if result.out.strip() else ()
+    cluster, nodes = present_cluster(target)
+    if not result.ok and not have_all_answered(result, nodes):
+        statuses = etcd.parse_endpoint_status(result.out) if result.out.strip() else ()
         ids = {status.member_id for status in statuses}
         silent = [node.name for member_id, node in nodes.items() if member_id not in ids]
         who = ", ".join(silent) if statuses and silent else "some etcd members"
         return f"no answer from {who}: {result.tail(1)}"
-    statuses = etcd.endpoint_status(result.out)
+    statuses = etcd.parse_endpoint_status(result.out)
     ids = {status.member_id for status in statuses}
     if ids < set(nodes) and len(ids) == len(statuses) and {status.cluster_id for status in statuses} == {cluster}:
         silent = [node.name for member_id, node in nodes.items() if member_id not in ids]
@@ -128,18 +128,18 @@ def endpoints(target: Target, result: Result) -> str:
     return ""
 
 
-def alarms(target: Target, result: Result) -> str | Reason:
+def judge_alarms(target: Target, result: Result) -> str | Reason:
     """Judge ``alarm list``: it must be empty."""
     if not result.ok:
         return f"cannot read etcd's alarms: {result.tail(1)}"
-    _, nodes = planned(target)
-    raised = etcd.alarms(result.out)
+    _, nodes = planned_cluster(target)
+    raised = etcd.parse_alarms(result.out)
     if not raised:
         return ""
     description = ", ".join(_describe_alarm(alarm, nodes) for alarm in raised)
     if any(alarm.kind == CORRUPT for alarm in raised):
         # When a node catches up, the snapshot's alarm is gone. Disarming a new one would hide different data.
-        code = NOT_DONE if target.inputs.joining else RESTORED_ALARM
+        code = NOT_DONE if target.inputs.returning_node else RESTORED_ALARM
         hashes = etcdctl_by_hand(target, "endpoint", "hashkv", "--cluster")
         return Reason(
             code, f"etcd has an alarm: {description}; to compare the members, type there: {hashes}", final=True
@@ -153,21 +153,21 @@ def _describe_alarm(alarm: etcd.Alarm, nodes: dict[int, Node]) -> str:
     return f"{alarm.kind} on {member}"
 
 
-def told_hashes(target: Target, result: Result, text: str) -> tuple[etcd.HashKV, ...] | None:
+def parse_hashes(target: Target, result: Result, text: str) -> tuple[etcd.HashKV, ...] | None:
     """Parse ``endpoint hashkv``. If it failed, return None, unless every member still answered at one of its URLs."""
     if result.ok:
-        return etcd.hashkv(text)
+        return etcd.parse_hashkv(text)
     try:
-        member_hashes = etcd.hashkv(text)
+        member_hashes = etcd.parse_hashkv(text)
     except untrusted.ParseError:
         return None
-    _, nodes = present(target)
+    _, nodes = present_cluster(target)
     return member_hashes if {member_hash.member_id for member_hash in member_hashes} >= set(nodes) else None
 
 
-def hashes(target: Target, member_hashes: Sequence[etcd.HashKV], where: str) -> str:
+def judge_hashes(target: Target, member_hashes: Sequence[etcd.HashKV], where: str) -> str:
     """Judge ``endpoint hashkv``: equal hashes from all members of the restored cluster. ``where`` is for messages."""
-    cluster, nodes = present(target)
+    cluster, nodes = present_cluster(target)
     if {member_hash.member_id for member_hash in member_hashes} != set(nodes):
         ids = ", ".join(f"{member_hash.member_id:x}" for member_hash in member_hashes)
         members = plural(len(member_hashes), "member")

@@ -9,7 +9,7 @@ from runbook.cluster import etcd
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Result
 
-HASHING = 120.0
+HASH_TIMEOUT = 120.0
 """Seconds for the hash of one member, which reads its whole database."""
 
 
@@ -18,7 +18,7 @@ def peer_urls(plan: Plan, target: str) -> tuple[str, ...]:
     return next((node.peer_urls for node in plan.members if node.name == target), ())
 
 
-def matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[etcd.Member]:
+def find_matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[etcd.Member]:
     """Return the members with this name or ID, or at the node's address: one that has never started has no name."""
     first_url = set(peer_urls(plan, target)[:1])
 
@@ -29,7 +29,7 @@ def matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[et
     return list(filter(matches, members))
 
 
-def called(member: etcd.Member) -> str:
+def name_or_id(member: etcd.Member) -> str:
     """Return a member's name, or else its ID."""
     return member.name or f"{member.id:x}"
 
@@ -46,12 +46,12 @@ def serving_with(status: etcd.EndpointStatus | None, everyone: Iterable[etcd.End
     }
 
 
-def difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:
+def describe_difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:
     """Say how the members differ from the nodes, by their peer URLs; "" if they do not."""
     planned = {frozenset(node.peer_urls) for node in nodes}
     listed_urls = {frozenset(member.peer_urls) for member in members}
     extra = [
-        f"{called(member)} ({listed(member.peer_urls)})"
+        f"{name_or_id(member)} ({listed(member.peer_urls)})"
         for member in members
         if frozenset(member.peer_urls) not in planned
     ]
@@ -62,11 +62,11 @@ def difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:
     return "; ".join(f"{text}: {listed(names)}" for text, names in differences if names)
 
 
-def unequal(result: Result) -> str:
+def judge_hashes(result: Result) -> str:
     """Judge the output of ``clients.HASHES``: "" if all members have answered with the same hash. Raises ParseError."""
     if not result.ok:
         return f"cannot compare the members' data: {result.tail(1)}"
-    hashes = etcd.hashkv(result.out)
+    hashes = etcd.parse_hashkv(result.out)
     if len({member.compact_revision for member in hashes}) > 1:
         return "cannot compare the members' data, because they are compacted to different revisions"
     if len({member.hash for member in hashes}) != 1:

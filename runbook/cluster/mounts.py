@@ -19,12 +19,12 @@ AROUND = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
 """Arguments: directories."""
 ABOVE = Script("mounts.ABOVE", f'{FUNCTIONS}mounts=$(configured_for_backups)\nunmounted_above "$1" follow\n')
 """Argument: a directory."""
-SECONDS = 5.0
+TIMEOUT = 5.0
 """Timeout for both. Another mount that hangs must stop neither a restore nor a backup."""
 
 
 @dataclass(frozen=True)
-class Mount:
+class UnmountedDisk:
     """A disk that ``file`` puts at ``point``, and that is not mounted. ``at_boot`` is False with ``noauto``."""
 
     point: str
@@ -32,14 +32,14 @@ class Mount:
     at_boot: bool = True
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def mount_command(self) -> tuple[str, ...]:
         """The command that mounts it."""
         if self.file.endswith(".mount"):
             return ("systemctl", "start", posixpath.basename(self.file))
         return ("mount", self.point)
 
     @property
-    def removal(self) -> str:
+    def removal_advice(self) -> str:
         """How a person says that the disk is gone."""
         return f"remove {self.file}" if self.file.endswith(".mount") else f"remove its line from {self.file}"
 
@@ -47,17 +47,17 @@ class Mount:
         return f"{self.point} is in {self.file}, but is not mounted"
 
 
-def unmounted(result: Result) -> tuple[Mount, ...]:
+def parse_unmounted(result: Result) -> tuple[UnmountedDisk, ...]:
     """Return the disks that the script's functions have named, in the order in which they must be mounted."""
-    by_point: dict[str, Mount] = {}
+    by_point: dict[str, UnmountedDisk] = {}
     for line in result.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
             case ["unmounted", point, file, when] if point.startswith("/"):
-                by_point.setdefault(point, Mount(point, file, when != "noauto"))
+                by_point.setdefault(point, UnmountedDisk(point, file, when != "noauto"))
     return tuple(by_point.values())
 
 
-def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
+def find_unmounted_locally(script: str, directory: str) -> tuple[UnmountedDisk, ...]:
     """Run ``AROUND`` or ``ABOVE`` on this machine, and return the disks that it names in time."""
     words = ("/bin/sh", "-c", script, "runbook", directory)
     env = {**os.environ, "MAY_BE_SANDBOXED": "yes"}
@@ -67,24 +67,24 @@ def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
         return ()
     with shell:
         try:
-            printed, _ = shell.communicate(timeout=SECONDS)
+            printed, _ = shell.communicate(timeout=TIMEOUT)
         except subprocess.TimeoutExpired as late:
             printed = late.output or b""
         finally:
             if shell.returncode is None:
                 os.killpg(shell.pid, signal.SIGKILL)
-    return unmounted(Result(shell.returncode, printed.decode(errors="replace")))
+    return parse_unmounted(Result(shell.returncode, printed.decode(errors="replace")))
 
 
-def hidden_backups(mount: Mount, host: str) -> str:
+def warn_of_hidden_backups(mount: UnmountedDisk, host: str) -> str:
     """Warn of a disk in a place for backups."""
     return f"on {host}, {mount}: that disk may have newer backups, and mounting it hides the files that are there now"
 
 
-def hidden_later(mount: Mount, host: str, then: str) -> str:
+def warn_of_hiding_later(mount: UnmountedDisk, host: str, then: str) -> str:
     """Warn of a disk that would cover the directory that is being written to. ``then`` is the last step."""
     return (
         f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "
-        f"Run `{shlex.join(mount.words)}` there, renew any bind mount from that disk, and {then}. "
-        f"If the disk is gone for good, {mount.removal}"
+        f"Run `{shlex.join(mount.mount_command)}` there, renew any bind mount from that disk, and {then}. "
+        f"If the disk is gone for good, {mount.removal_advice}"
     )

@@ -9,11 +9,11 @@ from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.cluster import clients, kubernetes
 from runbook.model.step import Command, Result, Target
 
-PAGE = 20
-FIRST_PAGE = f"/api/v1/nodes?limit={PAGE}"
-HEARTBEATS = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases?limit={PAGE}"
-EACH = 60.0
-ALL = 600.0
+PAGE_SIZE = 20
+FIRST_PAGE = f"/api/v1/nodes?limit={PAGE_SIZE}"
+HEARTBEATS = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases?limit={PAGE_SIZE}"
+PAGE_TIMEOUT = 60.0
+ALL_PAGES_TIMEOUT = 600.0
 """Seconds for kubectl to read one page of 500 objects, and all pages. 5,000 Nodes are ten pages."""
 _MARK = "\n== all nodes\n"
 _NODES_TEMPLATE = (
@@ -36,21 +36,23 @@ _LEASES_TEMPLATE = (
 )
 
 
-def ask(target: Target, timeout: float, *, early: bool = False) -> Command:
+def nodes_question(target: Target, timeout: float, *, early: bool = False) -> Command:
     """Return the question. Its first page is all of a small cluster, and fails quickly on a dead one."""
     if early:
-        first = clients.early_nodes(target, FIRST_PAGE, timeout)
+        first = clients.early_nodes_question(target, FIRST_PAGE, timeout)
     else:
         first = clients.kubectl(target, "get", "--raw", FIRST_PAGE, timeout=timeout)
     return _with_rest(first, _all_pages(target, "nodes", f"--output=go-template={_NODES_TEMPLATE}"))
 
 
-def ask_heartbeats(target: Target, timeout: float) -> Command:
+def heartbeats_question(target: Target, timeout: float) -> Command:
     """Return the question for the Nodes' Leases."""
-    return _with_rest(clients.kubectl(target, "get", "--raw", HEARTBEATS, timeout=timeout), all_heartbeats(target))
+    return _with_rest(
+        clients.kubectl(target, "get", "--raw", HEARTBEATS, timeout=timeout), all_heartbeats_question(target)
+    )
 
 
-def all_heartbeats(target: Target) -> Command:
+def all_heartbeats_question(target: Target) -> Command:
     """Return that question for a cluster that is known to be large."""
     return _all_pages(
         target, "leases.coordination.k8s.io", "--namespace=kube-node-lease", f"--output=go-template={_LEASES_TEMPLATE}"
@@ -59,7 +61,10 @@ def all_heartbeats(target: Target) -> Command:
 
 def _all_pages(target: Target, *words: str) -> Command:
     return replace(
-        clients.kubectl(target, "get", *words, timeout=EACH), timeout=ALL, large_output=True, retry_variant=None
+        clients.kubectl(target, "get", *words, timeout=PAGE_TIMEOUT),
+        timeout=ALL_PAGES_TIMEOUT,
+        large_output=True,
+        retry_variant=None,
     )
 
 
@@ -93,20 +98,20 @@ def fingerprint(text: str) -> str:
     """Return what the first pages of one cluster's API servers have in common; "" if there is no further page."""
     with contextlib.suppress(ParseError):
         page = Untrusted(from_json(first_page(text), "a list"), "a list")
-        if page.maybe("metadata").text("continue", ""):
-            all_metadata = [item.maybe("metadata") for item in page.children("items")]
-            remaining = page.maybe("metadata").number("remainingItemCount", 0)
+        if page.optional_child("metadata").text("continue", ""):
+            all_metadata = [item.optional_child("metadata") for item in page.children("items")]
+            remaining = page.optional_child("metadata").number("remainingItemCount", 0)
             kind = page.text("kind", "")
             objects = [(metadata.text("name", ""), metadata.text("uid", "")) for metadata in all_metadata]
             return repr((kind, remaining, objects))
     return ""
 
 
-def heartbeats(text: str) -> dict[str, int]:
-    """Parse the answer to :func:`ask_heartbeats`. Raises ParseError."""
-    return kubernetes.leases(text.rpartition(_MARK)[2])
+def parse_heartbeats(text: str) -> dict[str, int]:
+    """Parse the answer to :func:`heartbeats_question`. Raises ParseError."""
+    return kubernetes.parse_leases(text.rpartition(_MARK)[2])
 
 
-def nodes(text: str) -> tuple[kubernetes.KubeNode, ...]:
-    """Parse the answer to :func:`ask`. Raises ParseError."""
-    return kubernetes.nodes(text.rpartition(_MARK)[2])
+def parse_nodes(text: str) -> tuple[kubernetes.KubeNode, ...]:
+    """Parse the answer to :func:`nodes_question`. Raises ParseError."""
+    return kubernetes.parse_nodes(text.rpartition(_MARK)[2])

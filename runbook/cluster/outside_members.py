@@ -4,7 +4,8 @@ The planned members may all be dead or wiped, but files still name the others: e
 time when it was written, each member's data and each snapshot has all of them, and each API server has the addresses of
 its etcd. The hosts of the plan ask these addresses, because they have the certificates. Nobody logs in there.
 
-A caller makes a :class:`Search` for each host, runs its questions there, and passes the answers to :func:`outsiders`.
+A caller makes a :class:`OutsiderSearch` for each host, runs its questions there, and passes the answers to
+:func:`find_outsiders`.
 """
 
 from __future__ import annotations
@@ -19,16 +20,16 @@ from functools import cached_property
 from runbook.base.ip_versions import with_port
 from runbook.base.shell import load
 from runbook.base.text import listed, printable
-from runbook.base.untrusted import ParseError, Untrusted, whole
+from runbook.base.untrusted import ParseError, Untrusted, parse_digits
 from runbook.cluster import clients, etcd, member_database, ports
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.model.network_address import Address, host_and_port, is_self_address, is_self_url, normalize_host
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
 
-EACH = 4.0
+PEER_TIMEOUT = 4.0
 """Seconds for one peer to answer."""
-LIMIT = 30
+MAX_UNPLANNED = 30
 """Maximum number of unplanned members to query per host."""
 USUAL_CLIENT_PORT = 2379
 USUAL_PEER_PORT = 2380
@@ -37,7 +38,7 @@ ASK = load(__file__, "ask_members", "peers.ASK")
 LISTS = load(__file__, "member_lists", "peers.LISTS")
 
 
-class Source(Enum):
+class MemberSource(Enum):
     """What names a member. The sources differ in how well they prove that it belongs to the hosts of the plan."""
 
     CONFIG = auto()
@@ -50,17 +51,17 @@ class Source(Enum):
 
 
 @dataclass(frozen=True)
-class Known:
-    """A member, or an address of etcd, that a file names. ``by`` is that file, for messages."""
+class KnownMember:
+    """A member, or an address of etcd, that a file names. ``named_in`` is that file, for messages."""
 
     name: str
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
-    by: str
-    source: Source
+    named_in: str
+    source: MemberSource
 
     @property
-    def shown(self) -> str:
+    def description(self) -> str:
         """A description for messages."""
         urls = listed(self.peer_urls or self.client_urls)
         return f"the etcd member {self.name} at {urls}" if self.name else f"an etcd server at {urls}"
@@ -73,18 +74,18 @@ class Known:
     @property
     def is_in_snapshot(self) -> bool:
         """Whether the snapshot names it, and not a file on a host."""
-        return self.source in (Source.SNAPSHOT, Source.KUBERNETES)
+        return self.source in (MemberSource.SNAPSHOT, MemberSource.KUBERNETES)
 
-    def peers(self) -> list[Address]:
+    def peer_addresses(self) -> list[Address]:
         """Return the addresses at which peers on other hosts reach the member, as written."""
         return _remote_addresses(self.peer_urls, USUAL_PEER_PORT)
 
     @property
-    def unread(self) -> list[str]:
+    def unreadable_urls(self) -> list[str]:
         """Its URLs without a readable host and port."""
         return [url for url in (*self.peer_urls, *self.client_urls) if host_and_port(url, USUAL_PEER_PORT) is None]
 
-    def at(self, port: int = 0) -> list[str]:
+    def normalized_peer_urls(self, port: int = 0) -> list[str]:
         """Return its peer URLs in one spelling, with ``port`` in place of their own if it is given."""
         urls = []
         for url in self.peer_urls:
@@ -95,37 +96,43 @@ class Known:
                 urls.append(url_of(scheme, host, port or written_port))
         return _unique_words(urls)
 
-    def asked(self, node: Node) -> list[str]:
+    def possible_client_urls(self, node: Node) -> list[str]:
         """Return possible client URLs: its own, and its peer addresses with etcd's usual port and with this node's."""
         advertised = [url for url in self.client_urls if not is_self_url(url)]
-        return _unique_words([*advertised, *self.at(USUAL_CLIENT_PORT), *self.at(clients.client_port(node))])
+        return _unique_words(
+            [
+                *advertised,
+                *self.normalized_peer_urls(USUAL_CLIENT_PORT),
+                *self.normalized_peer_urls(clients.client_port(node)),
+            ]
+        )
 
 
-def store_members(members: Iterable[Known]) -> list[dict[str, object]]:
+def store_members(members: Iterable[KnownMember]) -> list[dict[str, object]]:
     """Return the form for a journal. It has room for the plan's members beside those that are asked."""
     return [
         {
             "name": member.name,
             "peer_urls": list(member.peer_urls),
             "client_urls": list(member.client_urls),
-            "by": member.by,
+            "by": member.named_in,
             "source": member.source.name.lower(),
         }
-        for member in list(dict.fromkeys(members))[: 3 * LIMIT]
+        for member in list(dict.fromkeys(members))[: 3 * MAX_UNPLANNED]
     ]
 
 
-def recall_members(stored: object) -> list[Known]:
+def recall_members(stored: object) -> list[KnownMember]:
     """Read the result of :func:`store_members`. A journal may be from a host, so all else gives no member."""
     try:
         entries = Untrusted({"members": stored}, "the journal").children("members")
         return [
-            Known(
+            KnownMember(
                 printable(entry.text("name")),
                 tuple(entry.texts("peer_urls")),
                 tuple(entry.texts("client_urls")),
                 printable(entry.text("by")),
-                Source[entry.text("source").upper()],
+                MemberSource[entry.text("source").upper()],
             )
             for entry in entries
         ]
@@ -152,21 +159,27 @@ def _unique_words(urls: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(url for url in urls if not set(url) & set(" \t\n")))
 
 
-def named_on_host(config: HostConfig, data: Iterable[str] = (), members: Iterable[etcd.Member] = ()) -> Iterator[Known]:
+def named_on_host(
+    config: HostConfig, data: Iterable[str] = (), members: Iterable[etcd.Member] = ()
+) -> Iterator[KnownMember]:
     """Yield what a host's configuration, its data (the lines of ``member_database.NAMED``) and its etcd name."""
     if member := config.member:
         for name, urls in member.initial_cluster.items():
-            yield Known(name, urls, (), member.file_name, Source.CONFIG)
+            yield KnownMember(name, urls, (), member.file_name, MemberSource.CONFIG)
     if api := config.api:
         for url in api.urls("etcd-servers"):
-            yield Known("", (), (url,), api.file_name, Source.CONFIG)
+            yield KnownMember("", (), (url,), api.file_name, MemberSource.CONFIG)
     for listed_member in members:
-        yield Known(
-            listed_member.name, listed_member.peer_urls, listed_member.client_urls, "the member list", Source.LISTING
+        yield KnownMember(
+            listed_member.name,
+            listed_member.peer_urls,
+            listed_member.client_urls,
+            "the member list",
+            MemberSource.LISTING,
         )
     for line in data:
-        if stored := member_database.written(line):
-            yield Known(stored.name, stored.peer_urls, stored.client_urls, "etcd's data", Source.DATA)
+        if stored := member_database.parse_member(line):
+            yield KnownMember(stored.name, stored.peer_urls, stored.client_urls, "etcd's data", MemberSource.DATA)
 
 
 def addresses_of(node: Node) -> set[str]:
@@ -178,43 +191,43 @@ def addresses_of(node: Node) -> set[str]:
     }
 
 
-def _is_planned(plan: Plan, known: Known) -> bool:
+def _is_planned(plan: Plan, known: KnownMember) -> bool:
     hosts = {host for node in plan.members for host in addresses_of(node)}
     if not known.peer_urls or known.is_in_snapshot:
         return not known.hosts or bool(hosts.intersection(known.hosts))
     peers = {host_and_port(url, USUAL_PEER_PORT) for node in plan.members for url in node.peer_urls}
-    return bool(peers.intersection(known.peers()))
+    return bool(peers.intersection(known.peer_addresses()))
 
 
 @dataclass(frozen=True)
-class Search:
+class OutsiderSearch:
     """What one host of the plan asks. ``known`` has all that its files and the snapshot name, planned or not."""
 
     target: Target
-    known: Sequence[Known]
+    known: Sequence[KnownMember]
     member: MemberConfig | None = None
     """The host's etcd, which names its peer certificate."""
 
     @cached_property
-    def unplanned(self) -> list[Known]:
-        """The members that are not at a planned address. Only the first ``LIMIT`` are asked."""
+    def unplanned(self) -> list[KnownMember]:
+        """The members that are not at a planned address. Only the first ``MAX_UNPLANNED`` are asked."""
         return [known for known in dict.fromkeys(self.known) if not _is_planned(self.target.plan, known)]
 
     def questions(self) -> list[Command]:
         """Return the read-only questions; none if every known member is in the plan."""
-        unplanned = self.unplanned[:LIMIT]
+        unplanned = self.unplanned[:MAX_UNPLANNED]
         if not unplanned:
             return []
-        peer_addresses = dict.fromkeys(address for known in unplanned for address in known.peers())
+        peer_addresses = dict.fromkeys(address for known in unplanned for address in known.peer_addresses())
         return self.questions_to(
-            _unique_words(url for known in unplanned for url in known.asked(self.target.node)),
-            _unique_words(url for known in unplanned for url in known.at()),
+            _unique_words(url for known in unplanned for url in known.possible_client_urls(self.target.node)),
+            _unique_words(url for known in unplanned for url in known.normalized_peer_urls()),
             [word for host, port in peer_addresses for word in (host, str(port))],
         )
 
     def questions_to(self, urls: Sequence[str], peer_urls: Sequence[str], knocks: Sequence[str]) -> list[Command]:
         """Return the questions: does etcd answer clients, is its peer port open, and whom does it list?"""
-        etcdctl = clients.etcdctl_words(self.target, EACH)
+        etcdctl = clients.etcdctl_words(self.target, PEER_TIMEOUT)
         return [
             _question(ASK, " ".join(urls), *etcdctl),
             _question(ports.REACH, str(ports.CONNECT_TIMEOUT), *knocks),
@@ -230,25 +243,25 @@ class Search:
 
 
 def _question(text: str, *words: str) -> Command:
-    return Command(("sh", "-c", text, "runbook", *words), EACH * 5, changes=False, parallel=True)
+    return Command(("sh", "-c", text, "runbook", *words), PEER_TIMEOUT * 5, changes=False, parallel=True)
 
 
 @dataclass
 class Outsider:
     """What all hosts have found out about one member or address outside the plan."""
 
-    known: Known
-    by: dict[str, None] = field(default_factory=dict)
+    known: KnownMember
+    named_in: dict[str, None] = field(default_factory=dict)
     """The files that name it, in order."""
-    sources: set[Source] = field(default_factory=set)
+    sources: set[MemberSource] = field(default_factory=set)
     status: etcd.EndpointStatus | None = None
     listens: bool = False
     """Its peer port is open."""
     members: set[str] = field(default_factory=set)
     """The hosts in its own member list; empty if that could not be read."""
-    lists: tuple[str, ...] = ()
+    listed_nodes: tuple[str, ...] = ()
     """The nodes of the plan that are in its member list, by address."""
-    foreign: bool = False
+    has_foreign_ca: bool = False
     """Its certificate is from a CA that the hosts of the plan do not trust."""
     is_copy: bool = True
     """The snapshot names no host of the plan, so these hosts get a copy of another cluster."""
@@ -275,23 +288,23 @@ class Outsider:
         Its own member list proves that, and so do the hosts' files. If the list cannot be read, as with expired
         certificates or on new machines, the snapshot's list stands for it.
         """
-        if self.lists or self.sources & {Source.CONFIG, Source.LISTING}:
+        if self.listed_nodes or self.sources & {MemberSource.CONFIG, MemberSource.LISTING}:
             return True
-        if Source.DATA in self.sources:
-            left_by_a_copy = self.is_copy and (self.foreign or bool(self.members))
+        if MemberSource.DATA in self.sources:
+            left_by_a_copy = self.is_copy and (self.has_foreign_ca or bool(self.members))
             return not left_by_a_copy
         return not self.members and not self.is_copy
 
 
 @dataclass
 class _Replies:
-    """One host's answers to :meth:`Search.questions`. The keys are URLs."""
+    """One host's answers to :meth:`OutsiderSearch.questions`. The keys are URLs."""
 
     statuses: dict[str, tuple[etcd.EndpointStatus, ...]] = field(default_factory=dict)
     lists: dict[str, set[str]] = field(default_factory=dict)
     foreign: set[str] = field(default_factory=set)
     open_ports: set[Address] = field(default_factory=set)
-    own: set[str] = field(default_factory=set)
+    host_addresses: set[str] = field(default_factory=set)
 
 
 def _parse_replies(results: Sequence[Result]) -> _Replies:
@@ -302,13 +315,13 @@ def _parse_replies(results: Sequence[Result]) -> _Replies:
     for line in statuses.out.splitlines():
         url, _, text = line.partition(" ")
         with contextlib.suppress(ParseError):
-            replies.statuses[url] = etcd.endpoint_status(text)
+            replies.statuses[url] = etcd.parse_endpoint_status(text)
     for line in (*ports_answer.out.splitlines(), *lists.out.splitlines()):
         match line.split():
             case ["0", host, port, *_]:
-                replies.open_ports.add((host, whole(port, 5) or 0))
+                replies.open_ports.add((host, parse_digits(port, 5) or 0))
             case ["own", address] if not is_self_address(address):
-                replies.own.add(normalize_host(address))
+                replies.host_addresses.add(normalize_host(address))
             case ["list", url, *hosts]:
                 replies.lists[url] = set(map(normalize_host, hosts))
             case ["foreign", url]:
@@ -316,8 +329,8 @@ def _parse_replies(results: Sequence[Result]) -> _Replies:
     return replies
 
 
-def outsiders(
-    plan: Plan, answers: Sequence[tuple[Search, Sequence[Result]]], own_ids: Collection[int] = ()
+def find_outsiders(
+    plan: Plan, answers: Sequence[tuple[OutsiderSearch, Sequence[Result]]], own_ids: Collection[int] = ()
 ) -> list[Outsider]:
     """Return the known members outside the plan, running or not, from each host's answers to its search.
 
@@ -331,34 +344,34 @@ def outsiders(
     by_urls: dict[tuple[str, ...], Outsider] = {}
     aliases = set()
     for search, replies in heard:
-        for known in search.unplanned[:LIMIT]:
+        for known in search.unplanned[:MAX_UNPLANNED]:
             if known.is_in_snapshot and plan_addresses.intersection(known.hosts):
                 continue
             key = known.peer_urls or known.client_urls
             outsider = by_urls.setdefault(key, Outsider(known, is_copy=not plan_addresses & in_snapshot))
-            file = known.by if known.is_in_snapshot else f"{known.by} of {search.target.name}"
-            outsider.by[file] = None
+            file = known.named_in if known.is_in_snapshot else f"{known.named_in} of {search.target.name}"
+            outsider.named_in[file] = None
             outsider.sources.add(known.source)
-            outsider.listens |= bool(replies.open_ports.intersection(known.peers()))
-            for url in (*known.asked(search.target.node), *known.at()):
+            outsider.listens |= bool(replies.open_ports.intersection(known.peer_addresses()))
+            for url in (*known.possible_client_urls(search.target.node), *known.normalized_peer_urls()):
                 outsider.members |= replies.lists.get(url, set())
-                outsider.foreign |= url in replies.foreign
+                outsider.has_foreign_ca |= url in replies.foreign
                 for status in replies.statuses.get(url, ()):
                     if status.member_id in own_ids:
                         aliases.add(key)
                     else:
                         outsider.status = status
-            outsider.lists = tuple(
+            outsider.listed_nodes = tuple(
                 name for name, node_addresses in addresses.items() if node_addresses & outsider.members
             )
     return [outsider for key, outsider in by_urls.items() if outsider.status or key not in aliases]
 
 
-def _addresses_by_node(plan: Plan, heard: Sequence[tuple[Search, _Replies]]) -> dict[str, set[str]]:
+def _addresses_by_node(plan: Plan, heard: Sequence[tuple[OutsiderSearch, _Replies]]) -> dict[str, set[str]]:
     """Return the names and addresses of each host: those in the plan, and those that it has reported."""
     addresses = {node.name: addresses_of(node) for node in plan.members}
     for search, replies in heard:
-        addresses.setdefault(search.target.name, set()).update(replies.own)
+        addresses.setdefault(search.target.name, set()).update(replies.host_addresses)
         if move := plan.find_move(search.target.name):  # the other members know the host by its old address
             configured = _hosts(search.member.peer_urls if search.member else ())
             addresses[move.node].update([normalize_host(move.old_address)] if move.old_address else configured)

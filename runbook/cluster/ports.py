@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from runbook.base.shell import load
 from runbook.base.text import printable
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import clients
 from runbook.model.step import Command, Probe, Result, Target, probe
 
@@ -33,15 +33,15 @@ def etcd_ports(target: Target) -> tuple[int, int]:
 
 def api_closed(target: Target) -> Probe:
     """Nothing listens where the API server does. A load balancer may have the same port on another address."""
-    return closed(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
+    return closed_probe(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
 def api_listens(target: Target) -> Probe:
     """Something listens where the API server does."""
-    return listens(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
+    return listening_probe(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
-def closed(target: Target, *ports: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
+def closed_probe(target: Target, *ports: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
     """Nothing listens on these ports of the host. ``is_relevant`` selects the addresses that count."""
 
     def judge(result: Result) -> str:
@@ -59,7 +59,7 @@ def closed(target: Target, *ports: int, is_relevant: Callable[[str], bool] = boo
     return probe(description, Command(("ss", "-Hltnp"), target.plan.timeouts.command), judge)
 
 
-def listens(target: Target, port: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
+def listening_probe(target: Target, port: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
     """Something listens on the port. This is quick, while a question to the server itself may take long to fail."""
 
     def judge(result: Result) -> str:
@@ -84,7 +84,7 @@ def _parse_listening(result: Result, is_relevant: Callable[[str], bool]) -> dict
         if len(words) < 4:
             continue
         address, _, port_text = words[3].rpartition(":")
-        port = whole(port_text, 5)
+        port = parse_digits(port_text, 5)
         if port is not None and is_relevant(address):
             listeners.setdefault(port, []).extend(
                 f"{printable(name)} (process {pid})" for name, pid in _PROCESS.findall(line)
@@ -92,7 +92,7 @@ def _parse_listening(result: Result, is_relevant: Callable[[str], bool]) -> dict
     return listeners
 
 
-def tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:
+def parse_tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:
     """Parse the output of ``REACH``, by host and port."""
     rows = {}
     for line in reach.out.splitlines():

@@ -6,31 +6,31 @@ import posixpath
 
 from runbook.base.shell import Script, load
 from runbook.cluster.commands import path_in_run_dir
-from runbook.cluster.kubeadm_certificates import KUBECONFIG, as_shell_function, kubeconfigs
+from runbook.cluster.kubeadm_certificates import KUBECONFIG, as_shell_function, kubeconfig_directory
 from runbook.model import repair_order
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Repair
 from runbook.model.step import Command, Target
 
-SIGNING = 120.0
+SIGNING_TIMEOUT = 120.0
 """Seconds in which a busy host signs and verifies all its certificates."""
-RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
-HISTORY = "history.db"
+RESET_ADVICE = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
+HISTORY_FILE = "history.db"
 """The copy of a database that ``keepHistory`` puts into the run's directory."""
 CERTIFICATES = KUBECONFIG + as_shell_function() + load(__file__, "renewable")
 UNRENEW = Script("repair.UNRENEW", CERTIFICATES + load(__file__, "unrenew"))
 RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + load(__file__, "renewal_lacks"))
 
 
-def joining(plan: Plan, index: int) -> str:
+def members_to_join(plan: Plan, index: int) -> str:
     """Return the members that this repair writes into etcd's settings; "" if its node joins no cluster."""
     return repair_order.initial_cluster(plan, index) if plan.repair[index].adds_member else ""
 
 
-def joins(plan: Plan, name: str) -> str:
+def members_joined_by(plan: Plan, name: str) -> str:
     """Return the same for a node, whichever of its repairs makes it join."""
     for index, repair in enumerate(plan.repair):
-        if repair.target == name and (members := joining(plan, index)):
+        if repair.target == name and (members := members_to_join(plan, index)):
             return members
     return ""
 
@@ -49,38 +49,38 @@ def _repairs_of_node(plan: Plan, name: str) -> list[Repair]:
     return [repair for repair in plan.repair if repair.target == name]
 
 
-def wal(node: Node) -> str:
+def wal_directory(node: Node) -> str:
     """Return the directory of the member's write-ahead log. etcd decides by it whether the member has data."""
     return node.paths.wal_dir or f"{node.paths.data_dir}/member/wal"
 
 
-def list_log(target: Target) -> Command:
+def wal_question(target: Target) -> Command:
     """Return the question that prints something if the member has a write-ahead log."""
-    return Command(("find", "-H", wal(target.node), "-maxdepth", "1", "-name", "*.wal"), changes=False)
+    return Command(("find", "-H", wal_directory(target.node), "-maxdepth", "1", "-name", "*.wal"), changes=False)
 
 
-def certificate_places(node: Node) -> tuple[str, str, str]:
+def certificate_directories(node: Node) -> tuple[str, str, str]:
     """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
     etcd_pki = posixpath.dirname(node.paths.etcd_ca)
     pki = posixpath.dirname(etcd_pki)
     return etcd_pki, pki, posixpath.dirname(pki)
 
 
-def renewal_places(target: Target) -> tuple[str, str, str]:
+def renewal_directories(target: Target) -> tuple[str, str, str]:
     """Return the same three on any layout. Another installer keeps etcd's certificates apart from kubeadm's."""
     if target.plan.is_stacked:
-        etcd_pki, pki, _ = certificate_places(target.node)
-        return etcd_pki, pki, kubeconfigs(target.node, pki)
+        etcd_pki, pki, _ = certificate_directories(target.node)
+        return etcd_pki, pki, kubeconfig_directory(target.node, pki)
     kubeconfig_dir = posixpath.dirname(target.node.paths.kubeconfig)
     return posixpath.dirname(target.node.paths.etcd_ca), f"{kubeconfig_dir}/pki", kubeconfig_dir
 
 
-def kubelet_renewed(target: Target) -> str:
+def kubelet_renewed_marker(target: Target) -> str:
     """Return the file that exists while the kubelet has not read its new certificate."""
     return path_in_run_dir(target, "kubelet-renewed")
 
 
-def kubelet_started(target: Target) -> str:
+def kubelet_started_marker(target: Target) -> str:
     """Return the file that exists if this run has found the kubelet stopped."""
     return path_in_run_dir(target, "kubelet-started")
 
@@ -90,6 +90,6 @@ def fenced_by_run(target: Target) -> str:
     return path_in_run_dir(target, "fenced")
 
 
-def virtual_ips(target: Target) -> str:
+def virtual_ips_file(target: Target) -> str:
     """Return the file that lists the addresses of a fenced host's kube-vip."""
     return path_in_run_dir(target, "vip-addresses")

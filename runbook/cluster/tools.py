@@ -27,7 +27,7 @@ WITH_CRICTL = load(__file__, "with_crictl", "tools.WITH_CRICTL")
 
 
 @dataclass(frozen=True)
-class Found:
+class FoundTool:
     """A program on a host. ``version`` is "" if it does not run.
 
     ``origin`` is ``host``, ``image``, or ``unopened``: the host has etcd's image but no container of it, so only a run
@@ -39,7 +39,7 @@ class Found:
     path: str
 
 
-def in_directory(directory: Path) -> tuple[str, ...]:
+def tools_in_directory(directory: Path) -> tuple[str, ...]:
     """Return the tools in a directory on this machine. A broken link counts, so that it is reported later."""
     try:
         names = {path.name for path in directory.iterdir()}
@@ -59,31 +59,31 @@ def as_journalled(inputs: RunInputs, header: Mapping[str, Any]) -> RunInputs:
     return replace(inputs, gathers_tools=header.get("gathers_tools") is True, **sums)
 
 
-def uploaded(plan: Plan, inputs: RunInputs) -> tuple[str, ...]:
+def uploaded_tools(plan: Plan, inputs: RunInputs) -> tuple[str, ...]:
     """Return the tools that a run uploads; etcd's two as long as the directory has not been read."""
     if not plan.tools.upload:
         return ()
     return tuple(name for name, sha256 in checksums(inputs).items() if sha256) or ETCD_TOOLS
 
 
-def of_hosts(plan: Plan, inputs: RunInputs) -> tuple[str, ...]:
+def tools_from_hosts(plan: Plan, inputs: RunInputs) -> tuple[str, ...]:
     """Return those of etcd's tools that each host must provide."""
-    return tuple(name for name in ETCD_TOOLS if name not in uploaded(plan, inputs))
+    return tuple(name for name in ETCD_TOOLS if name not in uploaded_tools(plan, inputs))
 
 
-def planned(plan: Plan, name: str) -> str:
+def planned_program(plan: Plan, name: str) -> str:
     """Return the plan's name or path for a program on the hosts."""
     return {"etcdctl": plan.tools.etcdctl, "etcdutl": plan.tools.etcdutl}.get(name, name)
 
 
-def early(target: Target, name: str, port: int | None = None, *, known_path: str = "") -> tuple[str, ...]:
+def early_argv(target: Target, name: str, port: int | None = None, *, known_path: str = "") -> tuple[str, ...]:
     """Return the words that start etcdctl or etcdutl without a run's directory.
 
-    ``port``: etcdctl asks the host's own member, which listens there. ``known_path`` is from :func:`found`, and spares
-    the search while the tool is still there.
+    ``port``: etcdctl asks the host's own member, which listens there. ``known_path`` is from :func:`parse_located`, and
+    spares the search while the tool is still there.
     """
     run = ("sh", "-c", RUN, "runbook", name, _manifests_directory(target))
-    program = planned(target.plan, name)
+    program = planned_program(target.plan, name)
     if known_path:
         program = f"{program}\n:{known_path}"
     elif name == "etcdctl":  # etcdutl is seldom needed, and must fit the manifest of the moment
@@ -92,34 +92,34 @@ def early(target: Target, name: str, port: int | None = None, *, known_path: str
     return (*run, str(port or ""), program)
 
 
-def staged(target: Target, name: str) -> str:
+def staged_path(target: Target, name: str) -> str:
     """Return the path of the run's etcdctl or etcdutl; the plan's name for it in a run that gathers no tools."""
-    if target.inputs.gathers_tools or name in uploaded(target.plan, target.inputs):
-        return f"{directory(target)}/{name}"
-    return planned(target.plan, name)
+    if target.inputs.gathers_tools or name in uploaded_tools(target.plan, target.inputs):
+        return f"{tools_directory(target)}/{name}"
+    return planned_program(target.plan, name)
 
 
-def directory(target: Target) -> str:
+def tools_directory(target: Target) -> str:
     """Return the run's directory for tools on the host."""
     return f"{target.run_dir}/tools"
 
 
 def gather(target: Target) -> list[Command]:
     """Return the command that puts the tools which are not uploaded into the run's directory, if there are any."""
-    names = of_hosts(target.plan, target.inputs) if target.inputs.gathers_tools else ()
-    words = (directory(target), _manifests_directory(target), *_name_and_program_words(target, names))
+    names = tools_from_hosts(target.plan, target.inputs) if target.inputs.gathers_tools else ()
+    words = (tools_directory(target), _manifests_directory(target), *_name_and_program_words(target, names))
     return [Command(("sh", "-c", GATHER, "runbook", *words), target.plan.timeouts.restore)] if names else []
 
 
 def with_crictl(target: Target, command: Command) -> Command:
     """Return the command so that it finds an uploaded crictl, once the run has staged it."""
-    if "crictl" not in uploaded(target.plan, target.inputs):
+    if "crictl" not in uploaded_tools(target.plan, target.inputs):
         return command
-    return replace(command, argv=("sh", "-c", WITH_CRICTL, "runbook", directory(target), *command.argv))
+    return replace(command, argv=("sh", "-c", WITH_CRICTL, "runbook", tools_directory(target), *command.argv))
 
 
-def where(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
-    """Return the question for the programs that a run would use on this host; see :func:`found`."""
+def locate_question(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
+    """Return the question for the programs that a run would use on this host; see :func:`parse_located`."""
     return Command(
         ("sh", "-c", WHERE, "runbook", _manifests_directory(target), *_name_and_program_words(target, names)),
         20.0,
@@ -127,13 +127,13 @@ def where(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
     )
 
 
-def found(result: Result) -> dict[str, Found]:
-    """Parse the answer to :func:`where`, by program. Missing programs and invalid lines are left out."""
+def parse_located(result: Result) -> dict[str, FoundTool]:
+    """Parse the answer to :func:`locate_question`, by program. Missing programs and invalid lines are left out."""
     programs = {}
     for line in filter(str.isprintable, result.out.splitlines()):
         match line.split(" ", 3):
             case [name, origin, version, path] if origin in ("host", "image", "unopened"):
-                programs[name] = Found(origin, "" if version == "-" else version, "" if path == "-" else path)
+                programs[name] = FoundTool(origin, "" if version == "-" else version, "" if path == "-" else path)
     return programs
 
 
@@ -145,4 +145,4 @@ def _manifests_directory(target: Target) -> str:
 
 
 def _name_and_program_words(target: Target, names: Sequence[str]) -> list[str]:
-    return [word for name in names for word in (name, planned(target.plan, name))]
+    return [word for name in names for word in (name, planned_program(target.plan, name))]

@@ -14,16 +14,16 @@ FUNCTIONS = load(__file__, "writers")
 NOT_CHOSEN = "not chosen, because an unprivileged account could have written it"
 
 
-class Line(NamedTuple):
+class MarkedLine(NamedTuple):
     """A line that ends with a path. ``exposed`` says why an unprivileged account could have written that file."""
 
     text: str
     exposed: str = ""
 
 
-def lines(output: str) -> Iterator[Line]:
+def parse_lines(output: str) -> Iterator[MarkedLine]:
     """Parse the output of ``mark_exposed``. Only a line feed ends a line, because strangers choose the names."""
     for line in output.split("\n"):
         mark, _, text = line.rpartition("\t")
         if text.isprintable() and mark.isprintable():
-            yield Line(text, mark.removeprefix("exposed "))
+            yield MarkedLine(text, mark.removeprefix("exposed "))

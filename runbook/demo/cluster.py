@@ -17,30 +17,30 @@ from typing import TextIO
 
 from runbook.base.sshsig import new_key
 from runbook.demo import hosts, machine, programs
-from runbook.demo.desk import Desk, Failed, python_environment
-from runbook.demo.hosts import API, CLIENTS, SSH, PlainHost, write
-from runbook.demo.keeper import UNSTARTED
+from runbook.demo.desk import DemoFailed, Workstation, python_environment
+from runbook.demo.hosts import API_PORT, CLIENT_PORT, SSH_PORT, PlainHost, write
+from runbook.demo.keeper import START_ERROR_FILE
 from runbook.lab import stand_ins
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.fill import base_objects
 from runbook.lab.guest.jsonhttp import Client, client_context
 from runbook.lab.guest.kubeapi import Api
-from runbook.lab.health import answers
+from runbook.lab.health import is_port_open
 from runbook.lab.layout import GUEST
 from runbook.lab.pki import ADMINS, ClusterPki
 from runbook.lab.toolchain import Toolchain
 
-BOOT = 120
+BOOT_TIMEOUT = 120
 """Seconds for the hosts to start. An idle machine needs about five."""
 SSH_SERVER = "runbook.demo.ssh_server"
 
 
 @dataclass(frozen=True)
-class Cluster:
+class DemoCluster:
     """The running hosts, and the desk with their keys."""
 
     hosts: Sequence[PlainHost]
-    desk: Desk
+    desk: Workstation
     programs: Mapping[str, Path]
     etcd_version: str
 
@@ -53,7 +53,7 @@ class Cluster:
         """Return etcdctl with the options that log in to one member."""
         home = self.desk.home
         login = (f"--cacert={home}/etcd-ca.crt", f"--cert={home}/etcd.pem", f"--key={home}/etcd.pem")
-        return [str(self.programs["etcdctl"]), *login, f"--endpoints={host.url(CLIENTS)}"]
+        return [str(self.programs["etcdctl"]), *login, f"--endpoints={host.url(CLIENT_PORT)}"]
 
     def kubectl(self, *words: str) -> str:
         """Ask the first API server."""
@@ -61,16 +61,16 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def running() -> Iterator[Cluster]:
+def running_cluster() -> Iterator[DemoCluster]:
     """Yield a healthy cluster, of which nothing is left afterwards. Raises Missing if this machine cannot have one."""
     this_machine = machine.examine()
-    with _directory_with_keeper(this_machine.parent) as (top, keeper), hosts.reserved(top / "hosts") as reserved:
+    with _directory_with_keeper(this_machine.parent) as (top, keeper), hosts.reserve_hosts(top / "hosts") as reserved:
         tools = programs.provide(spare=top / "cache")
         with _private_files():
             (top / "desk").mkdir()
             # Its commands hold the keeper's input open, so none of them writes into a directory that is being removed.
-            desk = Desk(top / "desk", [keeper.fileno()])
-            cluster = Cluster(reserved, desk, tools, Toolchain(tools, None).etcd_version())
+            desk = Workstation(top / "desk", [keeper.fileno()])
+            cluster = DemoCluster(reserved, desk, tools, Toolchain(tools, None).etcd_version())
             _write_files(cluster, top / "hosts", this_machine)
             ssh_server = _prepare_ssh(cluster, top / "ssh.json", this_machine.user)
         if this_machine.user is not None:
@@ -115,7 +115,7 @@ def _private_files() -> Iterator[None]:
         os.umask(usual)
 
 
-def _write_files(cluster: Cluster, folder: Path, this_machine: machine.Machine) -> None:
+def _write_files(cluster: DemoCluster, folder: Path, this_machine: machine.DemoMachine) -> None:
     """Write the hosts' files, and the desk's keys for etcd and the API."""
     pki = ClusterPki()
     home = cluster.desk.home
@@ -128,10 +128,12 @@ def _write_files(cluster: Cluster, folder: Path, this_machine: machine.Machine) 
         hosts.install_kubernetes(host, cluster.hosts, pki, cluster.etcd_version)
     write(home / "etcd-ca.crt", pki.etcd_ca.crt)
     write(home / "etcd.pem", b"".join(pki.etcd_ca.issue("demo", pki.client_usage)))
-    write(home / "admin.conf", pki.kubeconfig([host.url(API) for host in cluster.hosts], "kubernetes-admin", ADMINS))
+    write(
+        home / "admin.conf", pki.kubeconfig([host.url(API_PORT) for host in cluster.hosts], "kubernetes-admin", ADMINS)
+    )
 
 
-def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, object]:
+def _prepare_ssh(cluster: DemoCluster, file: Path, user: int | None) -> dict[str, object]:
     """Write the keys and the servers' settings, and return the options of their process.
 
     That runs as the hosts' user if the user can reach runbook's own Python. If not, only its commands do.
@@ -146,10 +148,10 @@ def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, ob
     known_hosts = b""
     for host in cluster.hosts:
         host_key, public_host_key = new_key(host.name)
-        known_hosts += f"[{host.ip}]:{host.ports[SSH]} ".encode() + public_host_key.strip() + b"\n"
+        known_hosts += f"[{host.ip}]:{host.ports[SSH_PORT]} ".encode() + public_host_key.strip() + b"\n"
         keys = {"host_key": host_key.decode(), "authorized": public.split()[1].decode()}
         process = host.process() | machine.as_user(command_user)
-        settings.append({"address": host.ip, "port": host.ports[SSH], **keys, "process": process})
+        settings.append({"address": host.ip, "port": host.ports[SSH_PORT], **keys, "process": process})
     write(cluster.desk.home / ".ssh/id_ed25519", private)
     write(cluster.desk.home / ".ssh/known_hosts", known_hosts)
     write(file, json.dumps(settings))
@@ -158,25 +160,29 @@ def _prepare_ssh(cluster: Cluster, file: Path, user: int | None) -> dict[str, ob
     return {"args": [sys.executable, "-m", SSH_SERVER, str(file)], **machine.as_user(server_user)}
 
 
-def _wait_and_fill(cluster: Cluster, top: Path) -> None:
+def _wait_and_fill(cluster: DemoCluster, top: Path) -> None:
     """Wait until the hosts serve, then write a new cluster's objects."""
     home = cluster.desk.home
-    deadline = time.monotonic() + BOOT
+    deadline = time.monotonic() + BOOT_TIMEOUT
     api = Api(str(home / "admin.conf"), timeout=30)
     tls = client_context(str(home / "etcd-ca.crt"), str(home / "etcd.pem"), str(home / "etcd.pem"))
-    etcd = Client(cluster.hosts[0].url(CLIENTS), tls, 30)
+    etcd = Client(cluster.hosts[0].url(CLIENT_PORT), tls, 30)
     try:
         while not _is_serving(cluster.hosts, etcd, api):
-            if (top / UNSTARTED).exists():
-                raise Missing(f"this machine does not let the hosts start: {(top / UNSTARTED).read_text()}")
+            if (top / START_ERROR_FILE).exists():
+                raise MissingProgram(
+                    f"this machine does not let the hosts start: {(top / START_ERROR_FILE).read_text()}"
+                )
             if time.monotonic() > deadline:
                 logs = [top / "keeper.log", *cluster.hosts[0].path("/var/log").rglob("*.log")]
                 last_lines = [line for log in logs for line in log.read_text(errors="replace").splitlines()[-2:]]
-                raise Failed("\n".join([f"the hosts did not start within {BOOT} s. Their logs end with:", *last_lines]))
+                raise DemoFailed(
+                    "\n".join([f"the hosts did not start within {BOOT_TIMEOUT} s. Their logs end with:", *last_lines])
+                )
             time.sleep(0.2)
         for path, body in base_objects():
             if not api.put(path, body):
-                raise Failed(f"the API server refused {path}")
+                raise DemoFailed(f"the API server refused {path}")
     finally:
         for client in (etcd, *api.clients):
             client.close()
@@ -191,4 +197,4 @@ def _is_serving(all_hosts: Sequence[PlainHost], etcd: Client, api: Api) -> bool:
     except OSError:
         return False
     are_all_registered = all(len(listing) == len(all_hosts) for listing in nodes)
-    return are_all_registered and all(answers(host.ip, host.ports[SSH]) for host in all_hosts)
+    return are_all_registered and all(is_port_open(host.ip, host.ports[SSH_PORT]) for host in all_hosts)

@@ -16,7 +16,7 @@ from runbook.base.errors import RunbookError
 from runbook.lab.guest import kernel
 
 RUNBOOK = (sys.executable, "-m", "runbook")
-PATIENCE = 300
+COMMAND_TIMEOUT = 300
 """Seconds for a command that takes one or two."""
 SSH_CONFIG = """\
 Hostname %h
@@ -29,7 +29,7 @@ UserKnownHostsFile ~/.ssh/known_hosts
 """The first value of a keyword wins, so the system's configuration cannot send the demo anywhere else."""
 
 
-class Failed(RunbookError):
+class DemoFailed(RunbookError):
     """The demo did not go as it should."""
 
     def __init__(self, message: str) -> None:
@@ -43,7 +43,7 @@ def python_environment() -> dict[str, str]:
     return inherited | {"PYTHONPATH": packages, "PYTHONUSERBASE": site.getuserbase(), "PYTHONUTF8": "1"}
 
 
-class Desk:
+class Workstation:
     """Runs commands in ``home``. They inherit the descriptors in ``inherited_fds``."""
 
     def __init__(self, home: Path, inherited_fds: Sequence[int] = ()) -> None:
@@ -54,7 +54,7 @@ class Desk:
         self._env = python_environment() | {"USER": "demo"} | dict.fromkeys(("HOME", "TMPDIR", "PATH"), str(home))
 
     @contextlib.contextmanager
-    def started(self, *argv: str) -> Iterator[subprocess.Popen[str]]:
+    def start(self, *argv: str) -> Iterator[subprocess.Popen[str]]:
         """Yield a running command. It ends with the block, or with this process."""
         with (
             (self.home / ".errors").open("w") as errors,
@@ -79,13 +79,13 @@ class Desk:
 
     def output(self, *argv: str) -> str:
         """Return the output of a command. Raises Failed unless it ends with 0."""
-        with self.started(*argv) as process:
+        with self.start(*argv) as process:
             try:
-                out, _ = process.communicate(timeout=PATIENCE)
+                out, _ = process.communicate(timeout=COMMAND_TIMEOUT)
             except subprocess.TimeoutExpired:
-                raise Failed(f"`{shlex.join(argv)}` did not end within {PATIENCE} s") from None
+                raise DemoFailed(f"`{shlex.join(argv)}` did not end within {COMMAND_TIMEOUT} s") from None
         if process.returncode:
-            raise Failed(f"`{shlex.join(argv)}` ended with {process.returncode}:\n{out}{self.errors()}")
+            raise DemoFailed(f"`{shlex.join(argv)}` ended with {process.returncode}:\n{out}{self.errors()}")
         return out
 
     def runbook(self, *words: str) -> list[str]:

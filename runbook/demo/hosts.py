@@ -18,23 +18,23 @@ import yaml
 from runbook.demo.machine import SYSTEM_PATH
 from runbook.lab import stand_ins
 from runbook.lab.disk import hosts_file
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.layout import GUEST, Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
 from runbook.lab.toolchain import ETCD
 
-COUNT = 3
-SSH = 22
-CLIENTS = 2379
-PEERS = 2380
-METRICS = 2381
-API = 6443
-OWN_PORTS = (CLIENTS, PEERS, METRICS, API, 10257, 10259)
-BLOCKS = range(20000, 30000, 20)
+HOST_COUNT = 3
+SSH_PORT = 22
+CLIENT_PORT = 2379
+PEER_PORT = 2380
+METRICS_PORT = 2381
+API_PORT = 6443
+SERVICE_PORTS = (CLIENT_PORT, PEER_PORT, METRICS_PORT, API_PORT, 10257, 10259)
+PORT_BLOCKS = range(20000, 30000, 20)
 """The first of each twenty ports that a demo may take. They are below those of NodePorts and of clients."""
 SHIMS = Path(__file__).parent / "bin"
-REFUSED = (
+REFUSED_PROGRAMS = (
     *("ctr", "docker", "podman", "nerdctl", "kubeadm", "kubelet", "sudo", "mount", "umount", "systemd-run"),
     *("iptables", "nft", "dmesg", "timedatectl", "chronyc"),
 )
@@ -76,27 +76,29 @@ class PlainHost:
 
 
 @contextlib.contextmanager
-def reserved(top: Path) -> Iterator[list[PlainHost]]:
+def reserve_hosts(top: Path) -> Iterator[list[PlainHost]]:
     """Yield hosts with ports that nothing on this machine uses, at any address. Raises Missing."""
     network = f"127.{64 + secrets.randbelow(128)}.{secrets.randbelow(256)}"
     if not _is_free(f"{network}.10", 0):
-        raise Missing("the hosts need addresses in 127.0.0.0/8, and this machine's loopback does not have them.")
-    for first in secrets.SystemRandom().sample(BLOCKS, len(BLOCKS)):
-        ssh, *free = range(first + 1, first + BLOCKS.step)
+        raise MissingProgram("the hosts need addresses in 127.0.0.0/8, and this machine's loopback does not have them.")
+    for first in secrets.SystemRandom().sample(PORT_BLOCKS, len(PORT_BLOCKS)):
+        ssh, *free = range(first + 1, first + PORT_BLOCKS.step)
         with socket.socket() as claim:  # keeps another demo away from this block, also while our etcd is stopped
             if not _try_bind(claim, "127.0.0.1", first) or not all(_is_free("", port) for port in (ssh, *free)):
                 continue
             hosts = []
-            for index in range(COUNT):
+            for index in range(HOST_COUNT):
                 name = f"m{index + 1}"
                 ip = f"{network}.{10 + index}"
-                ports = {SSH: ssh} | {usual: free.pop(0) for usual in OWN_PORTS}
-                if _is_free(ip, METRICS):  # the engine watches this port to start the next member sooner
-                    ports[METRICS] = METRICS
+                ports = {SSH_PORT: ssh} | {usual: free.pop(0) for usual in SERVICE_PORTS}
+                if _is_free(ip, METRICS_PORT):  # the engine watches this port to start the next member sooner
+                    ports[METRICS_PORT] = METRICS_PORT
                 hosts.append(PlainHost(name, ip, top / name, ports))
             yield hosts
             return
-    raise Missing(f"the hosts need {BLOCKS.step} free ports in a row, between {BLOCKS.start} and {BLOCKS.stop}.")
+    raise MissingProgram(
+        f"the hosts need {PORT_BLOCKS.step} free ports in a row, between {PORT_BLOCKS.start} and {PORT_BLOCKS.stop}."
+    )
 
 
 def _try_bind(unused: socket.socket, address: str, port: int) -> bool:
@@ -128,7 +130,7 @@ def install_programs(host: PlainHost, programs: Mapping[str, Path], python: str,
     for name, program in programs.items():
         (inside / name).symlink_to(program)
     scripts = {path.stem: path.read_text() for path in SHIMS.glob("*.sh")}
-    scripts |= dict.fromkeys(REFUSED, scripts.pop("refuse"))
+    scripts |= dict.fromkeys(REFUSED_PROGRAMS, scripts.pop("refuse"))
     scripts |= dict.fromkeys(("systemctl", "journalctl"), 'exec "$REAL" "$@"\n')
     scripts["crictl"] = (Path(stand_ins.__file__).parent / "bin/crictl").read_text()
     # The engine starts its commands with an empty environment, so each script sets the host's own.
@@ -150,7 +152,7 @@ def install_kubernetes(host: PlainHost, all_hosts: Sequence[PlainHost], pki: Clu
     in_lab = [peer.as_in_lab for peer in all_hosts]
     write(host.path("/etc/hosts"), hosts_file(in_lab))
     files = pki.control_plane(host.as_in_lab)
-    files["kubelet.conf"], pem = pki.kubelet(host.as_in_lab, [f"https://{host.ip}:{API}"])
+    files["kubelet.conf"], pem = pki.kubelet(host.as_in_lab, [f"https://{host.ip}:{API_PORT}"])
     write(host.path("/var/lib/kubelet/pki/kubelet-client-first.pem"), pem)
     host.path("/var/lib/kubelet/pki/kubelet-client-current.pem").symlink_to("kubelet-client-first.pem")
     for name, content in files.items():
@@ -172,8 +174,8 @@ def _adapt_manifest(text: str, host: PlainHost, all_hosts: Sequence[PlainHost]) 
     program, *words = container["command"]
     flags = dict(word.split("=", 1) for word in words)
     if program == "etcd":
-        flags["--listen-client-urls"] = host.url(CLIENTS)
-        flags["--initial-cluster"] = ",".join(f"{peer.name}={peer.url(PEERS)}" for peer in all_hosts)
+        flags["--listen-client-urls"] = host.url(CLIENT_PORT)
+        flags["--initial-cluster"] = ",".join(f"{peer.name}={peer.url(PEER_PORT)}" for peer in all_hosts)
         flags["--initial-cluster-state"] = "new"
     else:
         flags["--bind-address"] = host.ip

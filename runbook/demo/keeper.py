@@ -18,11 +18,11 @@ from pathlib import Path
 
 from runbook.lab.guest import kernel
 
-UNSTARTED = "unstarted"
+START_ERROR_FILE = "unstarted"
 """This file of the directory says why a process could not be started."""
 
 
-def children() -> list[int]:
+def list_children() -> list[int]:
     """Return the IDs of this process's children."""
     pids = []
     for name in filter(str.isdecimal, os.listdir("/proc")):
@@ -46,7 +46,7 @@ def end_descendants(spared: Collection[int] = ()) -> None:
     Every orphan becomes our child, and a child keeps its ID until we collect it. So no stranger gets a signal.
     """
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-    while running := set(children()).difference(spared):
+    while running := set(list_children()).difference(spared):
         for child in running:
             os.kill(child, signal.SIGKILL)
         for child in running:
@@ -67,7 +67,7 @@ def main(directory: str) -> None:
     except OSError as error:
         reason = Path(directory, "reason")
         reason.write_text(str(error))
-        reason.rename(reason.with_name(UNSTARTED))
+        reason.rename(reason.with_name(START_ERROR_FILE))
         sys.stdin.read()
     finally:
         end_descendants()

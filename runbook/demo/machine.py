@@ -18,7 +18,7 @@ from runbook.base.text import listed
 from runbook.checks.preflight import etcd_tools
 from runbook.demo.desk import python_environment
 from runbook.lab import stand_ins
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.privileges import Capability, lacking
 from runbook.lab.programs import SBIN
 from runbook.model.transport import HOST_LOCK_PATH
@@ -26,12 +26,12 @@ from runbook.planfile.rules import VOLATILE_DIRECTORIES
 
 NOBODY = 65534
 SYSTEM_PATH = ":".join(SBIN)
-BROUGHT_ALONG = ("systemctl", "crictl", "kubectl", "ss")
+PROVIDED_PROGRAMS = ("systemctl", "crictl", "kubectl", "ss")
 ROOM_GB = 2
 """etcd reserves 128 MB for each log, and each member has three by the end."""
 PLAIN_PATH = re.compile(r"[A-Za-z0-9_./-]{1,50}")
 """It stands in plans and in ``#!`` lines, and leaves room for a socket's name within 107 bytes."""
-OF_A_NODE = (
+NODE_PATHS = (
     *("/var/lib/kubelet", "/etc/kubernetes/kubelet.conf", "/var/lib/rancher", "/var/lib/etcd"),
     *("/run/containerd/containerd.sock", "/run/crio/crio.sock", "/run/cri-dockerd.sock", "/run/docker.sock"),
     *("/run/k3s/containerd/containerd.sock", "/run/podman/podman.sock"),
@@ -40,7 +40,7 @@ OF_A_NODE = (
 
 
 @dataclass(frozen=True)
-class Machine:
+class DemoMachine:
     """What the hosts get from this machine."""
 
     parent: Path
@@ -51,25 +51,29 @@ class Machine:
     """The user and group ID of the hosts' processes; None if they keep this process's."""
 
 
-def examine() -> Machine:
+def examine() -> DemoMachine:
     """Choose the directory and the user. Raises Missing if the hosts cannot run here, or not safely."""
     if platform.system() != "Linux":
-        raise Missing(f"the hosts need Linux, and this is {platform.system()}. Use a Linux container or VM.")
+        raise MissingProgram(f"the hosts need Linux, and this is {platform.system()}. Use a Linux container or VM.")
     _require_programs()
     if os.path.lexists(HOST_LOCK_PATH):
-        raise Missing(f"a real run has locked this machine ({HOST_LOCK_PATH}). Run the demo on another machine.")
+        raise MissingProgram(f"a real run has locked this machine ({HOST_LOCK_PATH}). Run the demo on another machine.")
     parent = _choose_parent()
     python = os.path.realpath(sys.executable)
     if os.geteuid() != 0:
-        return Machine(parent, python, None)
+        return DemoMachine(parent, python, None)
     # Root must still be able to end the other user's processes, and to remove their files.
     if not lacking(Capability.SETUID, Capability.SETGID, Capability.CHOWN, Capability.KILL, Capability.DAC_OVERRIDE):
         for candidate in (python, "/usr/bin/python3", "/usr/local/bin/python3"):
-            if works_as(NOBODY, [candidate, "-IS", "-c", f"import os; os.chdir({str(parent)!r}); {stand_ins.SUITS}"]):
-                return Machine(parent, candidate, NOBODY)
+            if works_as(
+                NOBODY, [candidate, "-IS", "-c", f"import os; os.chdir({str(parent)!r}); {stand_ins.PYTHON_CHECK}"]
+            ):
+                return DemoMachine(parent, candidate, NOBODY)
     if sign := next(_signs_of_a_node(), ""):
-        raise Missing(f"the demo cannot give up root here, and this machine has {sign}. Run it as an ordinary user.")
-    return Machine(parent, python, None)
+        raise MissingProgram(
+            f"the demo cannot give up root here, and this machine has {sign}. Run it as an ordinary user."
+        )
+    return DemoMachine(parent, python, None)
 
 
 def as_user(user: int | None) -> dict[str, Any]:
@@ -89,11 +93,13 @@ def works_as(user: int, argv: Sequence[str]) -> bool:
 def _require_programs() -> None:
     missing = {
         names.replace("|", " or "): package
-        for names, package in (etcd_tools.COMMON | etcd_tools.NODES).items()
-        if names not in BROUGHT_ALONG and not any(shutil.which(name, path=SYSTEM_PATH) for name in names.split("|"))
+        for names, package in (etcd_tools.COMMON_PROGRAMS | etcd_tools.CONTROL_PLANE_PROGRAMS).items()
+        if names not in PROVIDED_PROGRAMS and not any(shutil.which(name, path=SYSTEM_PATH) for name in names.split("|"))
     }
     if missing:
-        raise Missing(f"this machine lacks {listed(list(missing))}. Install {listed(sorted(set(missing.values())))}.")
+        raise MissingProgram(
+            f"this machine lacks {listed(list(missing))}. Install {listed(sorted(set(missing.values())))}."
+        )
 
 
 def _choose_parent() -> Path:
@@ -105,14 +111,14 @@ def _choose_parent() -> Path:
             disk = os.statvfs(path)
             if not disk.f_flag & os.ST_NOEXEC and disk.f_bavail * disk.f_frsize >= ROOM_GB * 10**9:
                 return path
-    raise Missing(
+    raise MissingProgram(
         f"the hosts need a directory with {ROOM_GB} GB free, in which programs may run, and neither /var/tmp nor your "
         "home will do. Set TMPDIR to one that is not below /tmp, with a short path and no spaces."
     )
 
 
 def _signs_of_a_node() -> Iterator[str]:
-    yield from filter(os.path.lexists, OF_A_NODE)
+    yield from filter(os.path.lexists, NODE_PATHS)
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             name = (process / "comm").read_bytes().strip()

@@ -12,7 +12,7 @@ from typing import TextIO
 from runbook.base.text import clipped
 
 WIDTH = 80
-WIDEST = 120
+MAX_WIDTH = 120
 
 
 class Narrator:
@@ -20,7 +20,7 @@ class Narrator:
 
     def __init__(self, out: TextIO) -> None:
         self._out = out
-        self._width = max(WIDTH, shutil.get_terminal_size().columns) if out.isatty() else WIDEST
+        self._width = max(WIDTH, shutil.get_terminal_size().columns) if out.isatty() else MAX_WIDTH
 
     def heading(self, text: str) -> None:
         """Begin a part."""
@@ -31,11 +31,11 @@ class Narrator:
         """Print a paragraph."""
         self._print(textwrap.wrap(text, WIDTH, break_long_words=False, break_on_hyphens=False))
 
-    def types(self, *words: str) -> None:
+    def show_command(self, *words: str) -> None:
         """Print a command as a person would type it."""
-        self.lines([f"$ {shlex.join(words)}"])
+        self.show_lines([f"$ {shlex.join(words)}"])
 
-    def lines(self, lines: Sequence[str], max_lines: int | None = None) -> None:
+    def show_lines(self, lines: Sequence[str], max_lines: int | None = None) -> None:
         """Print output. An ellipsis stands for what is beyond the right edge, or beyond ``max_lines`` lines."""
         if max_lines is not None and len(lines) > max_lines:
             lines = [*lines[: max_lines - 1], "…"]

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab import toolchain
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked, on_path
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-LARGEST = 200 << 20
+MAX_DOWNLOAD_BYTES = 200 << 20
 """Bytes of a download. The releases have a third of that."""
 
 
@@ -33,7 +33,7 @@ class Release:
     url: str
     sha256: Mapping[str, str]
     """By architecture, as Kubespray's checksums.yml lists them."""
-    instead: str
+    alternative: str
     """What a person can install if the download fails."""
 
 
@@ -45,7 +45,7 @@ ETCD = Release(
         "amd64": "adddda4b06718e68671ffabff2f8cee48488ba61ad82900e639d108f2148501c",
         "arm64": "95bf6918623a097c0385b96f139d90248614485e781ec9bee4768dbb6c79c53f",
     },
-    instead="etcd, etcdctl and etcdutl 3.5.10 or newer",
+    alternative="etcd, etcdctl and etcdutl 3.5.10 or newer",
 )
 KUBECTL = Release(
     name="kubectl-1.34.3",
@@ -55,7 +55,7 @@ KUBECTL = Release(
         "amd64": "ab60ca5f0fd60c1eb81b52909e67060e3ba0bd27e55a8ac147cbc2172ff14212",
         "arm64": "46913a7aa0327f6cc2e1cc2775d53c4a2af5e52f7fd8dacbfbfd098e757f19e9",
     },
-    instead="kubectl",
+    alternative="kubectl",
 )
 
 
@@ -76,7 +76,7 @@ def _usable_cache() -> Path | None:
         cache = cache_dir()
         with locked(cache):
             return None if os.statvfs(cache).f_flag & getattr(os, "ST_NOEXEC", 0) else cache
-    except (Missing, RuntimeError):
+    except (MissingProgram, RuntimeError):
         return None
 
 
@@ -98,7 +98,7 @@ def obtain(release: Release, from_debian: Callable[[Path], Path], spare: Path) -
     if not all(shutil.which(name, path=folder) for name in release.programs):
         try:
             folder = from_debian(cache)
-        except (Missing, OSError):
+        except (MissingProgram, OSError):
             with locked(cache):
                 _download(release, folder)
     return {name: folder / name for name in release.programs}
@@ -106,17 +106,19 @@ def obtain(release: Release, from_debian: Callable[[Path], Path], spare: Path) -
 
 def _download(release: Release, folder: Path) -> None:
     """Fill the folder. Nothing is unpacked before its checksum is known to be right."""
-    remedy = f"Install {release.instead}, in a directory on PATH."
+    remedy = f"Install {release.alternative}, in a directory on PATH."
     architecture = ARCHITECTURES.get(platform.machine())
     if architecture is None:
-        raise Missing(f"runbook knows no release of {release.name} for {platform.machine()}. {remedy}")
+        raise MissingProgram(f"runbook knows no release of {release.name} for {platform.machine()}. {remedy}")
     url = release.url.format(architecture=architecture)
     print(f"runbook: downloading {url} (pinned by SHA-256, stored in {folder})", file=sys.stderr)
     try:
         with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".fetch-") as work:
             file = Path(work, url.rpartition("/")[2])
             if _save(url, file) != release.sha256[architecture]:
-                raise Missing(f"the download from {url} does not have the pinned SHA-256, and was deleted. {remedy}")
+                raise MissingProgram(
+                    f"the download from {url} does not have the pinned SHA-256, and was deleted. {remedy}"
+                )
             if file.name not in release.programs:
                 _unpack(file, release.programs)
             folder.mkdir(exist_ok=True)
@@ -124,14 +126,14 @@ def _download(release: Release, folder: Path) -> None:
                 Path(work, name).chmod(0o755)
                 Path(work, name).replace(folder / name)
     except (OSError, http.client.HTTPException) as error:
-        raise Missing(f"{url} cannot be downloaded ({getattr(error, 'reason', error)}). {remedy}") from error
+        raise MissingProgram(f"{url} cannot be downloaded ({getattr(error, 'reason', error)}). {remedy}") from error
 
 
 def _save(url: str, file: Path) -> str:
     """Download a file, and return its SHA-256."""
     digest = hashlib.sha256()
     with urllib.request.urlopen(url, timeout=20) as answer, file.open("wb") as out:  # noqa: S310 - the URLs are constants
-        while out.tell() < LARGEST and (block := answer.read(1 << 20)):
+        while out.tell() < MAX_DOWNLOAD_BYTES and (block := answer.read(1 << 20)):
             digest.update(block)
             out.write(block)
     return digest.hexdigest()

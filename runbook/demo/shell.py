@@ -10,13 +10,13 @@ import sys
 
 from runbook.base.errors import NextStep, Refused
 from runbook.demo import keeper
-from runbook.demo.cluster import Cluster, running
+from runbook.demo.cluster import DemoCluster, running_cluster
 from runbook.demo.desk import end_with_parent, python_environment
-from runbook.demo.hosts import SSH, write
+from runbook.demo.hosts import SSH_PORT, write
 from runbook.demo.narrator import Narrator
-from runbook.demo.story import open_shop, plan_text
+from runbook.demo.story import create_shop, plan_text
 from runbook.hosts.demo_guard import DemoHosts
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.guest import kernel
 
 PROMPT = "demo$ "
@@ -28,11 +28,11 @@ _START = "import sys; del sys.argv[0]; from runbook.cli.main import main; main()
 def practise(narrator: Narrator) -> dict[str, object]:
     """Boot the hosts, and remove them when the shell ends. Return the outcome for programs. Raises Refused."""
     try:
-        with running() as cluster:
-            environment = furnish(cluster)
+        with running_cluster() as cluster:
+            environment = prepare_shell(cluster)
             _welcome(cluster, narrator)
             _run_shell(cluster, environment, narrator)
-    except Missing as missing:
+    except MissingProgram as missing:
         raise Refused(
             f"the demo's hosts cannot run, because {missing}",
             reference="demo-unavailable",
@@ -42,10 +42,10 @@ def practise(narrator: Narrator) -> dict[str, object]:
     return {"shown": "shell", "reason": "", "proofs": []}
 
 
-def furnish(cluster: Cluster) -> dict[str, str]:
+def prepare_shell(cluster: DemoCluster) -> dict[str, str]:
     """Write the plan, the snapshot and the programs, and return the shell's environment."""
     home = cluster.desk.home
-    open_shop(cluster)
+    create_shop(cluster)
     write(home / "plan.yaml", plan_text(cluster.hosts))
 
     programs = home / ".bin"
@@ -58,7 +58,7 @@ def furnish(cluster: Cluster) -> dict[str, str]:
     write(programs / "etcdctl", f'#!/bin/sh\nexec {shlex.join(etcdctl)} "$@"\n', 0o700)
     (home / ".tmp").mkdir()
 
-    practice = DemoHosts(str(home.parent), [host.ip for host in cluster.hosts], cluster.hosts[0].ports[SSH])
+    practice = DemoHosts(str(home.parent), [host.ip for host in cluster.hosts], cluster.hosts[0].ports[SSH_PORT])
     return {
         **{name: os.environ[name] for name in INHERITED if name in os.environ},
         **practice.environment(),
@@ -72,26 +72,26 @@ def furnish(cluster: Cluster) -> dict[str, str]:
     }
 
 
-def _welcome(cluster: Cluster, narrator: Narrator) -> None:
+def _welcome(cluster: DemoCluster, narrator: Narrator) -> None:
     narrator.say(
         f"Three throwaway hosts are up, with real etcd {cluster.etcd_version} and SSH, and stand-ins for the rest of "
         "Kubernetes. Here kubectl and etcdctl talk to them. The snapshot nightly.db has the namespace shop, and "
         "plan.yaml restores it."
     )
-    narrator.lines([""])
+    narrator.show_lines([""])
     narrator.say(
         "In this shell, runbook refuses other hosts, and paths outside the demo's directory. It is no sandbox: what "
         "you type, and a plan's own commands, run on your machine."
     )
-    narrator.lines([""])
+    narrator.show_lines([""])
     narrator.say("Begin with `runbook preview plan.yaml`. `exit` removes the hosts and this directory.")
 
 
-def _run_shell(cluster: Cluster, environment: dict[str, str], narrator: Narrator) -> None:
+def _run_shell(cluster: DemoCluster, environment: dict[str, str], narrator: Narrator) -> None:
     """Wait for the shell. Then end what it has left running, which could write into the directory again."""
     bash = shutil.which("bash")
     kernel.prctl(kernel.PR_SET_CHILD_SUBREAPER, 1)
-    host_processes = keeper.children()
+    host_processes = keeper.list_children()
     try:
         subprocess.run(
             [bash, "--noprofile", "--norc"] if bash else ["/bin/sh"],

@@ -7,11 +7,11 @@ from dataclasses import asdict
 from pathlib import Path
 
 from runbook.demo import cluster
-from runbook.demo.desk import Desk
+from runbook.demo.desk import Workstation
 from runbook.demo.narrator import Narrator
 from runbook.demo.story import Story
 from runbook.lab.build import write_private
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 
 SAMPLES = Path(__file__).parent / "samples"
 
@@ -19,29 +19,29 @@ SAMPLES = Path(__file__).parent / "samples"
 def show(narrator: Narrator) -> dict[str, object]:
     """Run the demo, and return its outcome for programs. Raises Failed."""
     try:
-        with cluster.running() as running:
+        with cluster.running_cluster() as running:
             proofs = Story(running, narrator).tell()
-    except Missing as missing:
+    except MissingProgram as missing:
         narrator.heading("The offline tour: the commands that need no cluster")
-        tour(narrator)
+        show_tour(narrator)
         narrator.heading("That was only the offline tour")
         narrator.say(f"No restore has run, because {missing}")
         return {"shown": "offline-tour", "reason": str(missing), "proofs": []}
-    narrator.lines([""])
+    narrator.show_lines([""])
     narrator.say("The hosts and their data are removed. To practise, type `runbook demo --shell`.")
     return {"shown": "restore", "reason": "", "proofs": [asdict(proof) for proof in proofs]}
 
 
-def tour(narrator: Narrator) -> None:
+def show_tour(narrator: Narrator) -> None:
     """Show the tour."""
     with tempfile.TemporaryDirectory(prefix="runbook-demo-") as home:
-        desk = Desk(Path(home))
+        desk = Workstation(Path(home))
         for sample in SAMPLES.iterdir():
             write_private(desk.home / sample.name, sample.read_bytes())
 
         def show(*words: str, max_lines: int) -> None:
-            narrator.types("runbook", *words)
-            narrator.lines(desk.runbook(*words), max_lines)
+            narrator.show_command("runbook", *words)
+            narrator.show_lines(desk.runbook(*words), max_lines)
 
         narrator.heading("Is this snapshot intact?")
         show("snapshot", "verify", "before.db", max_lines=3)
@@ -50,7 +50,7 @@ def tour(narrator: Narrator) -> None:
         narrator.heading("Get the deleted object back, for kubectl apply")
         show("snapshot", "extract", "before.db", "configmap/shop/prices", max_lines=14)
         narrator.heading("What would a restore do?")
-        narrator.types("cat", "plan.yaml")
-        narrator.lines((desk.home / "plan.yaml").read_text().splitlines())
+        narrator.show_command("cat", "plan.yaml")
+        narrator.show_lines((desk.home / "plan.yaml").read_text().splitlines())
         show("validate", "plan.yaml", max_lines=3)
         show("preview", "plan.yaml", max_lines=32)

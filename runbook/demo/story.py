@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from runbook.base.text import listed
-from runbook.demo.cluster import Cluster
-from runbook.demo.desk import RUNBOOK, Failed
-from runbook.demo.hosts import API, CLIENTS, PEERS, SSH, PlainHost
+from runbook.demo.cluster import DemoCluster
+from runbook.demo.desk import RUNBOOK, DemoFailed
+from runbook.demo.hosts import API_PORT, CLIENT_PORT, PEER_PORT, SSH_PORT, PlainHost
 from runbook.demo.narrator import Narrator
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.model.plan import Paths
 from runbook.model.step import Effect
 from runbook.procedures.registry import RESTORE
@@ -24,7 +24,7 @@ KILLED_IN = RESTORE.effects[Effect.REPLACES_DATA]
 
 
 @dataclass(frozen=True)
-class Content:
+class MemberContent:
     """What a member has."""
 
     config_maps: Mapping[str, str]
@@ -60,22 +60,22 @@ kind: EtcdRestore
 metadata: {{name: demo}}
 spec:
   snapshot: {{from: nightly.db}}
-  ssh: {{port: {hosts[0].ports[SSH]}, transport: fabric}}
+  ssh: {{port: {hosts[0].ports[SSH_PORT]}, transport: fabric}}
   nodes:
 """
     for host in hosts:
         text += f"""\
     - name: {host.name}
       host: {host.ip}
-      peerURLs: ["{host.url(PEERS)}"]
-      clientURLs: ["{host.url(CLIENTS)}"]
-      apiServer: {{bindAddress: {host.ip}, securePort: {host.ports[API]}}}
+      peerURLs: ["{host.url(PEER_PORT)}"]
+      clientURLs: ["{host.url(CLIENT_PORT)}"]
+      apiServer: {{bindAddress: {host.ip}, securePort: {host.ports[API_PORT]}}}
       paths: {{{", ".join(f"{key}: {host.path(path)}" for key, path in paths.items())}}}
 """
     return text
 
 
-def open_shop(cluster: Cluster) -> None:
+def create_shop(cluster: DemoCluster) -> None:
     """Create the namespace shop with two ConfigMaps, and save the snapshot that the plan names."""
     cluster.kubectl("create", "namespace", "shop")
     cluster.kubectl("-n", "shop", "create", "configmap", "orders", "--from-literal=open=17")
@@ -86,7 +86,7 @@ def open_shop(cluster: Cluster) -> None:
 class Story:
     """Types the commands, and asks etcd what they did."""
 
-    def __init__(self, cluster: Cluster, narrator: Narrator) -> None:
+    def __init__(self, cluster: DemoCluster, narrator: Narrator) -> None:
         self._cluster = cluster
         self._desk = cluster.desk
         self._narrator = narrator
@@ -96,17 +96,17 @@ class Story:
         narrator = self._narrator
         first = self._cluster.hosts[0]
         self._take_snapshot()
-        saved = self.content(first)
+        saved = self.read_content(first)
         narrator.heading("2. The accident, and one write after it")
         self._kubectl("-n", "shop", "delete", "configmap", "prices")
         self._kubectl("-n", "shop", "create", "configmap", "apology")
-        damaged = self.content(first)
+        damaged = self.read_content(first)
         self._show_plan()
         narrator.heading("4. The restore, killed during the outage")
         self._follow("run", "plan.yaml", "--yes", kill_in=KILLED_IN)
-        narrator.types("runbook", "status")
+        narrator.show_command("runbook", "status")
         status_lines = list(filter(None, self._desk.runbook("status")))
-        narrator.lines([line for line in status_lines if not line.lstrip().startswith("#")])
+        narrator.show_lines([line for line in status_lines if not line.lstrip().startswith("#")])
         narrator.heading("5. Resume asks the hosts what was done, and does the rest")
         self._follow("resume")
         restored = self.prove("resume", saved.config_maps, above=damaged.revision)
@@ -114,32 +114,32 @@ class Story:
         self._follow("rollback", "--discard-writes", "--yes", shows_steps=False)
         return [*restored, *self.prove("rollback", damaged.config_maps, above=restored[-1].revision)]
 
-    def content(self, host: PlainHost) -> Content:
+    def read_content(self, host: PlainHost) -> MemberContent:
         """Ask one member."""
         answer = json.loads(self._cluster.etcdctl(host, "get", "--prefix", PREFIX, "--write-out=json"))
         values = {
             base64.b64decode(pair["key"]).decode().removeprefix(PREFIX): pair["value"] for pair in answer.get("kvs", [])
         }
-        return Content(values, answer["header"]["revision"])
+        return MemberContent(values, answer["header"]["revision"])
 
     def prove(self, after: str, wanted: Mapping[str, str], above: int) -> list[Proof]:
         """Every member must have exactly these values, at a revision above the one that clients have seen."""
-        self._narrator.types("etcdctl", "get", "--prefix", PREFIX)
+        self._narrator.show_command("etcdctl", "get", "--prefix", PREFIX)
         proofs = []
         for host in self._cluster.hosts:
-            content = self.content(host)
+            content = self.read_content(host)
             description = (
                 f"{host.name} has {listed(sorted(content.config_maps)) or 'nothing'} at revision {content.revision}"
             )
             if content.config_maps != wanted or content.revision <= above:
                 expected = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
-                raise Failed(f"the data is wrong after the {after}: {description}, but should have {expected}")
-            self._narrator.lines([f"  ✓ {description}"])
+                raise DemoFailed(f"the data is wrong after the {after}: {description}, but should have {expected}")
+            self._narrator.show_lines([f"  ✓ {description}"])
             proofs.append(Proof(after, host.name, sorted(content.config_maps), content.revision))
         return proofs
 
     def _kubectl(self, *words: str) -> None:
-        self._narrator.types("kubectl", *words)
+        self._narrator.show_command("kubectl", *words)
         self._cluster.kubectl(*words)
 
     def _take_snapshot(self) -> None:
@@ -151,43 +151,47 @@ class Story:
             "controllers are stand-ins. Output is shortened."
         )
         narrator.heading("1. Three members, and a snapshot with the ConfigMaps orders and prices")
-        narrator.types("etcdctl", "snapshot", "save", "nightly.db")
-        open_shop(cluster)
+        narrator.show_command("etcdctl", "snapshot", "save", "nightly.db")
+        create_shop(cluster)
 
     def _show_plan(self) -> None:
         narrator = self._narrator
         text = plan_text(self._cluster.hosts)
         (self._desk.home / "plan.yaml").write_text(text)
         narrator.heading("3. The plan. With kubeadm's defaults, a node needs only its first three lines")
-        narrator.types("cat", "plan.yaml")
-        narrator.lines(text.splitlines())
-        narrator.types("runbook", "validate", "plan.yaml")
-        narrator.lines(self._desk.runbook("validate", "plan.yaml"))
-        narrator.types("runbook", "preview", "plan.yaml")
+        narrator.show_command("cat", "plan.yaml")
+        narrator.show_lines(text.splitlines())
+        narrator.show_command("runbook", "validate", "plan.yaml")
+        narrator.show_lines(self._desk.runbook("validate", "plan.yaml"))
+        narrator.show_command("runbook", "preview", "plan.yaml")
         lines = self._desk.runbook("preview", "plan.yaml")
         table = max((paragraph.splitlines() for paragraph in "\n".join(lines).split("\n\n")), key=len)
-        narrator.lines([*table, lines[-1]])
+        narrator.show_lines([*table, lines[-1]])
 
     def _follow(self, *words: str, kill_in: str = "", shows_steps: bool = True) -> None:
         """Run a command, and print each step once it is done. Raises Missing if the checks refuse this machine."""
-        self._narrator.types("runbook", *words)
+        self._narrator.show_command("runbook", *words)
         steps: dict[str, str] = {}
         event: dict[str, Any] = {}
-        with self._desk.started(*RUNBOOK, *words, "--output", "json") as process:
+        with self._desk.start(*RUNBOOK, *words, "--output", "json") as process:
             for event in map(json.loads, process.stdout or ()):
                 match event:
                     case {"event": "start"}:
                         steps = {step["id"]: f"{step['phase']:8}{step['title']}" for step in event["steps"]}
                     case {"event": "finding", "severity": "blocks"} if kill_in:
-                        raise Missing(f"a check refuses this machine: {event['saw']}. The remedy: {event['do']}.")
+                        raise MissingProgram(
+                            f"a check refuses this machine: {event['saw']}. The remedy: {event['do']}."
+                        )
                     case {"event": "step", "to": "DONE"} if shows_steps:
-                        self._narrator.lines([f"  ✓ {steps[event['step']]}"])
+                        self._narrator.show_lines([f"  ✓ {steps[event['step']]}"])
                     case {"event": "end", "step": step} if step == kill_in:
                         process.kill()
-                        self._narrator.lines([f"  ✗ kill -9, as soon as {event['host']} has swapped its data"])
+                        self._narrator.show_lines([f"  ✗ kill -9, as soon as {event['host']} has swapped its data"])
                         break
                     case {"event": "result", "state": state}:
-                        self._narrator.lines([f"  The run's state is now {state}."])
+                        self._narrator.show_lines([f"  The run's state is now {state}."])
             code = process.wait()
         if code != (-signal.SIGKILL if kill_in else 0):
-            raise Failed(f"`runbook {words[0]}` ended with {code}: {event.get('message', '')}\n{self._desk.errors()}")
+            raise DemoFailed(
+                f"`runbook {words[0]}` ended with {code}: {event.get('message', '')}\n{self._desk.errors()}"
+            )

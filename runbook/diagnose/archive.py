@@ -18,7 +18,7 @@ import zstandard
 from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.files import flush_to_disk
 
-LEVEL = 9
+COMPRESSION_LEVEL = 9
 """zstd's level, of 22: logs shrink to a tenth, at more than 50 MB/s."""
 
 
@@ -36,14 +36,16 @@ class Archive:
         self._mtime = int(time.time())
 
     def __enter__(self) -> Self:
-        refuse_existing(self.path)
+        require_new_path(self.path)
         try:
             fd = os.open(self._part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
         except OSError as error:
             raise _create_error(self.path, error) from error
         self._file = os.fdopen(fd, "wb")
         os.fchmod(fd, 0o600)
-        self._zstd = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).stream_writer(self._file, closefd=False)
+        self._zstd = zstandard.ZstdCompressor(level=COMPRESSION_LEVEL, write_checksum=True).stream_writer(
+            self._file, closefd=False
+        )
         self._tar = tarfile.open(fileobj=self._zstd, mode="w|", format=tarfile.PAX_FORMAT)
         return self
 
@@ -82,24 +84,24 @@ class Archive:
             except FileExistsError:
                 raise
             except OSError:  # a file system without links
-                refuse_existing(self.path)
+                require_new_path(self.path)
                 self._part.rename(self.path)
         except FileExistsError:
-            refuse_existing(self.path)
+            require_new_path(self.path)
             raise
         except OSError as error:
             raise _write_error(self.path, error) from error
         return size
 
 
-def refuse_existing(path: Path) -> None:
+def require_new_path(path: Path) -> None:
     """Raises UsageError if the path exists: an archive never replaces a file."""
     if os.path.lexists(path):
         raise UsageError(
             f"{path} already exists",
             reference="file-exists",
-            true="nothing was written, and no host was changed",
-            means="`runbook diagnose` does not overwrite files",
+            facts="nothing was written, and no host was changed",
+            meaning="`runbook diagnose` does not overwrite files",
             next=(f"ls -l {shlex.quote(str(path))}", NextStep("runbook diagnose -o FILE", "with another file name")),
         )
 
@@ -108,8 +110,8 @@ def _create_error(path: Path, error: OSError) -> UsageError:
     return UsageError(
         f"{path}: cannot create the archive: {error.strerror}",
         reference="file-unwritable",
-        true="no host was asked, and nothing was written",
-        means="runbook must be able to write to the directory of the archive",
+        facts="no host was asked, and nothing was written",
+        meaning="runbook must be able to write to the directory of the archive",
         next=(
             f"ls -ld {shlex.quote(str(path.parent))}",
             NextStep("runbook diagnose -o FILE", "in a directory that you can write to"),
@@ -121,8 +123,8 @@ def _write_error(path: Path, error: OSError) -> RunbookError:
     return RunbookError(
         f"{path}: the archive could not be completed: {error.strerror}",
         reference="file-unwritable",
-        true="the incomplete archive was removed, and no host was changed",
-        means="an archive needs a few MB, mostly for logs",
+        facts="the incomplete archive was removed, and no host was changed",
+        meaning="an archive needs a few MB, mostly for logs",
         next=(
             f"df -h {shlex.quote(str(path.parent))}",
             NextStep("runbook diagnose -o FILE", "on a disk with free space"),

@@ -14,14 +14,14 @@ from runbook.diagnose.questions import Topic
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 
-BATCH = 12.0
+BATCH_SECONDS = 12.0
 """Maximum seconds that the questions of one round trip may take together."""
-TICK = 0.2
+POLL_SECONDS = 0.2
 """Seconds between two checks of the clock; Ctrl-C works in between."""
 
 
 @dataclass(frozen=True)
-class Answer:
+class TopicAnswer:
     """A host's answer to one question. If none came, ``result.unknown`` is set and ``result.err`` has the reason."""
 
     host: str
@@ -30,7 +30,7 @@ class Answer:
 
 
 @dataclass(frozen=True)
-class Ended:
+class HostFinished:
     """The end of a host's answers. ``why`` is the reason if some are missing, "" if it answered everything."""
 
     host: str
@@ -38,16 +38,16 @@ class Ended:
     error: BaseException | None = None
 
 
-Told = Answer | Ended
+HostEvent = TopicAnswer | HostFinished
 
 
-def gather(hosts: Hosts, topics_by_host: Mapping[str, Sequence[Topic]]) -> Iterator[Told]:
+def gather(hosts: Hosts, topics_by_host: Mapping[str, Sequence[Topic]]) -> Iterator[HostEvent]:
     """Yield every answer as it arrives, and the end of each host. Each topic of each host is reported exactly once.
 
     A host is not asked any further if it does not answer the first question, or later two questions in a row. Changes
     nothing.
     """
-    arrived: queue.SimpleQueue[Told] = queue.SimpleQueue()
+    arrived: queue.SimpleQueue[HostEvent] = queue.SimpleQueue()
     stop = threading.Event()
     unanswered = {name: list(topics) for name, topics in topics_by_host.items()}
     deadline = time.monotonic() + WAITS.diagnosis
@@ -60,13 +60,13 @@ def gather(hosts: Hosts, topics_by_host: Mapping[str, Sequence[Topic]]) -> Itera
             seconds_left = deadline - time.monotonic()
             try:
                 event = arrived.get(
-                    timeout=max(0.0, min(seconds_left, TICK))
+                    timeout=max(0.0, min(seconds_left, POLL_SECONDS))
                 )  # takes answers that have arrived, however late
             except queue.Empty:
                 if seconds_left > 0:
                     continue
                 break
-            if isinstance(event, Answer):
+            if isinstance(event, TopicAnswer):
                 unanswered[event.host].remove(event.topic)
             else:
                 if event.error:
@@ -78,12 +78,12 @@ def gather(hosts: Hosts, topics_by_host: Mapping[str, Sequence[Topic]]) -> Itera
     why = f"no answer within {duration(WAITS.diagnosis)}, the time limit for all hosts"
     for name, topics in unanswered.items():
         for topic in topics:
-            yield Answer(name, topic, Result(None, err=why))
-        yield Ended(name, why)
+            yield TopicAnswer(name, topic, Result(None, err=why))
+        yield HostFinished(name, why)
 
 
 def _ask_host(
-    hosts: Hosts, name: str, topics: Sequence[Topic], arrived: queue.SimpleQueue[Told], stop: threading.Event
+    hosts: Hosts, name: str, topics: Sequence[Topic], arrived: queue.SimpleQueue[HostEvent], stop: threading.Event
 ) -> None:
     """Ask one host its questions, a few per round trip."""
     try:
@@ -92,13 +92,13 @@ def _ask_host(
         has_answered = False
         silences = 0
         while remaining and not stop.is_set():
-            batch = _batch(remaining)
+            batch = _next_batch(remaining)
             results = hosts.ask({name: [topic.command for topic in batch]})[name]
             for topic, result in zip(batch, results, strict=True):
                 refused = (
                     not has_answered and not result.ok and not result.out.strip()
                 )  # no output: no shell, or no sudo
-                arrived.put(Answer(name, topic, Result(None, err=result.tail()) if refused else result))
+                arrived.put(TopicAnswer(name, topic, Result(None, err=result.tail()) if refused else result))
                 remaining.remove(topic)
                 if not result.unknown and not refused:
                     has_answered = True
@@ -108,21 +108,21 @@ def _ask_host(
                 if not has_answered or silences > 1:
                     why = result.tail() or "no answer"
                     for unasked in remaining:
-                        arrived.put(Answer(name, unasked, Result(None, err=f"not asked: {why}")))
+                        arrived.put(TopicAnswer(name, unasked, Result(None, err=f"not asked: {why}")))
                     remaining = []
                 break  # the host may never have got the rest of this batch: ask it again
-        arrived.put(Ended(name, why))
+        arrived.put(HostFinished(name, why))
     except BaseException as error:  # raised in the caller's thread
-        arrived.put(Ended(name, error=error))
+        arrived.put(HostFinished(name, error=error))
 
 
-def _batch(topics: Sequence[Topic]) -> list[Topic]:
+def _next_batch(topics: Sequence[Topic]) -> list[Topic]:
     """Return as many topics as fit into one round trip, at least one."""
     batch = [topics[0]]
     seconds = topics[0].command.timeout
     for topic in topics[1:]:
         seconds += topic.command.timeout
-        if seconds > BATCH:
+        if seconds > BATCH_SECONDS:
             break
         batch.append(topic)
     return batch

@@ -11,17 +11,17 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from runbook.base.background import beside, ends
+from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import NextStep, Refused, RunbookError
 from runbook.base.redaction import masked
 from runbook.base.text import duration, plural
 from runbook.base.waits import WAITS
-from runbook.diagnose.archive import Archive, refuse_existing
-from runbook.diagnose.ask_hosts import Answer, Ended, Told, gather
-from runbook.diagnose.manifest import Contents, Entry, entry_texts, of
-from runbook.diagnose.questions import topics
+from runbook.diagnose.archive import Archive, require_new_path
+from runbook.diagnose.ask_hosts import HostEvent, HostFinished, TopicAnswer, gather
+from runbook.diagnose.manifest import ArchiveContents, ArchiveEntry, describe_silent_host, format_file_header
+from runbook.diagnose.questions import list_topics
 from runbook.diagnose.scripts import CUT
-from runbook.diagnose.subject import Piece, Subject, pieces
+from runbook.diagnose.subject import ArchiveFile, Subject, read_local_files
 from runbook.hosts.commands import is_node
 from runbook.hosts.connecting import host_connector, plan_targets
 from runbook.model.check import plan_hosts
@@ -34,7 +34,7 @@ from runbook.survey import saved
 from runbook.survey.analyzing import analyze
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.facts import Facts, NotChecked
-from runbook.survey.facts.etcd import Member
+from runbook.survey.facts.etcd import MemberFacts
 from runbook.survey.members import cluster_of
 from runbook.survey.subjects import analyzers, collectors
 
@@ -45,12 +45,12 @@ _FACTS_DESCRIPTION = "the facts for `runbook triage --facts`"
 
 
 @dataclass(frozen=True)
-class Done:
+class Diagnosis:
     """The result: the archive's path, its size in bytes, and its contents."""
 
     path: str
     octets: int
-    contents: Contents
+    contents: ArchiveContents
 
 
 def default_path(name: str) -> Path:
@@ -58,28 +58,28 @@ def default_path(name: str) -> Path:
     return Path(f"{name}-diagnose-{time.strftime('%Y%m%dt%H%M%Sz', time.gmtime())}.tar.zst")
 
 
-def diagnose(subject: Subject, path: Path, say: Say) -> Done:
+def diagnose(subject: Subject, path: Path, say: Say) -> Diagnosis:
     """Write the archive; ``say`` is called with progress. Raises Refused if no host answers and there is no run."""
     began = time.monotonic()
     name = path.name.removesuffix(".zst").removesuffix(".tar") or "diagnose"
-    contents = Contents(name, subject.what, now(), subject.plan, subject.run.id if subject.run else "")
+    contents = ArchiveContents(name, subject.description, now(), subject.plan, subject.run.id if subject.run else "")
     contents.doubts += subject.doubts
-    refuse_existing(path)
+    require_new_path(path)
     with _sigterm_as_interrupt(), Archive(path, name) as archive:
         for event in _ask_hosts(subject, contents):
-            if isinstance(event, Piece):
+            if isinstance(event, ArchiveFile):
                 _add_local_file(event, archive, contents)
             else:
                 _add_host_event(event, subject, archive, contents, say)
-        for piece in pieces(subject):
+        for piece in read_local_files(subject):
             _add_local_file(piece, archive, contents)
-        if not (contents.answered or subject.run or subject.facts):
+        if not (contents.answering_hosts or subject.run or subject.facts):
             raise _no_host_error(subject, contents)
         contents.entries.sort(key=lambda entry: entry.file)
         contents.seconds = time.monotonic() - began
         archive.add("MANIFEST.json", contents.manifest())
         archive.add("README.txt", contents.readme())
-        return Done(str(path), archive.finish(), contents)
+        return Diagnosis(str(path), archive.finish(), contents)
 
 
 @contextmanager
@@ -92,7 +92,7 @@ def _sigterm_as_interrupt() -> Iterator[None]:
         signal.signal(signal.SIGTERM, previous_handler)
 
 
-def _ask_hosts(subject: Subject, contents: Contents) -> Iterator[Told | Piece]:
+def _ask_hosts(subject: Subject, contents: ArchiveContents) -> Iterator[HostEvent | ArchiveFile]:
     """Yield the answers of the plan's hosts, and then their facts. A lab that is down counts as silent hosts."""
     if subject.plan is None:
         return
@@ -104,29 +104,33 @@ def _ask_hosts(subject: Subject, contents: Contents) -> Iterator[Told | Piece]:
         if subject.run is None:
             raise
         for target in targets:
-            yield Ended(target.name, error.message)
+            yield HostFinished(target.name, error.message)
         return
     try:
-        yield from gather(hosts, {target.name: topics(target) for target in targets})
-        yield from (Ended(name, why) for name, why in subject.silent.items())
+        yield from gather(hosts, {target.name: list_topics(target) for target in targets})
+        yield from (HostFinished(name, why) for name, why in subject.silent.items())
         silent = {name: why for name, why in contents.hosts.items() if why}
-        yield facts_piece(subject.facts) if subject.facts else surveyed(hosts, targets, silent)
+        yield facts_file(subject.facts) if subject.facts else survey_hosts(hosts, targets, silent)
     finally:
         hosts.close()
 
 
-def _add_host_event(event: Told, subject: Subject, archive: Archive, contents: Contents, say: Say) -> None:
+def _add_host_event(event: HostEvent, subject: Subject, archive: Archive, contents: ArchiveContents, say: Say) -> None:
     """Add one answer to the archive, or record that a host has finished."""
-    if isinstance(event, Ended):
+    if isinstance(event, HostFinished):
         contents.hosts[event.host] = event.why
         host_entries = [other for other in contents.entries if other.host == event.host and not other.why]
         if not host_entries:
             archive.add(f"hosts/{_directory_name(event.host)}/no-answer.txt", masked(event.why)[0] + "\n")
-        say(f"{event.host}: {plural(len(host_entries), 'answer')}" if not event.why else of(event.host, event.why))
+        say(
+            f"{event.host}: {plural(len(host_entries), 'answer')}"
+            if not event.why
+            else describe_silent_host(event.host, event.why)
+        )
         return
     topic = event.topic
     result = event.result
-    entry = Entry(f"hosts/{_directory_name(event.host)}/{topic.name}.txt", event.host, topic.about, topic.shown)
+    entry = ArchiveEntry(f"hosts/{_directory_name(event.host)}/{topic.name}.txt", event.host, topic.about, topic.shown)
     contents.entries.append(entry)
     if result.unknown:
         entry.why = masked(result.tail(1))[0] or "no answer"
@@ -140,20 +144,20 @@ def _add_host_event(event: Told, subject: Subject, archive: Archive, contents: C
     text = _INDENTED_AFTER_CUT.sub(r"\1[indented lines are left out, because the line above them is missing]\n", text)
     body, counts = masked(text)
     entry.masked = dict(counts)
-    head = _head(event, subject, entry)
+    head = _format_header(event, subject, entry)
     entry.bytes = archive.add(entry.file, f"{head}\n{body}")
 
 
-def _head(answer: Answer, subject: Subject, entry: Entry) -> str:
+def _format_header(answer: TopicAnswer, subject: Subject, entry: ArchiveEntry) -> str:
     assert subject.plan  # noqa: S101 - a host answered, so there is a plan
     address = next((place.host for place in plan_hosts(subject.plan) if place.name == answer.host), "")
     words = {"answered": f"{now()}, after {duration(answer.result.seconds)}"}
-    return entry_texts(answer.host, address, entry.about, entry.command, entry.exit_code, words)
+    return format_file_header(answer.host, address, entry.about, entry.command, entry.exit_code, words)
 
 
-def _add_local_file(piece: Piece, archive: Archive, contents: Contents) -> None:
+def _add_local_file(piece: ArchiveFile, archive: Archive, contents: ArchiveContents) -> None:
     """Add one local file to the archive."""
-    entry = Entry(piece.place, "", piece.source, "", cut=piece.cut, why=piece.why)
+    entry = ArchiveEntry(piece.place, "", piece.source, "", cut=piece.cut, why=piece.why)
     contents.entries.append(entry)
     if piece.text is None:
         return
@@ -175,14 +179,14 @@ def _directory_name(host: str) -> str:
     return re.sub(r"[^A-Za-z0-9._-]", "_", host).strip(".") or "_"
 
 
-def _no_host_error(subject: Subject, contents: Contents) -> Refused:
-    silent = "\n".join(f"  {of(name, why)}" for name, why in contents.hosts.items())
+def _no_host_error(subject: Subject, contents: ArchiveContents) -> Refused:
+    silent = "\n".join(f"  {describe_silent_host(name, why)}" for name, why in contents.hosts.items())
     plan = shlex.quote(str(subject.plan.file)) if subject.plan else "RUN"
     return Refused(
-        f"no host of {subject.what} could be read, and this machine has no run of this plan:\n{silent}",
+        f"no host of {subject.description} could be read, and this machine has no run of this plan:\n{silent}",
         reference="no-host-answers",
-        true="no archive was written, and no host was changed",
-        means="an archive would contain nothing but the plan",
+        facts="no archive was written, and no host was changed",
+        meaning="an archive would contain nothing but the plan",
         next=(
             NextStep("runbook runs", "list the runs on this machine"),
             NextStep(
@@ -193,26 +197,26 @@ def _no_host_error(subject: Subject, contents: Contents) -> Refused:
 
 
 # The survey's facts for the archive, from which ``runbook triage --facts`` decides.
-def facts_piece(facts: Facts) -> Piece:
+def facts_file(facts: Facts) -> ArchiveFile:
     """Return the file of these facts."""
-    return Piece(saved.NAME, _FACTS_DESCRIPTION, saved.text_of(facts), is_masked=True)
+    return ArchiveFile(saved.FILE_NAME, _FACTS_DESCRIPTION, saved.serialize(facts), is_masked=True)
 
 
-def surveyed(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Piece:
+def survey_hosts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> ArchiveFile:
     """Return the facts of a plan's hosts, or why the archive lacks them. ``silent``: why hosts are not asked."""
     if all(target.name in silent for target in targets if is_node(target)):
-        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, "no control plane has answered every question")
-    survey = beside(lambda: facts_piece(_facts(hosts, targets, silent)))
+        return ArchiveFile(saved.FILE_NAME, _FACTS_DESCRIPTION, None, "no control plane has answered every question")
+    survey = run_in_thread(lambda: facts_file(_collect_facts(hosts, targets, silent)))
     limit = 2 * WAITS.diagnosis  # it asks twice whatever does not answer
-    if not ends(survey, limit):
-        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, f"no answer within {duration(limit)}")
+    if not ends_within(survey, limit):
+        return ArchiveFile(saved.FILE_NAME, _FACTS_DESCRIPTION, None, f"no answer within {duration(limit)}")
     try:
         return survey.result()
     except Exception as error:  # the rest of the archive is needed all the same
-        return Piece(saved.NAME, _FACTS_DESCRIPTION, None, f"{type(error).__name__}: {error}")
+        return ArchiveFile(saved.FILE_NAME, _FACTS_DESCRIPTION, None, f"{type(error).__name__}: {error}")
 
 
-def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Facts:
+def _collect_facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Facts:
     answering = [target for target in targets if target.name not in silent]
     configs = ask_with_sequels(
         hosts.ask, {target.name: [supervisor(target).read_config()] for target in answering if is_node(target)}
@@ -224,8 +228,8 @@ def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -
     facts = collect(hosts, visits, collectors())
     cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
     plan = targets[0].plan
-    silent_members = [Member(node, why=silent[node.name]) for node in plan.members if node.name in silent]
-    silent_clients = [Member(node, why=silent[node.name]) for node in plan.api_only_hosts if node.name in silent]
+    silent_members = [MemberFacts(node, why=silent[node.name]) for node in plan.members if node.name in silent]
+    silent_clients = [MemberFacts(node, why=silent[node.name]) for node in plan.api_only_hosts if node.name in silent]
     cluster = replace(
         cluster,
         members=(*cluster.members, *silent_members),

@@ -11,16 +11,16 @@ from typing import Any
 
 from runbook import __version__
 from runbook.base import invocation
-from runbook.base.errors import NextStep, closing
+from runbook.base.errors import NextStep, format_closing
 from runbook.base.text import duration, plural, printable, size
 from runbook.model.plan import Plan, RestorePlan
 
-SHOWN = 6
+MAX_SHOWN_LINES = 6
 """Maximum lines of one kind on the terminal; the archive has all of them."""
 
 
 @dataclass
-class Entry:
+class ArchiveEntry:
     """One file of the archive, or a missing one: then ``bytes`` is 0, and ``why`` has the reason.
 
     ``exit_code`` is None if nothing ran or the result is unknown. ``masked`` counts secrets by kind.
@@ -39,28 +39,28 @@ class Entry:
 
 
 @dataclass
-class Contents:
+class ArchiveContents:
     """The archive's contents. ``hosts`` has the reason why a host did not answer everything; "" if it did."""
 
     name: str
-    what: str
+    subject: str
     began: str
     plan: Plan | None = None
     run: str = ""
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[ArchiveEntry] = field(default_factory=list)
     hosts: dict[str, str] = field(default_factory=dict)
     doubts: list[str] = field(default_factory=list)
     seconds: float = 0.0
 
     @property
-    def answered(self) -> list[str]:
+    def answering_hosts(self) -> list[str]:
         """The hosts with at least one answer."""
         return [name for name in self.hosts if any(entry.host == name and not entry.why for entry in self.entries)]
 
     @property
-    def lacking(self) -> list[Entry]:
+    def missing_entries(self) -> list[ArchiveEntry]:
         """Missing files, except those of silent hosts, which get one line each."""
-        answering = self.answered
+        answering = self.answering_hosts
         return [entry for entry in self.entries if entry.why and (not entry.host or entry.host in answering)]
 
     @property
@@ -68,21 +68,23 @@ class Contents:
         """Number of masked secrets by kind."""
         return sum((Counter(entry.masked) for entry in self.entries), Counter())
 
-    def missing(self) -> list[str]:
+    def list_missing(self) -> list[str]:
         """Return everything that is missing, the most serious first."""
-        silent = [of(name, why) for name, why in self.hosts.items() if name not in self.answered]
+        silent = [
+            describe_silent_host(name, why) for name, why in self.hosts.items() if name not in self.answering_hosts
+        ]
         return [
             *silent,
-            *(f"{entry.file}: {printable(entry.why)}" for entry in self.lacking),
+            *(f"{entry.file}: {printable(entry.why)}" for entry in self.missing_entries),
             *map(printable, self.doubts),
         ]
 
     def document(self) -> dict[str, Any]:
         """Return MANIFEST.json as a document."""
-        hosts = {name: {"answered": name in self.answered, "why": why} for name, why in self.hosts.items()}
+        hosts = {name: {"answered": name in self.answering_hosts, "why": why} for name, why in self.hosts.items()}
         return {
             "name": self.name,
-            "of": self.what,
+            "of": self.subject,
             "run": self.run,
             "began": self.began,
             "seconds": round(self.seconds, 1),
@@ -101,7 +103,7 @@ class Contents:
     def readme(self) -> str:
         """Return README.txt."""
         lines = [
-            *self._head(),
+            *self._header_lines(),
             *_reading_guide(self.plan),
             *self._missing_lines(),
             *self._masked_lines(),
@@ -109,22 +111,22 @@ class Contents:
         ]
         return "\n".join(lines) + "\n"
 
-    def _head(self) -> list[str]:
+    def _header_lines(self) -> list[str]:
         cluster = [f"{key + ':':18}{value}" for key, value in _describe_cluster(self.plan).items()]
         return [
             f"{self.name}",
             "",
-            f"Collected by runbook {__version__} for {self.what}",
+            f"Collected by runbook {__version__} for {self.subject}",
             f"at {self.began} in {duration(self.seconds)}; no host was changed.",
             "",
             *cluster,
-            f"{'hosts answered:':18}{len(self.answered)} of {len(self.hosts)}",
+            f"{'hosts answered:':18}{len(self.answering_hosts)} of {len(self.hosts)}",
             f"{'run:':18}{self.run or 'none'}",
             "",
         ]
 
     def _missing_lines(self) -> list[str]:
-        missing = self.missing()
+        missing = self.list_missing()
         return ["MISSING", *(f"  {line}" for line in missing or ["nothing"]), ""]
 
     def _masked_lines(self) -> list[str]:
@@ -156,18 +158,22 @@ class Contents:
 
     def summary(self, path: str, octets: int) -> str:
         """Return the summary for the terminal."""
-        hosts = f"{len(self.answered)} of {plural(len(self.hosts), 'host')}"
+        hosts = f"{len(self.answering_hosts)} of {plural(len(self.hosts), 'host')}"
         run = f" and the run {self.run}" if self.run else ""
         files = sum(1 for entry in self.entries if not entry.why)
         lines = [f"{path}: {size(octets)}, {plural(files, 'file')} from {hosts}{run}, in {duration(self.seconds)}"]
-        missing = self.missing()
-        rest = [f"and {len(missing) - SHOWN} more; see README.txt in the archive"] if len(missing) > SHOWN else []
+        missing = self.list_missing()
+        rest = (
+            [f"and {len(missing) - MAX_SHOWN_LINES} more; see README.txt in the archive"]
+            if len(missing) > MAX_SHOWN_LINES
+            else []
+        )
         for label, rows in (
-            ("Missing:", [*missing[:SHOWN], *rest] or ["nothing"]),
+            ("Missing:", [*missing[:MAX_SHOWN_LINES], *rest] or ["nothing"]),
             ("Masked:", [_format_counts(self.masked) or "nothing"]),
         ):
             lines += [f"{label if index == 0 else '':15}{text}" for index, text in enumerate(rows)]
-        return "\n".join([*lines, *closing("", "", next_(path, self.name))])
+        return "\n".join([*lines, *format_closing("", "", next_steps(path, self.name))])
 
     def result(self, path: str, octets: int) -> dict[str, Any]:
         """Return the summary for programs."""
@@ -178,19 +184,19 @@ class Contents:
             "seconds": round(self.seconds, 1),
             "run": self.run,
             "hosts": self.document()["hosts"],
-            "missing": self.missing(),
+            "missing": self.list_missing(),
             "masked": dict(sorted(self.masked.items())),
-            "next": [invocation.typed(step.command) for step in next_(path, self.name)],
+            "next": [invocation.command_to_type(step.command) for step in next_steps(path, self.name)],
             "exit_code": 0,
         }
 
 
-def of(host: str, why: str) -> str:
+def describe_silent_host(host: str, why: str) -> str:
     """Return why a host did not answer, with its name."""
     return printable(f"{host}: {why}")
 
 
-def next_(path: str, name: str) -> tuple[NextStep, ...]:
+def next_steps(path: str, name: str) -> tuple[NextStep, ...]:
     """Return the next step: read the archive before sending it."""
     read = shlex.join(["tar", "--zstd", "-xOf", path, f"{name}/README.txt"])
     return (NextStep(read, "read README.txt, and then the other files, before you send the archive"),)
@@ -229,7 +235,9 @@ def _reading_guide(plan: Plan | None) -> Sequence[str]:
     )
 
 
-def entry_texts(host: str, address: str, about: str, shown: str, code: int | None, words: Mapping[str, str]) -> str:
+def format_file_header(
+    host: str, address: str, about: str, shown: str, code: int | None, words: Mapping[str, str]
+) -> str:
     """Return the header of a host's file."""
     exit_code = "unknown" if code is None else str(code)
     lines = {"command": shown, "exit code": exit_code, "host": f"{host} ({address})", "about": about, **words}

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from runbook.cluster.clients import kubectl_words
-from runbook.cluster.tools import FIND, directory, staged
+from runbook.cluster.tools import FIND, staged_path, tools_directory
 from runbook.diagnose import scripts
 from runbook.model import data_directories
 from runbook.model.plan import Node
@@ -17,16 +17,16 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Target
 from runbook.model.transport import HOST_LOCK_PATH
 
-LOG = 2_000_000
+MAX_LOG_BYTES = 2_000_000
 """Maximum bytes of the newest container's log, and of the kubelet's."""
-EARLIER = 250_000
+MAX_OLD_LOG_BYTES = 250_000
 """Maximum bytes of each older container's log."""
-OTHER = 200_000
+MAX_OUTPUT_BYTES = 200_000
 """Maximum bytes of any other command's output."""
-ANSWER = 3.0
+COMMAND_TIMEOUT = 3.0
 """Seconds for each command. A healthy host needs a fraction of one, and a command that hangs must not delay the rest.
 """
-LONG = 6.0
+LOG_TIMEOUT = 6.0
 """The same for reading a log."""
 
 
@@ -40,7 +40,7 @@ class Topic:
     command: Command
 
 
-def topics(target: Target) -> tuple[Topic, ...]:
+def list_topics(target: Target) -> tuple[Topic, ...]:
     """Return all questions to one host; the first shows whether it answers at all."""
     is_node = isinstance(target.host, Node)
     pods = target.plan.pod_services(target.node) if is_node else ()
@@ -67,8 +67,8 @@ def _topic(
     shown: str,
     text: str,
     *words: str,
-    timeout: float = ANSWER,
-    max_bytes: int = OTHER,
+    timeout: float = COMMAND_TIMEOUT,
+    max_bytes: int = MAX_OUTPUT_BYTES,
     commands: int = 2,
 ) -> Topic:
     """Return a topic. ``commands``: how many commands may use their full time before the host ends the script."""
@@ -87,7 +87,7 @@ def _host_topics(target: Target) -> Sequence[Topic]:
     if dirs and target.plan.uses_new_directory and _run_id(target):
         dirs += (data_directories.restored_data_dir(target),)
     tools = ("kubelet", "kubeadm", "kubectl", "crictl", "containerd", "crio")
-    staged_tools = (staged(target, "etcdctl"), staged(target, "etcdutl")) if target.runs_service(ETCD) else ()
+    staged_tools = (staged_path(target, "etcdctl"), staged_path(target, "etcdutl")) if target.runs_service(ETCD) else ()
     run = f"the run {_run_id(target)}" if _run_id(target) else "the newest runs"
     about = f"output of the commands that {run} started on this host"
     programs = "etcdctl version; etcdutl version; kubelet --version; …"
@@ -117,8 +117,8 @@ def _host_topics(target: Target) -> Sequence[Topic]:
             "the kubelet's log",
             "journalctl -u kubelet",
             scripts.KUBELET_LOG,
-            timeout=LONG,
-            max_bytes=LOG,
+            timeout=LOG_TIMEOUT,
+            max_bytes=MAX_LOG_BYTES,
         ),
         _topic("processes", "running processes with their flags", "ps -o pid,lstart,args", scripts.PROCESSES),
     )
@@ -155,7 +155,13 @@ def _unit_topics(target: Target) -> Sequence[Topic]:
         topics += [
             _topic(f"unit-{name}", f"the state of {unit}", " ".join(state), scripts.ONE, *state),
             _topic(
-                f"unit-{name}-log", f"the log of {unit}", " ".join(log), scripts.ONE, *log, timeout=LONG, max_bytes=LOG
+                f"unit-{name}-log",
+                f"the log of {unit}",
+                " ".join(log),
+                scripts.ONE,
+                *log,
+                timeout=LOG_TIMEOUT,
+                max_bytes=MAX_LOG_BYTES,
             ),
         ]
     return topics
@@ -206,21 +212,21 @@ def _kubernetes_topic(target: Target) -> Topic:
         "answers of this host's own API server",
         "kubectl get --raw /version; /readyz; nodes; pods",
         scripts.KUBERNETES,
-        *kubectl_words(target, ANSWER + 1),
-        timeout=ANSWER + 1,
+        *kubectl_words(target, COMMAND_TIMEOUT + 1),
+        timeout=COMMAND_TIMEOUT + 1,
     )
 
 
 def _log_topic(target: Target, name: str, service: str) -> Topic:
     shown = f"crictl logs of each {service}; tail WORKSPACE/RUN/logs/{service}.*.log"
-    words = (service, f"{ANSWER:g}", str(EARLIER), target.host.paths.workspace, _run_id(target))
-    return _topic(name, f"logs of {service}", shown, scripts.LOG, *words, timeout=LONG, max_bytes=LOG)
+    words = (service, f"{COMMAND_TIMEOUT:g}", str(MAX_OLD_LOG_BYTES), target.host.paths.workspace, _run_id(target))
+    return _topic(name, f"logs of {service}", shown, scripts.LOG, *words, timeout=LOG_TIMEOUT, max_bytes=MAX_LOG_BYTES)
 
 
 def _etcdctl_topic(target: Target, name: str, about: str, urls: Sequence[str], *args: str) -> Topic:
     """Ask etcd at the planned URLs. ``--cluster`` asks the members for their list, which needs a quorum."""
     paths = target.node.paths
-    milliseconds_per_url = int((ANSWER + 2) * 1000 / max(1, len(urls)))
+    milliseconds_per_url = int((COMMAND_TIMEOUT + 2) * 1000 / max(1, len(urls)))
     timeout_ms = max(1000, min(3000, milliseconds_per_url))
     flags = (
         f"--endpoints={','.join(urls)}",
@@ -230,11 +236,13 @@ def _etcdctl_topic(target: Target, name: str, about: str, urls: Sequence[str], *
         f"--dial-timeout={min(2000, timeout_ms)}ms",
         f"--command-timeout={timeout_ms}ms",
     )
-    words = (f"{directory(target)}/etcdctl", target.plan.tools.etcdctl, paths.manifests, *flags, *args)
+    words = (f"{tools_directory(target)}/etcdctl", target.plan.tools.etcdctl, paths.manifests, *flags, *args)
     text = scripts.ETCDCTL
     commands = 1
     if args[:2] == ("member", "list") and target.node.peer_urls:
         text = scripts.MEMBERS
         commands = 2
         words = (target.node.peer_urls[0], paths.etcd_ca, paths.etcd_cert, paths.etcd_key, *words)
-    return _topic(name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, timeout=ANSWER + 3, commands=commands)
+    return _topic(
+        name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, timeout=COMMAND_TIMEOUT + 3, commands=commands
+    )

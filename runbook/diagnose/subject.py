@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.base.text import listed
 from runbook.guidance import approved_plan, run_selection
 from runbook.guidance.plan_handle import is_plan_file, plan_name_in
@@ -23,7 +23,7 @@ from runbook.survey.facts import Facts
 from runbook.view import status
 from runbook.view.report import document as report
 
-MOST = 4_000_000
+MAX_FILE_BYTES = 4_000_000
 """Maximum bytes from the end of a journal or a debug log."""
 
 
@@ -43,7 +43,7 @@ class Subject:
     """Why some of those hosts have not answered."""
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         """The run, or the plan if there is no run, for messages."""
         if self.run:
             return f"the run {self.run.id}"
@@ -53,7 +53,7 @@ class Subject:
 
 
 @dataclass(frozen=True)
-class Piece:
+class ArchiveFile:
     """One local file for the archive. ``text`` is None if it could not be read; ``why`` has the reason."""
 
     place: str
@@ -65,14 +65,14 @@ class Piece:
     """Its values are masked already. Masking the whole text might break its syntax."""
 
 
-def find(plan_or_run: str | None) -> Subject:
+def find_subject(plan_or_run: str | None) -> Subject:
     """Find the named plan or run, or choose a run. Raises UsageError, or PlanErrors for an invalid plan."""
     if plan_or_run and is_plan_file(plan_or_run):
         return _subject_of_plan(Path(plan_or_run))
     return _subject_of_run(run_selection.select_run(plan_or_run, "diagnose"))
 
 
-def of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
+def subject_of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
     """Return the hosts that triage has looked at, with the paths and the layout that it has found."""
     places = [host.place for host in facts.hosts]
     services = (service for host in facts.hosts if host.services for service in host.services.services)
@@ -138,11 +138,11 @@ def _plan_name(run: runs.Run, history: RunHistory | None) -> str:
     return name if isinstance(name, str) and name else plan_name_in(run.id)
 
 
-def pieces(subject: Subject) -> Iterator[Piece]:
+def read_local_files(subject: Subject) -> Iterator[ArchiveFile]:
     """Yield this machine's files about the subject, not yet redacted."""
     if subject.plan and not subject.facts and not (subject.run and subject.plan.file.parent == subject.run.path):
-        text = decoded(subject.plan.text, "replace")
-        yield Piece("plan.yaml", str(subject.plan.file), text)
+        text = decode_text(subject.plan.text, "replace")
+        yield ArchiveFile("plan.yaml", str(subject.plan.file), text)
     run = subject.run
     if run is None:
         return
@@ -158,31 +158,31 @@ def pieces(subject: Subject) -> Iterator[Piece]:
         subject,
         "run/status.txt",
         f"runbook status {run.id}",
-        lambda history: status.text(status.document(history.lines, history, engine=engine), history) + "\n",
+        lambda history: status.format_status(status.document(history.lines, history, engine=engine), history) + "\n",
     )
     for path in (run.journal_path, run.plan_path, run.settings_path, run.path / "debug.log"):
         if path.exists() or path in (run.journal_path, run.plan_path):
             yield _read_file_end(f"run/{path.name}", path)
 
 
-def _read_file_end(place: str, path: Path) -> Piece:
+def _read_file_end(place: str, path: Path) -> ArchiveFile:
     """Read the end of a file, beginning with a complete line."""
     try:
         with path.open("rb") as file:
             size = os.fstat(file.fileno()).st_size
-            file.seek(max(0, size - MOST))
-            data = file.read(MOST)
+            file.seek(max(0, size - MAX_FILE_BYTES))
+            data = file.read(MAX_FILE_BYTES)
     except OSError as error:
-        return Piece(place, str(path), None, error.strerror or str(error))
-    if size > MOST:
+        return ArchiveFile(place, str(path), None, error.strerror or str(error))
+    if size > MAX_FILE_BYTES:
         data = data.partition(b"\n")[2]
-    return Piece(place, str(path), decoded(data, "replace"), cut=size > MOST)
+    return ArchiveFile(place, str(path), decode_text(data, "replace"), cut=size > MAX_FILE_BYTES)
 
 
-def _render_from_history(subject: Subject, place: str, source: str, make: Callable[[RunHistory], str]) -> Piece:
+def _render_from_history(subject: Subject, place: str, source: str, make: Callable[[RunHistory], str]) -> ArchiveFile:
     if subject.history is None:
-        return Piece(place, source, None, "the run's journal is damaged")
+        return ArchiveFile(place, source, None, "the run's journal is damaged")
     try:
-        return Piece(place, source, make(subject.history))
+        return ArchiveFile(place, source, make(subject.history))
     except Exception as error:  # the journal may be of another version, or edited by hand: keep the rest
-        return Piece(place, source, None, f"{type(error).__name__}: {error}")
+        return ArchiveFile(place, source, None, f"{type(error).__name__}: {error}")

@@ -17,23 +17,23 @@ from typing import Any
 
 import yaml
 
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.hosts.login_errors import stderr_summary
 
 Variables = dict[str, Any]
 
 TIMEOUT = 120.0
 """Seconds for `ansible-inventory`, whose plugins may ask a cloud."""
-LARGEST = 16 << 20
-MOST = 100_000
+MAX_BYTES = 16 << 20
+MAX_ENTRIES = 100_000
 """Entries in one inventory. Ranges and YAML's aliases multiply."""
-YAML = (".yml", ".yaml", ".json")
+YAML_SUFFIXES = (".yml", ".yaml", ".json")
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(hosts|vars|children))?\]\s*(?:[#;].*)?")
 _RANGE = re.compile(r"\[(?:(\d{0,9}):(\d{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9]\d{0,8}))?\]")
 _WITH_PORT = re.compile(r"((?:[^:\[\]]|\[[^\[\]]*\])+):(\d+)")
 
 
-class Unusable(Exception):
+class UnusableInventory(Exception):
     """The inventory cannot be used. The message never quotes a line, which may hold a password."""
 
 
@@ -46,7 +46,7 @@ class Group:
     variables: Variables = field(default_factory=dict)
 
 
-class Inventory:
+class AnsibleInventory:
     """Groups, and hosts with their own variables. ``directory`` may have ``group_vars`` and ``host_vars``."""
 
     def __init__(self, directory: Path | None = None) -> None:
@@ -77,22 +77,22 @@ class Inventory:
             level = {name for name, parent in self.groups.items() if name != "all" and level & {*parent.children}}
             if not level:
                 return depth
-        raise Unusable(f"the groups above {group} contain each other")
+        raise UnusableInventory(f"the groups above {group} contain each other")
 
     def _read_variable_files(self, folder: str, name: str) -> Iterator[Variables]:
         if self._directory is None:
             return
         base = self._directory / folder / name
-        for file in (base, *(Path(f"{base}{suffix}") for suffix in YAML), *sorted(base.glob("**/[!.]*"))):
-            if file.is_file() and (file == base or file.suffix in ("", *YAML)):
+        for file in (base, *(Path(f"{base}{suffix}") for suffix in YAML_SUFFIXES), *sorted(base.glob("**/[!.]*"))):
+            if file.is_file() and (file == base or file.suffix in ("", *YAML_SUFFIXES)):
                 values = _parse_yaml(file, _read_text(file))
                 if isinstance(values, dict):  # a file that ansible-vault has encrypted is one string
                     yield values
 
     def _count_entry(self) -> None:
         self._entries += 1
-        if self._entries > MOST:
-            raise Unusable(f"it has more than {MOST:,} entries")
+        if self._entries > MAX_ENTRIES:
+            raise UnusableInventory(f"it has more than {MAX_ENTRIES:,} entries")
 
     def _add_hosts(self, group: str, pattern: str, variables: Variables) -> None:
         if match := _WITH_PORT.fullmatch(pattern):
@@ -115,7 +115,7 @@ class Inventory:
                     self._add_line(group, kind, line)
                 except ValueError:
                     expected = "KEY=VALUE" if kind == "vars" else "a name, with KEY=VALUE after it"
-                    raise Unusable(f"line {number} is neither [GROUP] nor {expected}") from None
+                    raise UnusableInventory(f"line {number} is neither [GROUP] nor {expected}") from None
 
     def _add_line(self, group: str, kind: str, line: str) -> None:
         if kind == "vars":
@@ -146,45 +146,49 @@ class Inventory:
             self.add_yaml(children)
 
 
-def read(path: Path) -> Inventory:
-    """Return the inventory in a file or directory. Raises :class:`Unusable`."""
+def read(path: Path) -> AnsibleInventory:
+    """Return the inventory in a file or directory. Raises :class:`UnusableInventory`."""
     try:
         path.stat()
         program = shutil.which("ansible-inventory")
         if not program:
-            return from_files(path)
+            return read_files(path)
         try:
             return _read_with_ansible(program, path)
-        except (Unusable, OSError):  # it may lack a vault's password, or its own Python
-            with contextlib.suppress(Unusable):
-                return from_files(path)
+        except (UnusableInventory, OSError):  # it may lack a vault's password, or its own Python
+            with contextlib.suppress(UnusableInventory):
+                return read_files(path)
             raise
     except OSError as error:
-        raise Unusable(f"cannot read {error.filename}: {error.strerror}") from error
+        raise UnusableInventory(f"cannot read {error.filename}: {error.strerror}") from error
 
 
-def from_files(path: Path) -> Inventory:
-    """Return a static inventory, without Ansible's help. Raises :class:`Unusable` and OSError."""
-    inventory = Inventory(path.parent)
+def read_files(path: Path) -> AnsibleInventory:
+    """Return a static inventory, without Ansible's help. Raises :class:`UnusableInventory` and OSError."""
+    inventory = AnsibleInventory(path.parent)
     files = [path]
     if path.is_dir():
-        inventory = Inventory(path)
-        files = [file for file in sorted(path.glob("[!.]*")) if file.is_file() and file.suffix in ("", ".ini", *YAML)]
+        inventory = AnsibleInventory(path)
+        files = [
+            file
+            for file in sorted(path.glob("[!.]*"))
+            if file.is_file() and file.suffix in ("", ".ini", *YAML_SUFFIXES)
+        ]
     for file in files:
         text = _read_text(file)
         if text.startswith(("#!", "$ANSIBLE_VAULT")) or re.search(r"^plugin: *\w", text, re.MULTILINE):
-            raise Unusable(f"{file.name} is dynamic or encrypted, and ansible-inventory is not installed")
-        if file.suffix in YAML or re.search(r"^(---|\{|[\w-]+:(\s|$))", text, re.MULTILINE):
+            raise UnusableInventory(f"{file.name} is dynamic or encrypted, and ansible-inventory is not installed")
+        if file.suffix in YAML_SUFFIXES or re.search(r"^(---|\{|[\w-]+:(\s|$))", text, re.MULTILINE):
             try:
                 inventory.add_yaml(_require_mapping(_parse_yaml(file, text), file.name))
             except RecursionError:
-                raise Unusable("its groups contain each other") from None
+                raise UnusableInventory("its groups contain each other") from None
         else:
             inventory.add_ini(text)
     return inventory
 
 
-def _read_with_ansible(program: str, path: Path) -> Inventory:
+def _read_with_ansible(program: str, path: Path) -> AnsibleInventory:
     try:
         process = subprocess.run(
             [program, "-i", str(path.absolute()), "--list"],
@@ -195,11 +199,13 @@ def _read_with_ansible(program: str, path: Path) -> Inventory:
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise Unusable(f"ansible-inventory did not end within {TIMEOUT:.0f} s") from None
+        raise UnusableInventory(f"ansible-inventory did not end within {TIMEOUT:.0f} s") from None
     if process.returncode:
         last_line = b"".join(process.stderr.strip().splitlines()[-1:])  # the lines before it quote the inventory
-        raise Unusable(f"ansible-inventory failed: {stderr_summary(last_line) or f'exit code {process.returncode}'}")
-    inventory = Inventory()
+        raise UnusableInventory(
+            f"ansible-inventory failed: {stderr_summary(last_line) or f'exit code {process.returncode}'}"
+        )
+    inventory = AnsibleInventory()
     try:
         document = json.loads(process.stdout, object_hook=lambda value: value.get("__ansible_unsafe", value))
         host_variables = document.pop("_meta", {}).get("hostvars", {})
@@ -207,16 +213,16 @@ def _read_with_ansible(program: str, path: Path) -> Inventory:
             inventory.groups[name] = Group(group.get("hosts", []), group.get("children", []), group.get("vars", {}))
             inventory.hosts |= {host: host_variables.get(host, {}) for host in inventory.groups[name].hosts}
     except (ValueError, TypeError, AttributeError):
-        raise Unusable("ansible-inventory did not print an inventory") from None
+        raise UnusableInventory("ansible-inventory did not print an inventory") from None
     return inventory
 
 
 def _read_text(file: Path) -> str:
     with file.open("rb") as opened:
-        data = opened.read(LARGEST + 1)
-    if len(data) > LARGEST:
-        raise Unusable(f"{file.name} is larger than {LARGEST >> 20} MiB")
-    return decoded(data, "replace")
+        data = opened.read(MAX_BYTES + 1)
+    if len(data) > MAX_BYTES:
+        raise UnusableInventory(f"{file.name} is larger than {MAX_BYTES >> 20} MiB")
+    return decode_text(data, "replace")
 
 
 class _Loader(yaml.SafeLoader):
@@ -232,12 +238,14 @@ def _parse_yaml(file: Path, text: str) -> object:
         return yaml.load(text, _Loader)  # noqa: S506 - a SafeLoader
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
-        raise Unusable(f"{file.name} is not valid YAML" + (f" in line {mark.line + 1}" if mark else "")) from None
+        raise UnusableInventory(
+            f"{file.name} is not valid YAML" + (f" in line {mark.line + 1}" if mark else "")
+        ) from None
 
 
 def _require_mapping(value: object, what: str) -> Variables:
     if value and not isinstance(value, dict):
-        raise Unusable(f"{what} is not a mapping")
+        raise UnusableInventory(f"{what} is not a mapping")
     return {str(key): item for key, item in value.items()} if isinstance(value, dict) else {}
 
 

@@ -13,10 +13,10 @@ from runbook.planfile.schema import BACKUP
 from runbook.planfile.writer import Commented, format_document
 from runbook.survey.facts import HostFacts
 
-STORE = "file:///var/backups/etcd"
+PLACEHOLDER_STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
 
-BUNDLE = "true also stores the CAs, so that new machines can replace lost ones"
+BUNDLE_COMMENT = "true also stores the CAs, so that new machines can replace lost ones"
 
 
 def render(
@@ -35,11 +35,11 @@ def render(
             "pace": Commented("production", behind="busy: every hour, production: every six hours, staging: every day"),
             "etcdImage": Commented(images.pop() if len(images) == 1 else "", behind="the image of the cluster's etcd"),
         },
-        "nodes": plan_writer.nodes(draft, hosts),
-        "ssh": plan_writer.ssh(draft),
-        **({"etcd": plan_writer.etcd(draft)} if draft.runs_as.etcd_unit else {}),
-        "tools": plan_writer.tools(draft),
-        "paths": plan_writer.paths(draft),
+        "nodes": plan_writer.render_nodes(draft, hosts),
+        "ssh": plan_writer.render_ssh(draft),
+        **({"etcd": plan_writer.render_etcd(draft)} if draft.runs_as.etcd_unit else {}),
+        "tools": plan_writer.render_tools(draft),
+        "paths": plan_writer.render_paths(draft),
     }
     return format_document(
         {
@@ -53,10 +53,10 @@ def render(
 
 def is_stacked(hosts: Sequence[HostFacts]) -> bool:
     """Return True for kubeadm's stacked etcd, which bundles and the CronJob need."""
-    return not any(host.setup.etcd_only or host.setup.unit for host in hosts)
+    return not any(host.setup.is_etcd_only or host.setup.unit for host in hosts)
 
 
-def left_out(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, str]:
+def find_unsupported_parts(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, str]:
     """Return why this setup cannot have a part, by the part's key in the plan."""
     reasons = {}
     if not is_stacked(hosts):
@@ -73,22 +73,22 @@ def left_out(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -
 def _complete_settings(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, Any]:
     store = protection.store
     spec = {
-        "store": {"url": store.url, **plan_writer.reaching(store)},
+        "store": {"url": store.url, **plan_writer.store_settings(store)},
         "compress": True,
-        "encrypt": {"recipients": Commented(list(protection.recipients), [protection.about_the_key()])},
-        "bundle": Commented(True, behind=BUNDLE),
+        "encrypt": {"recipients": Commented(list(protection.recipients), [protection.key_advice()])},
+        "bundle": Commented(True, behind=BUNDLE_COMMENT),
         "follow": {"every": Commented("5s", behind="how often the later writes are shipped")},
         "drill": {"identityFile": str(protection.key)},
         "metrics": Commented(str(protection.metrics), ["node_exporter's --collector.textfile.directory"]),
     }
-    return {key: value for key, value in spec.items() if key not in left_out(protection, draft, hosts)}
+    return {key: value for key, value in spec.items() if key not in find_unsupported_parts(protection, draft, hosts)}
 
 
 def _placeholder_settings(hosts: Sequence[HostFacts]) -> dict[str, Any]:
     return {
         "store": {
             "url": Commented(
-                STORE,
+                PLACEHOLDER_STORE,
                 [
                     "REPLACE this directory on your machine by the store: s3://BUCKET/PREFIX, gs://, az://, or",
                     "host://NODE/DIRECTORY. Credentials come from the environment.",
@@ -99,13 +99,13 @@ def _placeholder_settings(hosts: Sequence[HostFacts]) -> dict[str, Any]:
         "encrypt": {
             "recipients": Commented([], ["public keys; to create a key pair: age-keygen -o backup.key"]),
         },
-        **({"bundle": Commented(False, behind=BUNDLE)} if is_stacked(hosts) else {}),
+        **({"bundle": Commented(False, behind=BUNDLE_COMMENT)} if is_stacked(hosts) else {}),
     }
 
 
 def _header_comments(
     draft: Draft, hosts: Sequence[HostFacts], version: str, written_at: datetime, name: str
 ) -> Iterator[str]:
-    yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", hosts, version, written_at)
+    yield from plan_writer.origin_comments(BACKUP, "Takes snapshots of etcd", hosts, version, written_at)
     yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name} --systemd -o units", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

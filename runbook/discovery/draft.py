@@ -13,7 +13,7 @@ from typing import NamedTuple
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, printable
 from runbook.cluster import kubernetes
-from runbook.cluster.address_edits import Change
+from runbook.cluster.address_edits import AddressChange
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_of, is_loopback, parse_ip_address
 from runbook.model.plan import (
@@ -34,18 +34,18 @@ from runbook.model.services import SYSTEMD
 from runbook.planfile.locations import check_etcd_url
 from runbook.planfile.locations import check_host as host_fault
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.moved_hosts import MovedHost
-from runbook.view.preview.quoting import grouped
+from runbook.view.preview.quoting import group_by_line
 
-UNLISTED = "the running members do not list this member: it was removed, or they started a new cluster"
+UNLISTED_WARNING = "the running members do not list this member: it was removed, or they started a new cluster"
 
 
 @dataclass
 class StoredNodes:
     """The Nodes in etcd's data, by the place that has them, and why other places could not be read."""
 
-    found: dict[str, tuple[kubernetes.KubeNode, ...]] = field(default_factory=dict)
+    by_place: dict[str, tuple[kubernetes.KubeNode, ...]] = field(default_factory=dict)
     failures: list[str] = field(default_factory=list)
 
 
@@ -65,26 +65,26 @@ class Draft:
     owner: str = "keep"
     start_kubelet: bool = False
     readdress: list[Move] = field(default_factory=list)
-    fresh: FreshHosts | None = None
-    source: Source = field(default_factory=Source)
+    fresh_hosts: FreshHosts | None = None
+    source: SnapshotCandidate = field(default_factory=SnapshotCandidate)
     bump: int = 1_000_000_000
     tools: dict[str, str] = field(default_factory=dict)
     upload: str = ""
     """The local directory with tools for the hosts; "" for none."""
     secrets: list[str] = field(default_factory=list)
     rbac: list[str] = field(default_factory=list)
-    missing: list[str] = field(default_factory=list)
+    missing_addresses: list[str] = field(default_factory=list)
     """Addresses of members and API servers, certain or possible, that are on no given host."""
-    lacks_living: bool = False
+    lacks_running_member: bool = False
     """One of them is a member that runs."""
     restores: bool = True
     """False for a backup plan."""
-    put_back: list[str] = field(default_factory=list)
+    put_back_commands: list[str] = field(default_factory=list)
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
-    said: dict[str, dict[str, list[str]]] = field(default_factory=dict)
-    loud: dict[tuple[str, str], None] = field(default_factory=dict)
+    comments: dict[str, dict[str, list[str]]] = field(default_factory=dict)
+    warning_keys: dict[tuple[str, str], None] = field(default_factory=dict)
 
-    def plan(self) -> Plan:
+    def to_plan(self) -> Plan:
         """Return its hosts as a plan has them once it is read: with known_hosts as an absolute path."""
         nodes = (
             replace(node, ssh=replace(node.ssh, known_hosts_file=node.ssh.known_hosts_file.expanduser()))
@@ -102,31 +102,31 @@ class Draft:
 
     def note(self, key: str, text: str, host_name: str = "") -> None:
         """Add a comment at that key, once. ``host_name``: the host concerned, if others may have the same comment."""
-        names = self.said.setdefault(key, {}).setdefault(text, [])
+        names = self.comments.setdefault(key, {}).setdefault(text, [])
         if host_name and host_name not in names:
             names.append(host_name)
 
     def warn(self, key: str, text: str, host_name: str = "") -> None:
         """Add a comment that is also a warning."""
         self.note(key, text, host_name)
-        self.loud[key, text] = None
+        self.warning_keys[key, text] = None
 
     def notes(self, key: str) -> list[str]:
         """Return the comments at that key, each with the hosts concerned."""
-        return [self._with_host_names(key, text) for text in self.said.get(key, {})]
+        return [self._with_host_names(key, text) for text in self.comments.get(key, {})]
 
     @property
     def warnings(self) -> list[str]:
         """All warnings, in the order in which they were found."""
-        return [self._with_host_names(key, text) for key, text in self.loud]
+        return [self._with_host_names(key, text) for key, text in self.warning_keys]
 
     def _with_host_names(self, key: str, text: str) -> str:
-        host_names = self.said[key][text]
+        host_names = self.comments[key][text]
         return f"{listed(host_names)}: {text}" if host_names else text
 
 
 def _with_new_address(node: Node, move: MovedHost) -> Node:
-    readdress = Change({move.old: move.new}).in_text
+    readdress = AddressChange({move.old: move.new}).edit_text
     return replace(
         node,
         peer_urls=tuple(map(readdress, node.peer_urls)),
@@ -136,21 +136,21 @@ def _with_new_address(node: Node, move: MovedHost) -> Node:
 
 
 @dataclass(frozen=True)
-class Known:
+class MentionedMember:
     """A member or node that a host or a file names. ``answers``: whether it answers now; None: unknown."""
 
     name: str
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...] = ()
-    by: str = ""
-    living: bool | None = None
-    learner: bool = False
+    origin: str = ""
+    answers: bool | None = None
+    is_learner: bool = False
 
 
 def run_command(draft: Draft, hosts: Sequence[HostFacts], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _find_dispensable_nodes(draft, hosts)
-    silent = {host.place.host for host in hosts if host.silent}
+    silent = {host.place.host for host in hosts if host.why_silent}
     if not spare and any(node.host in silent for node in draft.nodes):
         return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview says how to recover")
     return NextStep(f"runbook run {file}{_without_options(spare)}", f"if {listed(spare)} stays down" if spare else "")
@@ -163,7 +163,7 @@ def preview_command(draft: Draft, hosts: Sequence[HostFacts], file: str) -> str:
 
 def _find_dispensable_nodes(draft: Draft, hosts: Sequence[HostFacts]) -> list[str]:
     """Return the nodes that did not answer, if they are a minority."""
-    silent = {host.place.host for host in hosts if host.silent}
+    silent = {host.place.host for host in hosts if host.why_silent}
     dead = [node.name for node in draft.nodes if node.host in silent]
     return dead if len(dead) <= (len(draft.nodes) - 1) // 2 else []
 
@@ -172,18 +172,18 @@ def _without_options(names: Sequence[str]) -> str:
     return "".join(f" --without {name}" for name in names)
 
 
-def members_of(hosts: Sequence[HostFacts], source: Source) -> list[Known]:
+def find_known_members(hosts: Sequence[HostFacts], source: SnapshotCandidate) -> list[MentionedMember]:
     """Return every known member once: from running members; else from etcd.yaml, dead members' data, the snapshot."""
-    answering_ids = {status.member_id for host in hosts for status in (*host.statuses, *host.roster.everyone)}
-    by_id: dict[int, Known] = {}
+    answering_ids = {status.member_id for host in hosts for status in (*host.statuses, *host.roster.all_statuses)}
+    by_id: dict[int, MentionedMember] = {}
     for host in hosts:
         origin = f"known from {host.setup.name}'s member list"
         for entry in host.roster.members:
             answers = entry.id in answering_ids
-            member = Known(entry.name, entry.peer_urls, entry.client_urls, origin, answers, entry.is_learner)
+            member = MentionedMember(entry.name, entry.peer_urls, entry.client_urls, origin, answers, entry.is_learner)
             by_id.setdefault(entry.id, member)
     members = list(by_id.values())
-    configured = [Known(host.setup.name, host.setup.peer_urls) for host in hosts if host.setup.member]
+    configured = [MentionedMember(host.setup.name, host.setup.peer_urls) for host in hosts if host.setup.member]
     if members and all(_is_among(member, members) for member in configured):
         return members
     # The lists may lack a member that started a new cluster alone.
@@ -193,17 +193,19 @@ def members_of(hosts: Sequence[HostFacts], source: Source) -> list[Known]:
     return members
 
 
-def _find_members_in_files(hosts: Sequence[HostFacts], source: Source) -> Iterator[Known]:
+def _find_members_in_files(hosts: Sequence[HostFacts], source: SnapshotCandidate) -> Iterator[MentionedMember]:
     """Yield members that files name. Each may have been removed since, or may have joined after the others."""
     for host in hosts:
-        for member in host.roster.written:
-            yield Known(member.name, member.peer_urls, member.client_urls, f"known from the data of {host.setup.name}")
+        for member in host.roster.stored_members:
+            yield MentionedMember(
+                member.name, member.peer_urls, member.client_urls, f"known from the data of {host.setup.name}"
+            )
     for member in source.members:
-        yield Known(member.name, member.peer_urls, member.client_urls, "known from the snapshot")
+        yield MentionedMember(member.name, member.peer_urls, member.client_urls, "known from the snapshot")
     for host in hosts:
         origin = f"known from {host.setup.name}'s {etcd_file(host)}, as of the time when {host.setup.name} joined"
         for name, urls in host.setup.initial_cluster.items():
-            yield Known(name, urls, (), origin)
+            yield MentionedMember(name, urls, (), origin)
 
 
 def kube_nodes(hosts: Sequence[HostFacts]) -> list[kubernetes.KubeNode]:
@@ -217,7 +219,7 @@ def add_nodes(draft: Draft, hosts: Sequence[HostFacts], resolved: Mapping[str, I
     ``resolved``: the addresses of silent hosts, by host name.
     """
     draft.nodes += [_make_member_node(host) for host in hosts if host.setup.member]
-    members = members_of(hosts, draft.source)
+    members = find_known_members(hosts, draft.source)
     hostless_members = _add_silent_hosts(draft, hosts, members, resolved)
     for member in hostless_members:
         _warn_of_hostless_member(draft, member)
@@ -238,10 +240,10 @@ def _make_member_node(host: HostFacts) -> Node:
 
 
 def _add_silent_hosts(
-    draft: Draft, hosts: Sequence[HostFacts], members: Sequence[Known], resolved: Mapping[str, Iterable[str]]
-) -> list[Known]:
+    draft: Draft, hosts: Sequence[HostFacts], members: Sequence[MentionedMember], resolved: Mapping[str, Iterable[str]]
+) -> list[MentionedMember]:
     """Add the silent hosts whose members are known, and warn of the others. Return the members without a host."""
-    silent = [host for host in hosts if host.silent]
+    silent = [host for host in hosts if host.why_silent]
     hostless = [member for member in members if not _is_among(member, draft.nodes)]
     unlisted = [
         member
@@ -251,23 +253,25 @@ def _add_silent_hosts(
     for host in list(silent):
         places = {host.name, host.place.host, *resolved.get(host.name, ())}
         if match := _find_member_at(places, [*hostless, *unlisted], hosts):
-            _add_silent_member(draft, host, match, "" if match in hostless else f"; {UNLISTED}")
+            _add_silent_member(draft, host, match, "" if match in hostless else f"; {UNLISTED_WARNING}")
             hostless = [member for member in hostless if member is not match]
             silent.remove(host)
         elif worker := _find_worker_at(places, hosts):
-            draft.warn("workers", f"--host {host.name}, the worker {worker.name}, did not answer: {host.silent}")
+            draft.warn("workers", f"--host {host.name}, the worker {worker.name}, did not answer: {host.why_silent}")
             silent.remove(host)
     if len(silent) == 1 and len(hostless) == 1 and _may_be_host_of(silent[0], hostless[0], resolved):
         guess = f"; runbook assumes that this host is {hostless[0].name}, because no other is left: please check"
         _add_silent_member(draft, silent[0], hostless[0], guess)
         return []
     for host in silent:
-        why = f"--host {host.name} is not in this plan: {host.silent}; no other host knows which member runs there"
+        why = f"--host {host.name} is not in this plan: {host.why_silent}; no other host knows which member runs there"
         draft.warn("nodes", f"{why}. Start the host and run init again, or add it to spec.nodes")
     return hostless
 
 
-def _find_member_at(places: set[str], members: Sequence[Known], hosts: Sequence[HostFacts]) -> Known | None:
+def _find_member_at(
+    places: set[str], members: Sequence[MentionedMember], hosts: Sequence[HostFacts]
+) -> MentionedMember | None:
     return next((member for member in members if member.name and places & _possible_addresses(member, hosts)), None)
 
 
@@ -281,10 +285,10 @@ def _names_and_addresses(nodes: Sequence[Node]) -> set[str]:
 
 
 def _warn_of_missing_control_planes(
-    draft: Draft, hosts: Sequence[HostFacts], hostless_members: Sequence[Known]
+    draft: Draft, hosts: Sequence[HostFacts], hostless_members: Sequence[MentionedMember]
 ) -> None:
     covered = _names_and_addresses(draft.nodes)
-    covered |= {name for host in hosts if host.setup.unit for name in host.called}
+    covered |= {name for host in hosts if host.setup.unit for name in host.known_names}
     covered |= {member.name for member in hostless_members}
     for node in kube_nodes(hosts):
         if node.control_plane and covered.isdisjoint((node.name, *node.addresses)):
@@ -293,62 +297,64 @@ def _warn_of_missing_control_planes(
             draft.warn("nodes", f"{who}, is not given with --host: run init again with that node too")
 
 
-def _warn_of_learners(draft: Draft, members: Sequence[Known]) -> None:
+def _warn_of_learners(draft: Draft, members: Sequence[MentionedMember]) -> None:
     """Use the plan's names: a learner that has not started yet has no name in the cluster."""
-    learners = [member for member in members if member.learner]
+    learners = [member for member in members if member.is_learner]
     if names := [node.name for learner in learners for node in draft.nodes if _is_among(learner, [node])]:
         draft.warn("nodes", f"learners become voting members in a restore: {listed(names)}")
 
 
-def _possible_addresses(member: Known, hosts: Sequence[HostFacts]) -> set[str]:
+def _possible_addresses(member: MentionedMember, hosts: Sequence[HostFacts]) -> set[str]:
     """Return a member's possible addresses: the hosts of its URLs, and the API's names and addresses of that node."""
     url_hosts = {host_of(url) for url in (*member.peer_urls, *member.client_urls)}
     nodes = (node for node in kube_nodes(hosts) if node.name == member.name or url_hosts & set(node.addresses))
     return {member.name, *url_hosts, *(place for node in nodes for place in (node.name, *node.addresses))} - {""}
 
 
-def _is_among(member: Known, nodes: Iterable[Node | Known]) -> bool:
+def _is_among(member: MentionedMember, nodes: Iterable[Node | MentionedMember]) -> bool:
     return any(node.name == member.name or set(node.peer_urls) & set(member.peer_urls) for node in nodes)
 
 
-def _may_be_host_of(host: HostFacts, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
+def _may_be_host_of(host: HostFacts, member: MentionedMember, resolved: Mapping[str, Iterable[str]]) -> bool:
     """Whether a silent host may be the only member left. A name that does not resolve is more likely a typo."""
-    return bool(member.name and not member.living and tuple(resolved.get(host.name, ())))
+    return bool(member.name and not member.answers and tuple(resolved.get(host.name, ())))
 
 
-def _add_silent_member(draft: Draft, host: HostFacts, member: Known, remark: str) -> None:
+def _add_silent_member(draft: Draft, host: HostFacts, member: MentionedMember, remark: str) -> None:
     """Add a silent host, based on the others' information about it."""
     has_valid_urls = all(not check_etcd_url(url) for url in member.peer_urls)
     client_urls = member.client_urls or (default_client_urls(member.peer_urls) if has_valid_urls else ())
     draft.nodes.append(replace(host.node, name=member.name, peer_urls=member.peer_urls, client_urls=client_urls))
-    etcd_remark = ", although its etcd answers" if member.living else ""
-    draft.warn(f"node {member.name}", f"{member.name} ({host.name}) did not answer{etcd_remark}: {host.silent}{remark}")
+    etcd_remark = ", although its etcd answers" if member.answers else ""
+    draft.warn(
+        f"node {member.name}", f"{member.name} ({host.name}) did not answer{etcd_remark}: {host.why_silent}{remark}"
+    )
     draft.note(
         f"node {member.name}",
-        f"name and URLs: {member.by}; paths and ports: assumed to be the same as on the other hosts",
+        f"name and URLs: {member.origin}; paths and ports: assumed to be the same as on the other hosts",
     )
 
 
-def _warn_of_hostless_member(draft: Draft, member: Known) -> None:
+def _warn_of_hostless_member(draft: Draft, member: MentionedMember) -> None:
     """Warn of a member on no given host: if it runs, there would be a second cluster next to the restored one."""
     who = f"member {member.name or '(never started)'} at {listed(member.peer_urls)}"
     place = next((host_of(url) for url in member.peer_urls), "") or "HOST"
     remedy = f"run init again with --host {place} too"
-    draft.missing.append(place)
-    draft.lacks_living |= bool(member.living)
-    if member.living and not draft.restores:
+    draft.missing_addresses.append(place)
+    draft.lacks_running_member |= bool(member.answers)
+    if member.answers and not draft.restores:
         text = (
             f"{who} is running, but not given with --host; backups would stop while the given hosts are down: {remedy}"
         )
-    elif member.living:
+    elif member.answers:
         text = (
             f"DANGER: {who} is running, but not given with --host; "
             f"a restore without it would leave two clusters: {remedy}"
         )
-    elif member.living is False:
+    elif member.answers is False:
         text = f"{who} does not answer, and is not given with --host: {remedy}, or make sure that it never starts again"
     else:
-        text = f"{who} is not given with --host ({member.by}): {remedy}, unless it was removed or is gone for good"
+        text = f"{who} is not given with --host ({member.origin}): {remedy}, unless it was removed or is gone for good"
     draft.warn("nodes", text)
 
 
@@ -367,7 +373,8 @@ def add_workers(
         draft.workers.append(Worker(host.place.host, host.place.ssh))
         draft.warn(
             "workers",
-            f"--host {host.name} is not a control plane ({no_control_plane(host)}), so this plan lists it as a worker",
+            f"--host {host.name} is not a control plane ({describe_missing_manifests(host)}), "
+            "so this plan lists it as a worker",
         )
     listed_nodes = _merge_node_lists(hosts, stored)
     if not listed_nodes:
@@ -396,7 +403,7 @@ class _ListedNode(NamedTuple):
 def _merge_node_lists(hosts: Sequence[HostFacts], stored: StoredNodes) -> list[_ListedNode]:
     """The newest list comes first. A control plane that registers again has lost its label."""
     lists = [("", host.registered.nodes) for host in hosts]
-    lists += [(f"; known from {place}", nodes) for place, nodes in reversed(stored.found.items())]
+    lists += [(f"; known from {place}", nodes) for place, nodes in reversed(stored.by_place.items())]
     by_name: dict[str, _ListedNode] = {}
     for origin, nodes in lists:
         additions = [node for node in nodes if node.name not in by_name or node.control_plane]
@@ -405,7 +412,9 @@ def _merge_node_lists(hosts: Sequence[HostFacts], stored: StoredNodes) -> list[_
 
 
 def _note_unknown_workers(draft: Draft, hosts: Sequence[HostFacts]) -> None:
-    reasons = grouped((host.setup.name or host.name, host.registered.said) for host in hosts if host.registered.said)
+    reasons = group_by_line(
+        (host.setup.name or host.name, host.registered.error) for host in hosts if host.registered.error
+    )
     why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
     draft.note("workers", f"unknown: no API server answered ({why})")
     draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
@@ -425,12 +434,12 @@ def etcd_file(host: HostFacts) -> str:
     return (member.unit or member.file_name) if member else "etcd.yaml"
 
 
-def no_control_plane(host: HostFacts) -> str:
+def describe_missing_manifests(host: HostFacts) -> str:
     """Return why a host that answered is no control plane."""
     return f"no etcd.yaml and no kube-apiserver.yaml in {host.setup.paths.manifests}"
 
 
-PUT_BACK = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
+PUT_BACK_SCRIPT = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
 """Copies to a hidden name first, because a kubelet would read half a file too. Requires the WAL: without it etcd may
 start an empty cluster."""
 
@@ -447,10 +456,10 @@ def _warn_of_misplaced_manifest(draft: Draft, host: HostFacts) -> None:
         draft.warn("manifests", text, host.setup.name)
         return
     draft.warn("manifests", f"{text}; move that file back first", host.setup.name)
-    if not host.setup.holder:  # a run that has locked the host knows where it moved the file
+    if not host.setup.lock_holder:  # a run that has locked the host knows where it moved the file
         wal = host.setup.paths.wal_dir or f"{host.setup.paths.data_dir}/member/wal"
         part = f"{host.setup.paths.manifests}/.etcd.yaml.part"
-        draft.put_back.append(ssh_command(host.node, "sh", "-c", PUT_BACK, wal, misplaced, part, place))
+        draft.put_back_commands.append(ssh_command(host.node, "sh", "-c", PUT_BACK_SCRIPT, wal, misplaced, part, place))
 
 
 def _guess_api_server(other: Node, node: Node) -> ApiServer:
@@ -468,7 +477,7 @@ def common_login(nodes: Sequence[Node]) -> Ssh:
     return Counter(logins).most_common(1)[0][0]
 
 
-def common(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def share_common_settings(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
     answering = {host.setup.name: host for host in hosts if host.setup.member}
     answering_nodes = [node for node in draft.nodes if node.name in answering]
@@ -491,7 +500,7 @@ def _comment_on_paths(draft: Draft, host: HostFacts) -> None:
         draft.note("manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", setup.name)
     if not setup.has_etcd_manifest and not setup.unit:
         _warn_of_misplaced_manifest(draft, host)
-    if not (setup.kubeconfig or setup.etcd_only):
+    if not (setup.kubeconfig or setup.is_etcd_only):
         text = "no admin.conf was found that root can read, but the checks after the restore need one"
         draft.warn("kubeconfig", text, setup.name)
     directories = {"dataDir": setup.member.data_dir, "walDir": setup.member.wal_dir} if setup.member else {}

@@ -15,20 +15,27 @@ from typing import Any
 import yaml
 
 from runbook import __version__
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
-from runbook.cluster.tools import in_directory
+from runbook.cluster.tools import tools_in_directory
 from runbook.discovery import backup_writer, fresh_hosts, own_addresses, plan_writer, settings, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
-from runbook.discovery.output_file import NO_PLAN, NOTHING
+from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
-from runbook.discovery.snapshot_argument import Named, listing, named, settled, source, unusable
+from runbook.discovery.snapshot_argument import (
+    RequestedSnapshot,
+    complete_snapshot,
+    parse_snapshot_argument,
+    read_snapshot,
+    step_to_list_files,
+    unusable_snapshot,
+)
 from runbook.discovery.stored_nodes import NodeReader
-from runbook.discovery.surveying import missed_backups
-from runbook.discovery.validation import judge, refuse_twins, twice
+from runbook.discovery.surveying import describe_missed_backups
+from runbook.discovery.validation import host_twice_error, make_draft, require_distinct_machines
 from runbook.hosts import host_key_prompt
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import login_addresses, parse_targets, with_ssh_config
@@ -50,25 +57,25 @@ from runbook.stores.copying import shared_copy
 from runbook.survey.collecting import Collector
 from runbook.survey.discovering import data
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.moved_hosts import MovedHost
 
-LOOKUP = 2.0
+LOOKUP_TIMEOUT = 2.0
 """Seconds to resolve the addresses of silent hosts."""
 
 
 @dataclass(frozen=True)
-class Made:
+class GeneratedPlan:
     """The result: the plan's text and values, the commands to type next, and warnings."""
 
     text: str
     document: dict[str, Any]
     draft: Draft
-    next: tuple[NextStep, ...]
+    next_steps: tuple[NextStep, ...]
     warnings: tuple[str, ...]
 
 
-def login(options: LoginOptions) -> Ssh:
+def parse_login(options: LoginOptions) -> Ssh:
     """Return the login of the command line. Raises UsageError for a file that cannot be read."""
     identity_file = options.identity_file
     jump = options.jump or ""
@@ -77,13 +84,13 @@ def login(options: LoginOptions) -> Ssh:
             try:
                 path.expanduser().open("rb").close()
             except OSError as error:
-                means = "without that file, no login is possible"
-                list_files = listing(str(path.expanduser().absolute().parent))
+                meaning = "without that file, no login is possible"
+                list_files = step_to_list_files(str(path.expanduser().absolute().parent))
                 raise UsageError(
                     f"{option} {path}: {error.strerror}",
                     reference="file-unreadable",
-                    true=NOTHING,
-                    means=means,
+                    facts=NOTHING_DONE,
+                    meaning=meaning,
                     next=(list_files,),
                 ) from error
     if identity_file:
@@ -92,8 +99,8 @@ def login(options: LoginOptions) -> Ssh:
         raise UsageError(
             f"--jump {jump!r} {fault}; it should be [user@]host[:port]",
             reference="host-invalid",
-            true=NOTHING,
-            means="--jump takes one jump host; configure a chain of jump hosts in ~/.ssh/config",
+            facts=NOTHING_DONE,
+            meaning="--jump takes one jump host; configure a chain of jump hosts in ~/.ssh/config",
             next=(NextStep("runbook init --help", "then run init again with a valid jump host"),),
         )
     return options.to_ssh()
@@ -107,30 +114,30 @@ def _require_private_key(path: Path) -> None:
     raise UsageError(
         f"--identity-file {path}: this is not a private key (no line -----BEGIN … PRIVATE KEY-----)",
         reference="identity-invalid",
-        true=NOTHING,
-        means="no login is possible with this file",
-        next=(listing(str(full.parent)),),
+        facts=NOTHING_DONE,
+        meaning="no login is possible with this file",
+        next=(step_to_list_files(str(full.parent)),),
     )
 
 
-def tools_in(directory: Path | None) -> str:
+def resolve_tools_directory(directory: Path | None) -> str:
     """Return the absolute path of the directory with tools to upload. Raises UsageError if it has none."""
     if directory is None:
         return ""
     full = directory.expanduser().absolute()
-    if not any((full / name).is_file() for name in in_directory(full)):
+    if not any((full / name).is_file() for name in tools_in_directory(full)):
         raise UsageError(
             f"--tools {directory}: the directory has no etcdctl, no etcdutl and no crictl",
             reference="tools-upload-unreadable",
-            true=NOTHING,
-            means="there is nothing to upload; without --tools, runbook takes etcdctl and etcdutl from etcd's image",
-            next=(listing(str(full)),),
+            facts=NOTHING_DONE,
+            meaning="there is nothing to upload; without --tools, runbook takes etcdctl and etcdutl from etcd's image",
+            next=(step_to_list_files(str(full)),),
         )
     return str(full)
 
 
 @dataclass(frozen=True)
-class Request:
+class InitRequest:
     """The command line of ``runbook init``. ``tools`` is the absolute path of the directory with etcd's tools."""
 
     hosts: tuple[str, ...]
@@ -145,14 +152,14 @@ class Request:
     plans: Path | None = None
     """The directory that triage has as ``-o``."""
     start_kubelet: bool = False
-    after_a_restore: bool = False
+    may_follow_restore: bool = False
     """Set by triage if another of its restores may run first, and raise the revision."""
-    moved: tuple[MovedHost, ...] = ()
+    moved_hosts: tuple[MovedHost, ...] = ()
     """Set by triage: the hosts that the plan moves to their new addresses."""
     fresh_hosts: bool = False
     protection: Protection | None = None
     name: str = ""
-    for_plans: surveying.ForPlans = field(default_factory=surveying.ForPlans, compare=False)
+    plan_facts: surveying.PlanFactsCache = field(default_factory=surveying.PlanFactsCache, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     @property
@@ -175,7 +182,7 @@ class Request:
         """Only then are the services' fitness and the workers looked up here."""
         return self.verb == "init" and self.restores
 
-    def typed(self) -> str:
+    def command_line(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
         options = {
             "--kind": "" if self.restores else self.kind,
@@ -195,132 +202,136 @@ class Request:
             words += self.protection.options()
         return f"{command(words, options)}{' --force' if self.out else ''}"
 
-    def to(self, hosts: Sequence[str]) -> str:
+    def command_line_for(self, hosts: Sequence[str]) -> str:
         """Return the same command for other hosts."""
-        return replace(self, hosts=tuple(hosts)).typed()
+        return replace(self, hosts=tuple(hosts)).command_line()
 
 
-def make(request: Request) -> Made:
+def make_plan(request: InitRequest) -> GeneratedPlan:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
     if request.fresh_hosts:
         return _make_plan_for_fresh_hosts(request)
     hosts, snapshot = ask_hosts(request)
-    return plan_from(request, hosts, snapshot)
+    return make_plan_from(request, hosts, snapshot)
 
 
-def _make_plan_for_fresh_hosts(request: Request) -> Made:
+def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
     """The store comes first: from a lab's network, none can be reached."""
-    argument = named(request.snapshot, lambda other: replace(request, snapshot=other).typed())
+    argument = parse_snapshot_argument(request.snapshot, lambda other: replace(request, snapshot=other).command_line())
     url = argument.url
     if argument.path and not argument.node:  # its bundle is beside it
         file = Path(argument.path).resolve()
         url = store_file_url(file.parent.as_uri(), file.name)
         request = replace(request, snapshot=url)
-    backup = fresh_hosts.read(url, request.typed(), request.name)
+    backup = fresh_hosts.read_backup(url, request.command_line(), request.name)
     hosts, snapshot = ask_hosts(request)
-    draft = fresh_hosts.draft(backup, hosts, snapshot, request.typed())
-    draft.workers = worker_logins.configured(draft.workers, hosts, request.hosts)
+    draft = fresh_hosts.make_draft(backup, hosts, snapshot, request.command_line())
+    draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     draft.upload = request.tools
     draft.name = request.name or draft.name
     return _render_restore_plan(draft, hosts, request)
 
 
-def ask_hosts(request: Request) -> tuple[tuple[HostFacts, ...], Source]:
+def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCandidate]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
     def retype(url: str) -> str:
-        return replace(request, snapshot=url).typed()
+        return replace(request, snapshot=url).command_line()
 
-    nodes_by_argument = _parse_hosts(request.hosts, request.ssh, request.to)
+    nodes_by_argument = _parse_hosts(request.hosts, request.ssh, request.command_line_for)
     rejected_snapshot = None
     try:
-        argument = named(request.snapshot, retype, for_triage=request.is_for_triage)
+        argument = parse_snapshot_argument(request.snapshot, retype, for_triage=request.is_for_triage)
     except UsageError as error:
         if not request.is_for_triage:
             raise
-        argument = Named()
-        rejected_snapshot = unusable(error)
+        argument = RequestedSnapshot()
+        rejected_snapshot = unusable_snapshot(error)
     plan = Plan("init", tuple(nodes_by_argument.values()))
     enter_lab(plan)
     nodes = [_with_configured_port(node) for node in nodes_by_argument.values()]
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
-    reading = beside(lambda: source(argument))
+    reading = run_in_thread(lambda: read_snapshot(argument))
     hosts = _survey_hosts(request, plan, nodes, argument)
-    refuse_twins(hosts, {node.name: word for word, node in nodes_by_argument.items()}, request.to)
+    require_distinct_machines(
+        hosts, {node.name: word for word, node in nodes_by_argument.items()}, request.command_line_for
+    )
     answering = (
         replace(host.node, name=host.setup.name or host.place.name, paths=host.setup.paths)
         for host in hosts
-        if not host.silent
+        if not host.why_silent
     )
     shared_copy.take_keys_from(Plan("init", tuple(answering)))
     if rejected_snapshot:
         return hosts, rejected_snapshot
     try:
-        snapshot = argument.on_its_node(reading.result(), hosts, retype)
-        return hosts, settled(snapshot, hosts, for_triage=request.is_for_triage)
+        snapshot = argument.resolve_on_host(reading.result(), hosts, retype)
+        return hosts, complete_snapshot(snapshot, hosts, for_triage=request.is_for_triage)
     except (Refused, UsageError) as error:
         if request.is_for_triage:  # the hosts may need no snapshot at all
-            return hosts, unusable(error)
+            return hosts, unusable_snapshot(error)
         if not error.next:
-            error.true = NO_PLAN
-            error.means = "this backup cannot be restored"
+            error.facts = NO_PLAN
+            error.meaning = "this backup cannot be restored"
             error.next = (NextStep(retype("DIRECTORY"), "takes the newest good backup in a directory"),)
         raise
 
 
-def _survey_hosts(request: Request, plan: Plan, nodes: Sequence[Node], argument: Named) -> tuple[HostFacts, ...]:
+def _survey_hosts(
+    request: InitRequest, plan: Plan, nodes: Sequence[Node], argument: RequestedSnapshot
+) -> tuple[HostFacts, ...]:
     connections = connect([Target(plan, RunInputs(run="init"), node) for node in nodes], READ_ONLY_CLAIM)
     try:
         with host_key_prompt.allow_prompts():
             hosts = surveying.survey(connections, nodes)
-        hosts = surveying.added(connections, hosts, *_choose_collectors(request, argument))
+        hosts = surveying.add_facts(connections, hosts, *_choose_collectors(request, argument))
         if request.is_restore_by_init:
             hosts = surveying.with_fitness(connections, hosts)
-        return tuple(own_addresses.preferred(host, connections, connect) for host in hosts)
+        return tuple(own_addresses.prefer_own_address(host, connections, connect) for host in hosts)
     finally:
         connections.close()
 
 
-def _choose_collectors(request: Request, argument: Named) -> Iterator[Collector]:
+def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Iterator[Collector]:
     """Triage asks for the rest once it has a restore to plan."""
     if not request.is_for_triage:
-        yield from surveying.FOR_A_PLAN
+        yield from surveying.PLAN_COLLECTORS
     if argument.url or argument.node or not request.restores:
         yield data.AUTHORITIES
     if argument.node and argument.path:
-        yield data.named_file(argument.node, argument.path)
+        yield data.named_file_collector(argument.node, argument.path)
     if not request.is_for_triage:
         yield data.BACKUPS
 
 
-def hosts_from(request: Request, hosts: Sequence[HostFacts], snapshot: Source) -> Draft:
+def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    draft = judge(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, again=retype)
+    draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
     settings.name_restore(draft, request.name)
-    if not planfile.has_valid_hosts(plan_writer.hosts(draft, ())):
+    if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
         _render_restore_plan(draft, hosts, request)  # it says what is wrong
     return draft
 
 
-def plan_from(request: Request, hosts: Sequence[HostFacts], snapshot: Source) -> Made:
+def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> GeneratedPlan:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     stored = request.node_reader.read(hosts, snapshot.url) if request.is_restore_by_init else StoredNodes()
-    logins = worker_logins.known(hosts, stored)
+    logins = worker_logins.find_known_keys(hosts, stored)
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    draft = judge(
+    draft = make_draft(
         hosts, snapshot, _resolve_silent_hosts(hosts), logins, stored, request.tools, retype, restores=request.restores
     )
-    draft.workers = worker_logins.configured(draft.workers, hosts, request.hosts)
-    for problem in surveying.lasting_problems(hosts):
+    draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
+    for problem in surveying.find_lasting_problems(hosts):
         draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
-    draft.move(request.moved)
+    draft.move(request.moved_hosts)
     draft.start_kubelet = request.start_kubelet
     if is_salvage(snapshot.url):
         draft.rbac = []
         draft.secrets = []
         draft.note("rbac", "a salvage may lack any object, so none is required")
-    if request.after_a_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
+    if request.may_follow_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
     if not request.restores:
@@ -333,7 +344,7 @@ def plan_from(request: Request, hosts: Sequence[HostFacts], snapshot: Source) ->
     return _render_restore_plan(draft, hosts, request)
 
 
-def _warn_of_snapshot(draft: Draft, snapshot: Source, hosts: Sequence[HostFacts]) -> None:
+def _warn_of_snapshot(draft: Draft, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts]) -> None:
     """Warn of problems with the snapshot, or of a missing one."""
     if snapshot.damage:
         draft.warn("snapshot", snapshot.damage)
@@ -342,17 +353,19 @@ def _warn_of_snapshot(draft: Draft, snapshot: Source, hosts: Sequence[HostFacts]
         hint = f"; the newest file found on the hosts is {newest[0]}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"
         draft.warn("no snapshot", f"{todo}{hint}; `runbook triage` shows whether a disk has newer data")
-        for warning in missed_backups(hosts):
+        for warning in describe_missed_backups(hosts):
             draft.warn("no snapshot", warning)
 
 
-def _command_with_missing_hosts(draft: Draft, request: Request) -> str:
+def _command_with_missing_hosts(draft: Draft, request: InitRequest) -> str:
     """Return the same command with the missing members as hosts."""
-    return _command_with_more_hosts(replace(request, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing)
+    return _command_with_more_hosts(
+        replace(request, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing_addresses
+    )
 
 
-def _command_with_more_hosts(request: Request, user: str, more: Sequence[str]) -> str:
-    return request.to([*request.hosts, *(f"{user}@{place}" for place in more)])
+def _command_with_more_hosts(request: InitRequest, user: str, more: Sequence[str]) -> str:
+    return request.command_line_for([*request.hosts, *(f"{user}@{place}" for place in more)])
 
 
 def _invalid_plan_error(error: planfile.PlanErrors, typed_command: str) -> Refused:
@@ -360,15 +373,15 @@ def _invalid_plan_error(error: planfile.PlanErrors, typed_command: str) -> Refus
     return Refused(
         f"the settings found on the hosts do not make a valid plan:\n{visible(faults)}",
         reference="discovery-no-valid-plan",
-        true=NO_PLAN,
-        means="a value in a host's files is not allowed in a plan, or two values contradict each other",
+        facts=NO_PLAN,
+        meaning="a value in a host's files is not allowed in a plan, or two values contradict each other",
         next=(
             NextStep(typed_command, "after correcting the value on the host, or with only the hosts of this cluster"),
         ),
     )
 
 
-def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: Request) -> Made:
+def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitRequest) -> GeneratedPlan:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file = request.out or Path("backup.yaml")
     typed_command = _command_with_missing_hosts(draft, request)
@@ -387,48 +400,52 @@ def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: Reque
         ),
     ]
     if protection := request.protection:
-        unsupported = backup_writer.left_out(protection, draft, hosts)
+        unsupported = backup_writer.find_unsupported_parts(protection, draft, hosts)
         warnings += (
             *(f"the plan has no spec.{key}: {why}" for key, why in unsupported.items()),
-            protection.about_the_key(),
+            protection.key_advice(),
         )
     else:
         edit = "set spec.store.url and spec.encrypt.recipients; with --store, init writes a complete plan"
         steps.insert(0, NextStep(f"$EDITOR {name}", edit))
-    return Made(text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings)
+    return GeneratedPlan(
+        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings
+    )
 
 
-def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Request) -> Made:
+def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitRequest) -> GeneratedPlan:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name = shlex.quote(str(request.out or "plan.yaml"))
     typed_command = _command_with_missing_hosts(draft, request)
-    draft.store = bucket.as_configured(StoreLocation(draft.source.url.partition("?")[0]))
+    draft.store = bucket.with_shell_settings(StoreLocation(draft.source.url.partition("?")[0]))
     text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
         plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))
     except planfile.PlanErrors as error:
         raise _invalid_plan_error(error, typed_command) from error
-    if plan.nodes != draft.plan().nodes:
+    if plan.nodes != draft.to_plan().nodes:
         raise RunbookError(
             "the written plan does not match the hosts' answers: this is a bug in runbook; please report it",
             reference="internal-error",
         )
     warnings = (*draft.warnings, *(f"{problem.path}: {problem.message}" for problem in problems))
     starts = "only if etcd's data is in its data directory: the kubelet then starts etcd"
-    steps = [NextStep(put_back, starts) for put_back in draft.put_back]
+    steps = [NextStep(put_back, starts) for put_back in draft.put_back_commands]
     if not draft.source.url:
         steps.append(NextStep(f"$EDITOR {name}", "set spec.snapshot.from to the snapshot"))
     checks = "runs all checks and shows every step; changes nothing"
     steps += [NextStep(preview_command(draft, hosts, name), checks), NextStep(run_command(draft, hosts, name))]
-    return Made(text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings)
+    return GeneratedPlan(
+        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings
+    )
 
 
 def _with_step_for_missing_hosts(draft: Draft, typed_command: str, steps: Sequence[NextStep]) -> tuple[NextStep, ...]:
     """Add the command with all hosts. It comes first if the plan lacks a member that runs."""
     adds = f"adds the missing {'hosts' if draft.api_hosts else 'members'}"
-    if draft.lacks_living:
+    if draft.lacks_running_member:
         return (NextStep(typed_command, adds), *steps)
-    if draft.missing:
+    if draft.missing_addresses:
         return (*steps, NextStep(typed_command, f"{adds}, unless they are gone for good"))
     return tuple(steps)
 
@@ -449,7 +466,7 @@ def _parse_hosts(words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]
             raise _invalid_host_error(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, retype)
         key = (normalize_host(node.host), 0 if node.ssh.is_local else node.ssh.port)
         if key in first_words:
-            raise twice(first_words[key], word, "both have the same address and port", words, retype)
+            raise host_twice_error(first_words[key], word, "both have the same address and port", words, retype)
         first_words[key] = word
         nodes[word] = node
     names = [normalize_host(node.host) for node in nodes.values()]
@@ -483,8 +500,8 @@ def _invalid_host_error(
     return UsageError(
         message,
         reference="host-invalid",
-        true=NOTHING,
-        means="each --host names one host: [user@]HOST[:PORT]",
+        facts=NOTHING_DONE,
+        meaning="each --host names one host: [user@]HOST[:PORT]",
         next=(NextStep(retype(corrected), note),),
     )
 
@@ -496,13 +513,15 @@ def _with_configured_port(node: Node) -> Node:
 
 def _resolve_silent_hosts(hosts: Sequence[HostFacts]) -> dict[str, set[str]]:
     """Resolve the addresses of silent hosts on this machine, with a time limit in case DNS is down."""
-    addresses: dict[str, set[str]] = {host.name: set() for host in hosts if host.silent}
+    addresses: dict[str, set[str]] = {host.name: set() for host in hosts if host.why_silent}
     lookups = {
-        host.name: beside(partial(login_addresses, host.place.host, host.place.ssh)) for host in hosts if host.silent
+        host.name: run_in_thread(partial(login_addresses, host.place.host, host.place.ssh))
+        for host in hosts
+        if host.why_silent
     }
     for name, lookup in lookups.items():
         with contextlib.suppress(TimeoutError):
-            places = lookup.result(LOOKUP)
+            places = lookup.result(LOOKUP_TIMEOUT)
             if any(map(parse_ip_address, places)):  # a name that does not resolve comes back alone
                 addresses[name] = places
     return addresses

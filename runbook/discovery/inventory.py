@@ -12,7 +12,7 @@ from runbook.base.errors import UsageError
 from runbook.base.ip_versions import with_port
 from runbook.base.text import listed, printable
 from runbook.discovery import ansible_files
-from runbook.discovery.ansible_files import Inventory, Unusable, Variables
+from runbook.discovery.ansible_files import AnsibleInventory, UnusableInventory, Variables
 from runbook.hosts.host_argument import local_host_argument
 from runbook.model.login_options import HostArgument, LoginOptions, format_destination
 from runbook.planfile.characters import check_login
@@ -22,8 +22,8 @@ from runbook.planfile.rules import MAX_NODES
 
 OPTION = "--inventory"
 GROUP_OPTION = "--inventory-group"
-ETCD = ("etcd",)
-CONTROL_PLANE = ("kube_control_plane", "kube_master", "control_plane", "controlplane", "masters", "master")
+ETCD_GROUPS = ("etcd",)
+CONTROL_PLANE_GROUPS = ("kube_control_plane", "kube_master", "control_plane", "controlplane", "masters", "master")
 """Kubespray's group, its earlier name that kubeasz also uses, and the usual names in hand-written inventories."""
 BASTION = "bastion"
 """Kubespray reaches all other hosts through the host of this name."""
@@ -33,7 +33,7 @@ _JUMP = re.compile(r"""(?:(?<!\S)-J\s*|ProxyJump[= ])['"]?([^\s'"]+)""")
 _PROXY = re.compile(r"""ProxyCommand[= ]['"]?ssh ([^'"]*)-W ?\[?%h\]?:%p([^'"]*)""")
 
 
-def hosts_in(path: Path, group: str | None, *, etcd_first: bool = False) -> list[HostArgument]:
+def read_hosts(path: Path, group: str | None, *, etcd_first: bool = False) -> list[HostArgument]:
     """Return the control planes and the hosts of etcd; all hosts if there are no groups. Raises UsageError.
 
     ``group`` has the control planes, in the place of the usual groups.
@@ -45,21 +45,21 @@ def hosts_in(path: Path, group: str | None, *, etcd_first: bool = False) -> list
             _make_host_argument(inventory, name, typed_option)
             for name in _choose_host_names(inventory, group, etcd_first)
         ]
-    except Unusable as error:
+    except UnusableInventory as error:
         raise UsageError(
             printable(f"--inventory {path}: {error}"),
             reference="inventory-unusable",
-            true="no connection was made, and nothing was changed",
-            means="correct the inventory, or name the control planes with --host",
+            facts="no connection was made, and nothing was changed",
+            meaning="correct the inventory, or name the control planes with --host",
         ) from error
 
 
-def worker_in(words: Sequence[str], host: str) -> HostArgument | None:
+def find_worker(words: Sequence[str], host: str) -> HostArgument | None:
     """Return the entry for a worker's name or address, if an inventory has named these hosts and has a usable one."""
     typed_options = [word.typed_option for word in words if isinstance(word, HostArgument)]
     paths = {Path(option[1]) for option in typed_options if option[0] == OPTION}
     for path in paths:
-        with contextlib.suppress(Unusable):
+        with contextlib.suppress(UnusableInventory):
             inventory = _read(path.expanduser().absolute())
             for name, variables in inventory.hosts.items():
                 if host in (name, *map(variables.get, ("ansible_host", "ansible_ssh_host", "ip", "access_ip"))):
@@ -67,7 +67,7 @@ def worker_in(words: Sequence[str], host: str) -> HostArgument | None:
     return None
 
 
-def _choose_host_names(inventory: Inventory, group_name: str | None, etcd_first: bool) -> list[str]:
+def _choose_host_names(inventory: AnsibleInventory, group_name: str | None, etcd_first: bool) -> list[str]:
     groups = [name for name in inventory.groups if name not in ("all", "ungrouped", BASTION)]
     all_hosts = [host for host in inventory.hosts if host != BASTION]
 
@@ -76,23 +76,29 @@ def _choose_host_names(inventory: Inventory, group_name: str | None, etcd_first:
         return [host for group in chosen for host in inventory.members(group)]
 
     if group_name is None:
-        control_planes = hosts_of(CONTROL_PLANE) if groups else all_hosts
+        control_planes = hosts_of(CONTROL_PLANE_GROUPS) if groups else all_hosts
     elif group_name == "all":
         control_planes = all_hosts
     else:
         control_planes = inventory.members(group_name) if group_name in inventory.groups else []
         if not control_planes:
-            raise Unusable(f"it has no host in the group {group_name!r}; its groups are {listed(groups or ['all'])}")
-    names = list(dict.fromkeys(hosts_of(ETCD) + control_planes if etcd_first else control_planes + hosts_of(ETCD)))
+            raise UnusableInventory(
+                f"it has no host in the group {group_name!r}; its groups are {listed(groups or ['all'])}"
+            )
+    names = list(
+        dict.fromkeys(hosts_of(ETCD_GROUPS) + control_planes if etcd_first else control_planes + hosts_of(ETCD_GROUPS))
+    )
     if not names:
         others = f"; name the control planes' group with {GROUP_OPTION}: {listed(groups)}" if groups else ""
-        raise Unusable(f"it has no host in the groups {', '.join((*CONTROL_PLANE, *ETCD))}{others}")
+        raise UnusableInventory(
+            f"it has no host in the groups {', '.join((*CONTROL_PLANE_GROUPS, *ETCD_GROUPS))}{others}"
+        )
     if len(names) > MAX_NODES:
-        raise Unusable(f"it has {len(names)} control planes; allowed: at most {MAX_NODES}")
+        raise UnusableInventory(f"it has {len(names)} control planes; allowed: at most {MAX_NODES}")
     return names
 
 
-def _make_host_argument(inventory: Inventory, name: str, typed_option: tuple[str, ...]) -> HostArgument:
+def _make_host_argument(inventory: AnsibleInventory, name: str, typed_option: tuple[str, ...]) -> HostArgument:
     variables = _variables(inventory, name)
     if _first_value(variables, "ansible_connection") == "local":
         return local_host_argument()
@@ -102,7 +108,7 @@ def _make_host_argument(inventory: Inventory, name: str, typed_option: tuple[str
     if not jump and BASTION in inventory.hosts:
         jump = _destination(_variables(inventory, BASTION))
     if fault := jump_fault(jump):
-        raise Unusable(f"{name}: the jump host {jump!r} {fault}")
+        raise UnusableInventory(f"{name}: the jump host {jump!r} {fault}")
     login = LoginOptions(identity_file=Path(key) if key else None, jump=jump or None)
     return HostArgument(_destination(variables), typed_option, login)
 
@@ -122,7 +128,7 @@ def _parse_jump_host(arguments: str) -> str:
     return ""
 
 
-def _variables(inventory: Inventory, name: str) -> Variables:
+def _variables(inventory: AnsibleInventory, name: str) -> Variables:
     return {**inventory.variables(name), "inventory_hostname": name}
 
 
@@ -133,11 +139,11 @@ def _destination(variables: Variables) -> str:
     )
     host = host or name
     if fault := host_fault(host):
-        raise Unusable(f"{name}: the address {host!r} {fault}")
+        raise UnusableInventory(f"{name}: the address {host!r} {fault}")
     if user and (fault := check_login(user)):
-        raise Unusable(f"{name}: the user {user!r} {fault}")
+        raise UnusableInventory(f"{name}: the user {user!r} {fault}")
     if port and not (re.fullmatch(r"[0-9]{1,5}", port) and 0 < int(port) < 65536):
-        raise Unusable(f"{name}: {port!r} is not a port")
+        raise UnusableInventory(f"{name}: {port!r} is not a port")
     return format_destination(host, user, int(port or 0))
 
 
@@ -146,7 +152,9 @@ def _first_value(variables: Variables, *keys: str) -> str:
     key = next((key for key in keys if variables.get(key)), "")
     text = _expand_variable(variables, key)
     if key and (not text or "{{" in text or "{%" in text):
-        raise Unusable(f"{variables['inventory_hostname']}: {key} is a template, encrypted, or not a plain value")
+        raise UnusableInventory(
+            f"{variables['inventory_hostname']}: {key} is a template, encrypted, or not a plain value"
+        )
     return text
 
 

@@ -19,7 +19,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 import yaml
 
 from runbook.base.errors import UsageError
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import kubernetes
@@ -31,13 +31,13 @@ from runbook.planfile.locations import check_host as host_fault
 TIMEOUT = 10.0
 PLUGIN_TIMEOUT = 120.0
 """Seconds for kubectl, whose credential plugin may wait for a login in a browser."""
-LARGEST = 16 << 20
-NODES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io%2Fcontrol-plane&resourceVersion=0"
+MAX_BYTES = 16 << 20
+NODES_PATH = "/api/v1/nodes?labelSelector=node-role.kubernetes.io%2Fcontrol-plane&resourceVersion=0"
 """With this version, the API server answers from its cache, and needs no etcd."""
 
 
 @dataclass(frozen=True)
-class Context:
+class KubeContext:
     """The current context of a kubeconfig. ``host`` is that of its server."""
 
     file: Path
@@ -52,12 +52,12 @@ class Context:
         return (self.file.parent / str(entry[key])).read_bytes() if entry.get(key) else b""
 
 
-def hosts_in(path: Path, tell: Callable[[str], object]) -> list[str]:
+def find_control_planes(path: Path, tell: Callable[[str], object]) -> list[str]:
     """Return the addresses, and ``tell`` where they are from. Raises UsageError."""
     context = _read_current_context(path.expanduser())
     why = "no Node has that role"
     try:
-        nodes = kubernetes.nodes(_list_nodes(context))
+        nodes = kubernetes.parse_nodes(_list_nodes(context))
     except (OSError, ValueError, ParseError, http.client.HTTPException, subprocess.TimeoutExpired) as error:
         nodes = ()
         why = printable(str(error))
@@ -78,16 +78,16 @@ def _unusable_error(path: Path, why: str) -> UsageError:
     return UsageError(
         printable(f"--kubeconfig {path}: {why}"),
         reference="kubeconfig-unusable",
-        true="nothing was changed",
-        means="name one control plane with --host instead; triage finds the others",
+        facts="nothing was changed",
+        meaning="name one control plane with --host instead; triage finds the others",
     )
 
 
-def _read_current_context(path: Path) -> Context:
+def _read_current_context(path: Path) -> KubeContext:
     """Read the file. No error quotes it, because it holds a key."""
     try:
         with path.open("rb") as file:
-            text = decoded(file.read(LARGEST), "replace")
+            text = decode_text(file.read(MAX_BYTES), "replace")
         document = yaml.safe_load(text)
         contexts = _entries_by_name(document, "context")
         clusters = _entries_by_name(document, "cluster")
@@ -101,7 +101,7 @@ def _read_current_context(path: Path) -> Context:
         url = urlsplit(cluster["server"])
         if url.port == 0 or not url.hostname or host_fault(url.hostname):
             raise _unusable_error(path, "its server is not a valid address")
-        return Context(path, url.hostname, cluster, users.get(contexts[name].get("user"), {}))
+        return KubeContext(path, url.hostname, cluster, users.get(contexts[name].get("user"), {}))
     except OSError as error:
         raise _unusable_error(path, error.strerror or str(error)) from error
     except yaml.MarkedYAMLError as error:
@@ -124,7 +124,7 @@ def _describe_syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
     return f"it is not valid YAML at {place}"
 
 
-def _list_nodes(context: Context) -> str:
+def _list_nodes(context: KubeContext) -> str:
     """Return the Nodes as JSON. A certificate or a token needs no kubectl."""
     cluster = context.cluster
     user = context.user
@@ -148,11 +148,11 @@ def _list_nodes(context: Context) -> str:
         )
     try:
         headers = {"Authorization": f"Bearer {token}"} if token else {}
-        connection.request("GET", url.path.rstrip("/") + NODES, headers=headers)
+        connection.request("GET", url.path.rstrip("/") + NODES_PATH, headers=headers)
         with connection.getresponse() as answer:
             if answer.status != 200:
                 raise ValueError(f"{answer.status} {answer.reason}")
-            return answer.read(LARGEST).decode()
+            return answer.read(MAX_BYTES).decode()
     except OSError as error:
         if proxy_url:
             raise ConnectionError(f"through the proxy {proxy_url.hostname}: {error}") from error
@@ -161,7 +161,7 @@ def _list_nodes(context: Context) -> str:
         connection.close()
 
 
-def _find_proxy(context: Context, port: int) -> SplitResult | None:
+def _find_proxy(context: KubeContext, port: int) -> SplitResult | None:
     """The kubeconfig's own proxy has no exemptions. No error quotes the URL, which may have a password."""
     configured = context.cluster.get("proxy-url")
     text = str(configured or proxy.from_environment(context.host, port, os.environ))
@@ -174,7 +174,7 @@ def _find_proxy(context: Context, port: int) -> SplitResult | None:
     raise ValueError(f"{'its proxy-url' if configured else 'HTTPS_PROXY'} is not a valid URL")
 
 
-def _make_tls_context(context: Context) -> ssl.SSLContext:
+def _make_tls_context(context: KubeContext) -> ssl.SSLContext:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if context.cluster.get("insecure-skip-tls-verify") is True:
         tls.check_hostname = False
@@ -195,7 +195,7 @@ def _list_nodes_with_kubectl(file: Path) -> str:
     program = shutil.which("kubectl")
     if not program:
         raise ValueError("this kubeconfig needs kubectl, which is not installed")
-    argv = [program, f"--kubeconfig={file}", f"--request-timeout={TIMEOUT:.0f}s", "get", "--raw", NODES]
+    argv = [program, f"--kubeconfig={file}", f"--request-timeout={TIMEOUT:.0f}s", "get", "--raw", NODES_PATH]
     process = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=PLUGIN_TIMEOUT, check=False)
     if process.returncode:
         raise ValueError(stderr_summary(process.stderr))

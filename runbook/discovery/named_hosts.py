@@ -18,7 +18,7 @@ from runbook.model.plan import Ssh
 
 
 @dataclass(frozen=True)
-class Named:
+class HostOptions:
     """The options, as typed."""
 
     hosts: tuple[str, ...] = ()
@@ -28,21 +28,21 @@ class Named:
     inventory_group: str | None = None
 
 
-def resolved(
-    options: Named, login: LoginOptions, tell: Callable[[str], object], *, etcd_first: bool = False
+def resolve_hosts(
+    options: HostOptions, login: LoginOptions, tell: Callable[[str], object], *, etcd_first: bool = False
 ) -> tuple[str, ...]:
     """Return the hosts as words. A file adds only the machines that are not named yet. Raises UsageError."""
-    if options != Named():
+    if options != HostOptions():
         demo_guard.require_outside_demo()
     words = [local_host_argument(), *options.hosts] if options.local else [*options.hosts]
     if options.inventory:
         words += _drop_known(
-            inventory.hosts_in(options.inventory, options.inventory_group, etcd_first=etcd_first), words
+            inventory.read_hosts(options.inventory, options.inventory_group, etcd_first=etcd_first), words
         )
     if options.kubeconfig:
         enter_lab_of(login.to_ssh().known_hosts_file)
         user = next((word.rpartition("@")[0] for word in words if "@" in word), "")
-        hosts = kubeconfig.hosts_in(options.kubeconfig, tell)
+        hosts = kubeconfig.find_control_planes(options.kubeconfig, tell)
         destinations = [
             local_host_argument() if this_machine.is_loopback(host) else format_destination(host, user)
             for host in hosts

@@ -11,14 +11,14 @@ from pathlib import Path
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import replace_file
 
-Again = Callable[[Path], str]
+RetypeWithFile = Callable[[Path], str]
 """Returns the same command, to be typed, with another output file."""
 NO_PLAN = "no host is changed, and no plan was written"
-NOTHING = "no host was contacted, and no file was written"
-MEANS = "runbook checks the output file before it contacts any host"
+NOTHING_DONE = "no host was contacted, and no file was written"
+CHECKED_FIRST = "runbook checks the output file before it contacts any host"
 
 
-def may_write(out: Path | None, force: bool, retype: Again) -> None:
+def require_writable(out: Path | None, force: bool, retype: RetypeWithFile) -> None:
     """Check the output path before any host is asked. Raises UsageError."""
     if out is None:
         return
@@ -28,8 +28,8 @@ def may_write(out: Path | None, force: bool, retype: Again) -> None:
         raise UsageError(
             f"-o {out}: this is a directory; name a file in it",
             reference="file-unwritable",
-            true=NOTHING,
-            means=MEANS,
+            facts=NOTHING_DONE,
+            meaning=CHECKED_FIRST,
             next=(retyped,),
         )
     if not directory.is_dir():
@@ -39,23 +39,25 @@ def may_write(out: Path | None, force: bool, retype: Again) -> None:
         else:
             fault = f"the directory {directory} does not exist"
             step = NextStep(f"mkdir -p {shlex.quote(str(directory))}", "then the same command again")
-        raise UsageError(f"-o {out}: {fault}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(step,))
+        raise UsageError(
+            f"-o {out}: {fault}", reference="file-unwritable", facts=NOTHING_DONE, meaning=CHECKED_FIRST, next=(step,)
+        )
     if os.path.lexists(out) and not force:
         raise UsageError(
             f"-o {out}: the file exists, and is not overwritten",
             reference="file-exists",
-            true=f"{NOTHING}; {out} is unchanged",
-            means="the plan may have been edited, so init overwrites it only with --force",
+            facts=f"{NOTHING_DONE}; {out} is unchanged",
+            meaning="the plan may have been edited, so init overwrites it only with --force",
             next=(
                 NextStep(f"{retype(out)} --force", "overwrites it"),
-                NextStep(retype(free_name(out)), "keeps both files"),
+                NextStep(retype(find_free_name(out)), "keeps both files"),
             ),
         )
     if not os.access(directory, os.W_OK | os.X_OK):
-        raise _unwritable_error(out, f"{directory} is not writable", retype, NOTHING, MEANS)
+        raise _unwritable_error(out, f"{directory} is not writable", retype, NOTHING_DONE, CHECKED_FIRST)
 
 
-def write(out: Path, text: str, force: bool, retype: Again) -> None:
+def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
     """Write the file completely or not at all; do not overwrite one that appeared meanwhile. Raises UsageError."""
     has_reserved = False
     try:
@@ -67,31 +69,31 @@ def write(out: Path, text: str, force: bool, retype: Again) -> None:
         raise UsageError(
             f"-o {out}: the file was created in the meantime, and is not overwritten",
             reference="file-exists",
-            true=f"no host is changed; another process created {out}",
-            means="the plan is printed, but not saved in a file",
+            facts=f"no host is changed; another process created {out}",
+            meaning="the plan is printed, but not saved in a file",
             next=(
-                NextStep(retype(free_name(out)), "asks the hosts again, and writes another file"),
+                NextStep(retype(find_free_name(out)), "asks the hosts again, and writes another file"),
                 NextStep(f"{retype(out)} --force", "overwrites it"),
             ),
         ) from None
     except OSError as error:
         if has_reserved:
             out.unlink(missing_ok=True)
-        means = "the plan is printed, but not saved in a file"
+        meaning = "the plan is printed, but not saved in a file"
         why = f"it cannot be written: {error.strerror}"
-        raise _unwritable_error(out, why, retype, "no host is changed, and no file was written", means) from error
+        raise _unwritable_error(out, why, retype, "no host is changed, and no file was written", meaning) from error
 
 
-def _unwritable_error(out: Path, why: str, retype: Again, true: str, means: str) -> UsageError:
+def _unwritable_error(out: Path, why: str, retype: RetypeWithFile, facts: str, meaning: str) -> UsageError:
     directory = shlex.quote(str(out.absolute().parent))
     steps = (
         f"ls -ld {directory}; df -h {directory}",
         NextStep(retype(Path("FILE")), "replace FILE with a path that you can write to"),
     )
-    return UsageError(f"-o {out}: {why}", reference="file-unwritable", true=true, means=means, next=steps)
+    return UsageError(f"-o {out}: {why}", reference="file-unwritable", facts=facts, meaning=meaning, next=steps)
 
 
-def free_name(out: Path) -> Path:
+def find_free_name(out: Path) -> Path:
     """Return this name if it is free, and else a similar one that is."""
     names = (out.with_name(f"{out.stem}-{number}{out.suffix}") for number in range(2, 1000))
     return next((name for name in chain([out], names) if not os.path.lexists(name)), Path("FILE"))

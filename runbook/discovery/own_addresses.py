@@ -8,42 +8,42 @@ from dataclasses import replace
 
 from runbook.discovery import surveying
 from runbook.discovery.draft import Draft
-from runbook.discovery.validation import one_machine
+from runbook.discovery.validation import is_same_machine
 from runbook.hosts import host_key_prompt
 from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM, Claim, Hosts
 from runbook.survey import virtual_ips
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import MachineFacts
 
 Connect = Callable[[Sequence[Target], Claim], Hosts]
 
 
-def preferred(host: HostFacts, connections: Hosts, connect: Connect) -> HostFacts:
+def prefer_own_address(host: HostFacts, connections: Hosts, connect: Connect) -> HostFacts:
     """Return the host with its own address instead of a virtual one, if a login there finds the same machine."""
     config = host.setup.config
-    machine = host.machine or Machine()
+    machine = host.machine or MachineFacts()
     resolved = ""
     if question := virtual_ips.question(host.node, config, machine):
         resolved = connections.ask({host.name: [question]})[host.name][0].out
-    login = virtual_ips.of_login(host.node, config, machine, resolved)
+    login = virtual_ips.find_virtual_login(host.node, config, machine, resolved)
     if not login:
         return host
     if not login.own_address:
         return replace(host, setup=replace(host.setup, virtual_login=f"{login}, and the host shows no other address"))
     moved = replace(host, place=replace(host.node, host=login.own_address))
     with (
-        contextlib.closing(connect([surveying.target(moved)], READ_ONLY_CLAIM)) as direct,
+        contextlib.closing(connect([surveying.target_of(moved)], READ_ONLY_CLAIM)) as direct,
         host_key_prompt.allow_prompts(),
     ):
         (answer,) = surveying.survey(direct, [moved.node])
     note = f"{login}, so a run needs the host's own address, {login.own_address}"
-    if one_machine(host, answer):
+    if is_same_machine(host, answer):
         note = f"{login}, so runbook uses the host's own address, {login.own_address}"
         return replace(moved, setup=replace(host.setup, virtual_login=note))
-    if not answer.silent:
+    if not answer.why_silent:
         return replace(host, setup=replace(host.setup, virtual_login=f"{note}; from here, that is another machine"))
-    note += f"; the login there fails: {answer.silent}"
+    note += f"; the login there fails: {answer.why_silent}"
     return replace(host, setup=replace(host.setup, virtual_login=note, own_address=login.own_address))
 
 

@@ -17,7 +17,7 @@ from runbook.planfile.formats import check_line
 from runbook.planfile.schema import RESTORE, editor_comments
 from runbook.planfile.writer import Commented, format_document, one_line
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.requests import NO_TOOL
 
 _MAX_COPIES = 99
@@ -38,12 +38,12 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
     spec = {
         "snapshot": _render_snapshot(draft.source, draft.store, surveyed, notes("snapshot")),
         "cluster": _render_cluster(draft),
-        **hosts(draft, surveyed),
+        **render_hosts(draft, surveyed),
         "restore": {
             "owner": Commented(draft.owner, notes("owner")),
             **({"startKubelet": True} if draft.start_kubelet else {}),
             **({"readdress": [_render_settings(move) for move in draft.readdress]} if draft.readdress else {}),
-            **({"freshHosts": _render_fresh_hosts(draft, draft.fresh)} if draft.fresh else {}),
+            **({"freshHosts": _render_fresh_hosts(draft, draft.fresh_hosts)} if draft.fresh_hosts else {}),
         },
         "timeouts": {
             "stop": "120s",
@@ -80,20 +80,20 @@ def _render_cluster(draft: Draft) -> dict[str, Any]:
     return {"token": token, "bumpRevision": Commented(draft.bump, draft.notes("bump")), "markCompacted": True}
 
 
-def hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
+def render_hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
     """Return the keys of ``spec`` that describe the hosts."""
     return {
-        "nodes": nodes(draft, surveyed),
+        "nodes": render_nodes(draft, surveyed),
         "workers": Commented(
-            workers(draft),
+            render_workers(draft),
             draft.notes("workers"),
             "their kubelets are restarted after the restore" if draft.workers else "",
         ),
-        "ssh": ssh(draft),
-        "etcd": etcd(draft),
-        "controlPlane": control_plane(draft, surveyed),
-        "tools": tools(draft),
-        "paths": paths(draft),
+        "ssh": render_ssh(draft),
+        "etcd": render_etcd(draft),
+        "controlPlane": render_control_plane(draft, surveyed),
+        "tools": render_tools(draft),
+        "paths": render_paths(draft),
     }
 
 
@@ -110,30 +110,30 @@ def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]
     }
 
 
-def nodes(draft: Draft, surveyed: Sequence[HostFacts]) -> Commented:
+def render_nodes(draft: Draft, surveyed: Sequence[HostFacts]) -> Commented:
     """Return ``spec.nodes``."""
     return Commented([_render_node(draft, node, surveyed) for node in draft.nodes], draft.notes("nodes"))
 
 
-def workers(draft: Draft) -> list[Commented]:
+def render_workers(draft: Draft) -> list[Commented]:
     """Return ``spec.workers``."""
     return [_render_worker(draft, worker) for worker in draft.workers]
 
 
-def etcd(draft: Draft) -> Commented:
+def render_etcd(draft: Draft) -> Commented:
     """Return ``spec.etcd``."""
     unit = draft.runs_as.etcd_unit
     return Commented({"runsAs": draft.runs_as.etcd, **({"unit": unit} if unit else {})}, draft.notes("etcd"))
 
 
-def control_plane(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
+def render_control_plane(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
     """Return ``spec.controlPlane``."""
     hosts = [_render_node(draft, node, surveyed) for node in draft.api_hosts]
     api_hosts = {"hosts": Commented(hosts, draft.notes("api hosts"))} if hosts else {}
     return {"runsAs": draft.runs_as.control_plane, **api_hosts}
 
 
-def ssh(draft: Draft) -> dict[str, Any]:
+def render_ssh(draft: Draft) -> dict[str, Any]:
     """Return ``spec.ssh``."""
     identity = _render_value(draft.ssh.identity_file)
     return {
@@ -148,7 +148,7 @@ def ssh(draft: Draft) -> dict[str, Any]:
     }
 
 
-def tools(draft: Draft) -> Commented:
+def render_tools(draft: Draft) -> Commented:
     """Return ``spec.tools``."""
     why = "directory on your machine with etcdctl, etcdutl or crictl, if needed"
     return Commented(
@@ -160,12 +160,14 @@ def tools(draft: Draft) -> Commented:
     )
 
 
-def paths(draft: Draft) -> dict[str, Any]:
+def render_paths(draft: Draft) -> dict[str, Any]:
     """Return ``spec.paths``."""
     return {key: Commented(value, draft.notes(key)) for key, value in _render_settings(draft.paths).items()}
 
 
-def origin(kind: str, purpose: str, surveyed: Sequence[HostFacts], version: str, written_at: datetime) -> Iterator[str]:
+def origin_comments(
+    kind: str, purpose: str, surveyed: Sequence[HostFacts], version: str, written_at: datetime
+) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
     yield from editor_comments(kind)
     yield f"{purpose}. Written by `runbook init` {version}, {written_at:%Y-%m-%d %H:%M} UTC, from these hosts:"
@@ -177,7 +179,7 @@ def origin(kind: str, purpose: str, surveyed: Sequence[HostFacts], version: str,
 def _header_comments(
     draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at: datetime, file_name: str
 ) -> Iterator[str]:
-    yield from origin(RESTORE, "Restores etcd", surveyed, version, written_at)
+    yield from origin_comments(RESTORE, "Restores etcd", surveyed, version, written_at)
     yield from (
         "",
         f"  {preview_command(draft, surveyed, file_name)}",
@@ -189,28 +191,28 @@ def _header_comments(
 
 def _describe_host(host: HostFacts) -> str:
     """Describe one host in a line."""
-    if host.silent:
-        return f"did not answer: {host.silent}"
-    api = "API server answers" if host.registered.nodes else f"API server does not answer ({host.registered.said})"
+    if host.why_silent:
+        return f"did not answer: {host.why_silent}"
+    api = "API server answers" if host.registered.nodes else f"API server does not answer ({host.registered.error})"
     api += f", Kubernetes {host.setup.api.version if host.setup.api and host.setup.api.version else 'unknown'}"
     if not host.setup.member:
-        return api if host.api_only else "no control plane"
+        return api if host.is_api_only else "no control plane"
     tag = host.setup.member.version or "no tag"
     error = host.member.said if host.member else "the host stopped answering"
     outcome = "could not be asked" if error == NO_TOOL else "does not answer"
     etcd = f"etcd {etcd_version(host)} answers" if host.statuses else f"etcd {outcome} ({error})"
     description = f"{host.setup.name}; {etcd}, {host.setup.member.unit or f'image {tag}'}"
-    return description if host.setup.etcd_only else f"{description}; {api}"
+    return description if host.setup.is_etcd_only else f"{description}; {api}"
 
 
-def reaching(store: StoreLocation | None) -> dict[str, str]:
+def store_settings(store: StoreLocation | None) -> dict[str, str]:
     """Return a store's endpoint and region, where they are set."""
     known = {"endpoint": store.endpoint, "region": store.region} if store else {}
     return {key: value for key, value in known.items() if value}
 
 
 def _render_snapshot(
-    source: Source, store: StoreLocation | None, surveyed: Sequence[HostFacts], notes: Sequence[str]
+    source: SnapshotCandidate, store: StoreLocation | None, surveyed: Sequence[HostFacts], notes: Sequence[str]
 ) -> dict[str, Any]:
     above = list(source.hints)
     if not source.url:
@@ -230,7 +232,7 @@ def _render_snapshot(
         "from": Commented(source.url or PLACEHOLDER, [*above, *notes]),
         "sha256": Commented(source.sha256, behind="" if source.sha256 else unknown),
         "allowMissingTrailer": Commented(source.is_database, raw),
-        **({"store": reaching(store)} if reaching(store) else {}),
+        **({"store": store_settings(store)} if store_settings(store) else {}),
         **({"newerCopies": _render_newer_copies(source.newer_copies)} if source.newer_copies else {}),
     }
 
@@ -240,7 +242,7 @@ def _describe_backups(surveyed: Sequence[HostFacts]) -> Iterator[str]:
         if not host.setup.name:
             continue
         for backup in host.backups.backups()[:3]:
-            written = datetime.fromtimestamp(backup.at, UTC)
+            written = datetime.fromtimestamp(backup.modified_at, UTC)
             yield f"seen: host://{host.label}{backup.path}, {size(backup.size)}, {written:%Y-%m-%d %H:%M} UTC"
 
 
@@ -276,7 +278,7 @@ def _render_node(draft: Draft, node: Node, surveyed: Sequence[HostFacts]) -> Com
 
 
 def _is_host_of(host: HostFacts, node: Node) -> bool:
-    return node.name in (host.name, host.setup.name) or (host.api_only and host.place.host == node.host)
+    return node.name in (host.name, host.setup.name) or (host.is_api_only and host.place.host == node.host)
 
 
 def _describe_api_flags(host: HostFacts | None) -> Iterator[str]:

@@ -12,13 +12,13 @@ import pyrage
 from runbook.base import age_keys
 from runbook.base.errors import UsageError
 from runbook.base.files import flush_to_disk, sync_name
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
 from runbook.planfile.locations import check_endpoint_url, check_store_url
-from runbook.stores.bucket import as_configured
+from runbook.stores.bucket import with_shell_settings
 
-KEY = "backup.key"
+DEFAULT_KEY_FILE = "backup.key"
 _COLLECTORS = ("/var/lib/prometheus/node-exporter", "/var/lib/node_exporter/textfile_collector")
 """Where Debian's and Ansible's node_exporter read text files."""
 
@@ -56,9 +56,9 @@ class Protection:
                 sync_name(self.key)
         except OSError as error:
             message = f"cannot create {error.filename or self.key}: {error.strerror}"
-            raise UsageError(message, reference="file-unwritable", true=NO_PLAN, next=_HELP) from error
+            raise UsageError(message, reference="file-unwritable", facts=NO_PLAN, next=_HELP) from error
 
-    def about_the_key(self) -> str:
+    def key_advice(self) -> str:
         """Return what a person must do about the key."""
         lost = "without it, no snapshot can be restored"
         return f"keep a copy of {self.key or 'the private key'} away from this machine and the cluster: {lost}"
@@ -67,28 +67,28 @@ class Protection:
 _HELP = ("runbook init --help",)
 
 
-def place(store: StoreLocation) -> StoreLocation:
+def normalize_store(store: StoreLocation) -> StoreLocation:
     """Return a typed store with its URL, and with this shell's endpoint and region. Raises UsageError."""
     url = store.url.rstrip("/") if "://" in store.url else _absolute(Path(store.url)).as_uri()
     for value, check in ((url, check_store_url), (store.endpoint, check_endpoint_url)):
         if value and (fault := check(value)):
-            raise UsageError(masked(f"{value} {fault}"), reference="store-url-invalid", true=NO_PLAN, next=_HELP)
-    return as_configured(replace(store, url=url))
+            raise UsageError(mask_input(f"{value} {fault}"), reference="store-url-invalid", facts=NO_PLAN, next=_HELP)
+    return with_shell_settings(replace(store, url=url))
 
 
-def of(
+def from_options(
     store: StoreLocation, key: Path | None, recipients: tuple[str, ...], metrics: Path | None, beside: Path
 ) -> Protection:
     """Check the options, and fill in their defaults, ``beside`` the plan. Nothing is written. Raises UsageError."""
     if key or not recipients:
-        key = _absolute(key or beside / KEY)
+        key = _absolute(key or beside / DEFAULT_KEY_FILE)
     collector = next(
         (Path(directory) for directory in _COLLECTORS if os.access(directory, os.W_OK)), beside / "metrics"
     )
-    protection = Protection(place(store), key, recipients, _absolute(metrics or collector))
+    protection = Protection(normalize_store(store), key, recipients, _absolute(metrics or collector))
     try:
         for recipient in recipients:
-            age_keys.recipient(recipient)
+            age_keys.parse_recipient(recipient)
         if key is None:
             return protection
         if os.path.lexists(key):
@@ -101,7 +101,7 @@ def of(
         if key.as_uri().startswith(f"{protection.store.url}/"):
             raise age_keys.NoKey(f"the private key {key} would be in every copy of the store: name another with --key")
     except (age_keys.NoKey, OSError) as error:
-        raise UsageError(str(error), reference="identity-invalid", true=NO_PLAN, next=_HELP) from error
+        raise UsageError(str(error), reference="identity-invalid", facts=NO_PLAN, next=_HELP) from error
     identity = pyrage.x25519.Identity.generate()
     return replace(protection, recipients=(*recipients, str(identity.to_public())), new_key=str(identity))
 

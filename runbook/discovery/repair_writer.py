@@ -11,7 +11,7 @@ from typing import Any
 from runbook import __version__
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
-from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.discovery.init import InitRequest, ask_hosts, make_plan_from
 from runbook.model.plan import Node
 from runbook.model.plan_keys import values_by_key
 from runbook.model.recovery_url import with_absolute_times
@@ -31,15 +31,19 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     nodes = sorted(draft.nodes, key=lambda node: node.name not in first_hosts)
     api_hosts = sorted(draft.api_hosts, key=lambda node: node.name not in first_hosts)
     draft = replace(draft, nodes=nodes, api_hosts=api_hosts)
-    layout = {} if stacked else {"etcd": plan_writer.etcd(draft), "controlPlane": plan_writer.control_plane(draft, ())}
+    layout = (
+        {}
+        if stacked
+        else {"etcd": plan_writer.render_etcd(draft), "controlPlane": plan_writer.render_control_plane(draft, ())}
+    )
     spec = {
         "repair": [_render_repair(repair) for repair in repairs],
-        "nodes": plan_writer.nodes(draft, ()),
-        **({"workers": plan_writer.workers(draft)} if draft.readdress else {}),
-        "ssh": plan_writer.ssh(draft),
+        "nodes": plan_writer.render_nodes(draft, ()),
+        **({"workers": plan_writer.render_workers(draft)} if draft.readdress else {}),
+        "ssh": plan_writer.render_ssh(draft),
         **layout,
-        "tools": plan_writer.tools(draft),
-        "paths": plan_writer.paths(draft),
+        "tools": plan_writer.render_tools(draft),
+        "paths": plan_writer.render_paths(draft),
         **({"triage": {"snapshot": draft.source.url}} if draft.source.url else {}),
     }
     if nodes_down:
@@ -55,11 +59,11 @@ def _render_repair(repair: Repair) -> dict[str, Any]:
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
 
 
-def for_undelete(request: Request, entries: Sequence[Undelete]) -> str:
+def make_undelete_plan(request: InitRequest, entries: Sequence[Undelete]) -> str:
     """Ask the hosts, and return a plan with those that answer. Raises UsageError, Refused and HostLocked."""
     path, mark, query = request.snapshot.partition("?")
     is_plan_file = "://" not in path and path.endswith((".yaml", ".yml"))
-    if copy := KeptCopy.named_by(request.snapshot):
+    if copy := KeptCopy.from_source(request.snapshot):
         path = str(copy.path)
         mark = ""
         query = ""
@@ -67,13 +71,13 @@ def for_undelete(request: Request, entries: Sequence[Undelete]) -> str:
     source = (
         with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if is_plan_file or copy else snapshot.url
     )
-    draft = plan_from(request, hosts, snapshot).draft
-    answered = [host.place.host for host in hosts if not host.silent]
+    draft = make_plan_from(request, hosts, snapshot).draft
+    answered = [host.place.host for host in hosts if not host.why_silent]
 
     def keep_answering(nodes: list[Node]) -> list[Node]:
         return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes
 
-    draft = replace(draft, nodes=keep_answering(draft.nodes), api_hosts=keep_answering(draft.api_hosts), said={})
+    draft = replace(draft, nodes=keep_answering(draft.nodes), api_hosts=keep_answering(draft.api_hosts), comments={})
     written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
     repairs = [replace(entry, source=source if request.snapshot else "") for entry in entries]
     stacked = not (draft.api_hosts or draft.runs_as.etcd_unit)

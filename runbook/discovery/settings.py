@@ -11,12 +11,12 @@ from pathlib import Path
 
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed
-from runbook.checks.preflight.earlier_restores import earlier_restores
-from runbook.checks.preflight.etcd_tools import lacks, version_of
-from runbook.checks.preflight.revision_bump import beyond, enough
+from runbook.checks.preflight.earlier_restores import list_earlier_restores
+from runbook.checks.preflight.etcd_tools import find_missing_programs, parse_version
+from runbook.checks.preflight.revision_bump import sufficient_bump, unreachable_revision
 from runbook.cluster import etcd_versions
-from runbook.cluster.tested_versions import older
-from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
+from runbook.cluster.tested_versions import find_too_old
+from runbook.cluster.tools import ETCD_TOOLS, parse_located, tools_in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.generation import round_up_bump
@@ -25,15 +25,15 @@ from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
 
-MARGIN = 500_000_000
+BUMP_MARGIN = 500_000_000
 """The minimum distance between a default bump and the last known revision: days of writes between plan and outage."""
-FADING = ("bootstrap-token-", "sh.helm.release.", "default-token-")
+TEMPORARY_SECRET_PREFIXES = ("bootstrap-token-", "sh.helm.release.", "default-token-")
 """Name prefixes of Secrets that come and go automatically."""
 KUBEADM_CERTS = "kube-system/kubeadm-certs"
 """kubeadm deletes this Secret two hours after ``kubeadm init --upload-certs``."""
 
 
-def owner(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def choose_owner(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Give the restored data to etcd's user, if that is the same on all hosts. Root can use anybody's data."""
     accounts = [host.setup.member.account for host in hosts if host.setup.member]
     wanted = {account.owner if account.is_limited else "keep" for account in accounts}
@@ -46,9 +46,9 @@ def owner(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")
 
 
-def bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Keep the default bump, or increase it if the last known revision requires that."""
-    revisions = [status.revision for host in hosts for status in (*host.statuses, *host.roster.everyone)]
+    revisions = [status.revision for host in hosts for status in (*host.statuses, *host.roster.all_statuses)]
     revisions += [host.registered.revision for host in hosts if host.registered.nodes]
     live_revision = max(revisions, default=None)
     stored_revision = max((host.data.revision for host in hosts if host.data.revision is not None), default=None)
@@ -58,8 +58,8 @@ def bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     snapshot = draft.source.revision
     reached = snapshot or draft.source.least_revision
     if last_revision is None or last_revision < (snapshot or 0):
-        clock = beyond(time.time())
-        restored = [restore.revision for restore in earlier_restores(draft.name, draft.nodes)]
+        clock = unreachable_revision(time.time())
+        restored = [restore.revision for restore in list_earlier_restores(draft.name, draft.nodes)]
         highest = max([reached, *restored, *(copy.revision for copy in draft.source.newer_copies)])
         if last_revision is None:
             why = "no etcd reported its revision"
@@ -69,33 +69,35 @@ def bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
             draft.bump = round_up_bump(clock - reached)
             below = "any that clients may have seen"
         else:  # an earlier bump has put the cluster ahead of the clock
-            draft.bump = enough(highest, reached)
+            draft.bump = sufficient_bump(highest, reached)
             below = f"the highest known one, {highest}"
         draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
         return
-    if reached + draft.bump <= last_revision + MARGIN:
-        draft.bump = enough(last_revision, reached)
+    if reached + draft.bump <= last_revision + BUMP_MARGIN:
+        draft.bump = sufficient_bump(last_revision, reached)
     basis = "the running cluster has" if live_revision is not None else "the data of the stopped members has at least"
     what = f"snapshot {reached} + bump = {reached + draft.bump}" if reached else f"{draft.bump} alone"
     draft.note("bump", f"{basis} revision {last_revision}; {what} is higher")
 
 
-def tools(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def choose_tools(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
     member_hosts = [host for host in hosts if host.setup.member]
     for tool in ETCD_TOOLS:
         _set_tool_path(draft, tool, member_hosts)
-    uploads = in_directory(Path(draft.upload)) if draft.upload else ()
+    uploads = tools_in_directory(Path(draft.upload)) if draft.upload else ()
     for host in member_hosts:
         if not host.inventory:
             continue
         server_version = etcd_version(host)
-        version = version_of(server_version)
-        if older([server_version]):
-            draft.warn("tools", etcd_versions.too_old(server_version), host.setup.name)
+        version = parse_version(server_version)
+        if find_too_old([server_version]):
+            draft.warn("tools", etcd_versions.describe_too_old(server_version), host.setup.name)
             continue
         has_image = not draft.runs_as.etcd_unit
-        if lack := lacks(host.inventory, uploads, version, host.setup.architecture, has_image=has_image):
+        if lack := find_missing_programs(
+            host.inventory, uploads, version, host.setup.architecture, has_image=has_image
+        ):
             draft.warn("upload", str(lack), host.setup.name)
         if "etcdutl" not in uploads:
             _comment_on_etcdutl(draft, host)
@@ -112,7 +114,7 @@ def _set_tool_path(draft: Draft, tool: str, member_hosts: Sequence[HostFacts]) -
 
 
 def _comment_on_etcdutl(draft: Draft, host: HostFacts) -> None:
-    etcdutl = found(host.inventory[-1]).get("etcdutl")
+    etcdutl = parse_located(host.inventory[-1]).get("etcdutl")
     if not (etcdutl and etcdutl.version):
         return
     origin = "" if etcdutl.origin == "host" else ", from etcd's image"
@@ -131,7 +133,7 @@ def etcd_version(host: HostFacts) -> str:
     return reported or (host.setup.member.version.partition("-")[0] if host.setup.member else "")
 
 
-def certificate(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def warn_of_client_certificate(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn if etcd refuses its own certificate from a client, and also if it accepts no other."""
     for host in hosts:
         if host.setup.has_other_pair:
@@ -143,7 +145,7 @@ def certificate(draft: Draft, hosts: Sequence[HostFacts]) -> None:
             draft.warn("etcdCert", f"{text}: set spec.paths.etcdCert and etcdKey", host.setup.name)
 
 
-def verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def choose_objects_to_verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Choose objects to verify in the restored cluster. They must be in the snapshot, or the check fails."""
     modes = [host.setup.api.flag("authorization-mode") for host in hosts if host.setup.api]
     if any("RBAC" in mode.split(",") for mode in modes):
@@ -171,7 +173,7 @@ def oldest_secret(revisions: Mapping[str, int]) -> str:
 
 
 def _is_temporary(name: str) -> bool:
-    return name == KUBEADM_CERTS or name.partition("/")[2].startswith(FADING)
+    return name == KUBEADM_CERTS or name.partition("/")[2].startswith(TEMPORARY_SECRET_PREFIXES)
 
 
 def name_restore(draft: Draft, given: str) -> None:
@@ -195,7 +197,7 @@ def name_backup(draft: Draft, given: str, hosts: Sequence[HostFacts], out: Path 
         peers = " ".join(sorted(url for node in draft.nodes for url in node.peer_urls))
         fingerprint = next(iter(fingerprints_of(hosts).values()), hashlib.sha256(peers.encode()).hexdigest())
         why = "the ending tells this cluster from others; snapshots, units and metrics are named after it"
-        _rename(draft, cluster_names.distinct(draft.name, fingerprint), why)
+        _rename(draft, cluster_names.distinct_name(draft.name, fingerprint), why)
 
 
 def _find_former_name(draft: Draft, file: Path) -> str:
@@ -210,5 +212,5 @@ def _find_former_name(draft: Draft, file: Path) -> str:
 
 def _rename(draft: Draft, name: str, why: str) -> None:
     draft.name = name
-    draft.said.pop("name", None)
+    draft.comments.pop("name", None)
     draft.note("name", why)

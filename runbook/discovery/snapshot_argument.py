@@ -12,10 +12,10 @@ from pathlib import Path
 from urllib.parse import quote, unquote
 
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
-from runbook.base.packing import READABLE
+from runbook.base.packing import READABLE_FORMATS
 from runbook.discovery import stored_snapshot
-from runbook.discovery.surveying import missed_backups, newest_backups
-from runbook.etcd_files.format.file_kind import unpacking
+from runbook.discovery.surveying import describe_missed_backups, newest_backups
+from runbook.etcd_files.format.file_kind import unpack_command
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_absolute_times
 from runbook.model.snapshot_url import (
@@ -30,12 +30,12 @@ from runbook.planfile.sources import route_through_store, store_file_url
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.setup import Stat
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.setup import FileStat
+from runbook.survey.facts.snapshot import SnapshotCandidate
 
 
 @dataclass(frozen=True)
-class Named:
+class RequestedSnapshot:
     """The ``--snapshot`` argument: a local path, ``node`` and ``path`` of ``host://NODE/path``, a store's ``url``."""
 
     path: str = ""
@@ -44,47 +44,51 @@ class Named:
     is_bare: bool = field(default=False, compare=False)
     """Whether it was typed without an option. A store then means all of its data, with the shipped log."""
 
-    def on_its_node(self, snapshot: Source, hosts: Sequence[HostFacts], retype: Callable[[str], str]) -> Source:
+    def resolve_on_host(
+        self, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts], retype: Callable[[str], str]
+    ) -> SnapshotCandidate:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
 
         If no host answers, the member names are unknown. That is not the argument's fault, so it is not refused.
         ``retype`` returns the same command with another snapshot.
         """
-        if not self.node or all(host.silent for host in hosts):
+        if not self.node or all(host.why_silent for host in hosts):
             return snapshot
         rest = self.url.removeprefix(f"host://{self.node}") or self.path
         holder = next((host for host in hosts if self.node in (host.name, host.setup.name, host.place.host)), None)
         holder = holder or next((host for host in hosts if host.is_called(self.node)), None)
         if holder is None:
-            names = ", ".join(host.setup.name or host.name for host in hosts if not host.silent)
-            silent = ", ".join(host.name for host in hosts if host.silent)
-            urls = [(host, f"host://{host.setup.name or host.name}{rest}") for host in hosts if not host.silent]
+            names = ", ".join(host.setup.name or host.name for host in hosts if not host.why_silent)
+            silent = ", ".join(host.name for host in hosts if host.why_silent)
+            urls = [(host, f"host://{host.setup.name or host.name}{rest}") for host in hosts if not host.why_silent]
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} is not one of the hosts ({names})"
                 f"{f'; these did not answer, so their names are unknown: {silent}' if silent else ''}",
                 reference="snapshot-node-unknown",
-                true="no host is changed, and no plan was written",
-                means="after host://, write the member's name, or the host as given with --host",
+                facts="no host is changed, and no plan was written",
+                meaning="after host://, write the member's name, or the host as given with --host",
                 next=tuple(NextStep(retype(url), f"if it is on {host.setup.name or host.name}") for host, url in urls),
             )
-        if holder.api_only:
+        if holder.is_api_only:
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} has no etcd member",
                 reference="snapshot-node-unknown",
-                true="no host is changed, and no plan was written",
-                means="a plan can take its snapshot from a member's host, but not from an API server's",
+                facts="no host is changed, and no plan was written",
+                meaning="a plan can take its snapshot from a member's host, but not from an API server's",
                 next=(NextStep(retype("FILE"), "after you have copied the snapshot to this machine"),),
             )
         name = holder.setup.name or self.node
         if url := self._store_url(holder, f"host://{name}{rest}"):
-            return stored_snapshot.looked_up(url, hosts, with_log=self.is_bare)
+            return stored_snapshot.look_up(url, hosts, with_log=self.is_bare)
         self._require_file(holder, name, hosts, retype)
         self._require_snapshot(holder, name, retype)
         # `etcdutl snapshot status` does not compare the checksum, and hashing a large file would take too long here
         damage = f"the checksum of {self.path} on {name} is not verified yet: run `runbook preview --check`"
         if holder.named_file.revision is None:
             damage += "; the revision is unknown, because reading it needs etcdutl on the host"
-        return Source(f"host://{name}{self.path}", revision=holder.named_file.revision, damage=damage, unread=True)
+        return SnapshotCandidate(
+            f"host://{name}{self.path}", revision=holder.named_file.revision, damage=damage, unread=True
+        )
 
     def _store_url(self, holder: HostFacts, url: str) -> str:
         """Return the URL for a directory or a packed file, whatever its name; "" for a plain file."""
@@ -95,7 +99,7 @@ class Named:
             return f"{url}?{LATEST}"
         place, _, name = url.rpartition("/")
         other_kind = holder.named_file.other_kind
-        return store_file_url(place, name) if other_kind and other_kind.packed in READABLE else ""
+        return store_file_url(place, name) if other_kind and other_kind.packed in READABLE_FORMATS else ""
 
     def _require_file(
         self, holder: HostFacts, name: str, hosts: Sequence[HostFacts], retype: Callable[[str], str]
@@ -115,8 +119,8 @@ class Named:
         raise UsageError(
             f"--snapshot host://{self.node}{self.path}: {_describe_non_file(stat, name, holder.place.host)}",
             reference="snapshot-not-found",
-            true="no host is changed, and no plan was written",
-            means="; ".join(("there is no snapshot at that path", candidates, *missed_backups(hosts))),
+            facts="no host is changed, and no plan was written",
+            meaning="; ".join(("there is no snapshot at that path", candidates, *describe_missed_backups(hosts))),
             next=(list_files, *(NextStep(retype(url), "if this is the right one") for url in others)),
         )
 
@@ -129,47 +133,49 @@ class Named:
             NextStep(ssh_command(holder.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
         ]
         if other_kind.packed:
-            command, unpacked = unpacking(self.path, other_kind.packed)
+            command, unpacked = unpack_command(self.path, other_kind.packed)
             url = f"host://{name}{unpacked}" if unpacked else f"host://{name}{os.path.dirname(self.path)}/FILE"
             retry_step = NextStep(retype(url), "" if unpacked else "replace FILE with the name of the unpacked file")
             steps = [NextStep(ssh_command(holder.place, *command)), retry_step] if command else [retry_step]
         raise Refused(
-            f"--snapshot host://{self.node}{self.path}: {other_kind.found}. {other_kind.do}",
+            f"--snapshot host://{self.node}{self.path}: {other_kind.saw}. {other_kind.do}",
             reference="snapshot-invalid",
-            true="no host is changed, and no plan was written",
-            means="the backup may be good, but must be unpacked first"
+            facts="no host is changed, and no plan was written",
+            meaning="the backup may be good, but must be unpacked first"
             if other_kind.packed
             else "the file is not a snapshot",
             next=tuple(steps),
         )
 
 
-def settled(snapshot: Source, hosts: Sequence[HostFacts], *, for_triage: bool) -> Source:
+def complete_snapshot(
+    snapshot: SnapshotCandidate, hosts: Sequence[HostFacts], *, for_triage: bool
+) -> SnapshotCandidate:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
     if snapshot.shared:  # the store was asked before the hosts had answered
         with_log = bool(snapshot.store and snapshot.store.option == "latest")
-        snapshot = stored_snapshot.looked_up(snapshot.url, hosts, with_log=with_log)
+        snapshot = stored_snapshot.look_up(snapshot.url, hosts, with_log=with_log)
     if for_triage and snapshot.absent:
-        return Source(damage=snapshot.damage, store=snapshot.store)
+        return SnapshotCandidate(damage=snapshot.damage, store=snapshot.store)
     is_local = snapshot.url.startswith("file://")
     if snapshot.absent and snapshot.url.startswith(("file://", "host://")) and snapshot.url.endswith(PACKED_SUFFIXES):
         raise Refused(snapshot.damage, reference="snapshot-not-found")
     if not (snapshot.unread and is_store_reference(snapshot.url)) or (for_triage and not is_local):
         return snapshot
     try:
-        return stored_snapshot.read(snapshot, hosts)
+        return stored_snapshot.read_backup(snapshot, hosts)
     except Refused as error:
         if not for_triage:
             raise
-        return replace(unusable(error), store=snapshot.store and replace(snapshot.store, newest=None))
+        return replace(unusable_snapshot(error), store=snapshot.store and replace(snapshot.store, newest=None))
 
 
-def unusable(error: RunbookError) -> Source:
+def unusable_snapshot(error: RunbookError) -> SnapshotCandidate:
     """Return what triage goes on with after a bad ``--snapshot``."""
-    return Source(damage=f"--snapshot is not used: {error.message.removeprefix('--snapshot ')}")
+    return SnapshotCandidate(damage=f"--snapshot is not used: {error.message.removeprefix('--snapshot ')}")
 
 
-def _describe_non_file(stat: Stat | None, name: str, host: str) -> str:
+def _describe_non_file(stat: FileStat | None, name: str, host: str) -> str:
     """Describe what a host has in place of the snapshot."""
     if stat is None:
         return f"{name} ({host}) has no such file"
@@ -178,15 +184,15 @@ def _describe_non_file(stat: Stat | None, name: str, host: str) -> str:
     return f"on {name}, this is not a file but a {stat.kind}"
 
 
-def named(word: str, retype: Callable[[str], str], *, for_triage: bool = False) -> Named:
+def parse_snapshot_argument(word: str, retype: Callable[[str], str], *, for_triage: bool = False) -> RequestedSnapshot:
     """Parse ``--snapshot``. Raises UsageError for a value that no plan can hold, or a missing file.
 
     ``retype`` returns the same command with another snapshot.
     """
-    return replace(_parse(word, retype, for_triage), is_bare="?" not in word) if word else Named()
+    return replace(_parse(word, retype, for_triage), is_bare="?" not in word) if word else RequestedSnapshot()
 
 
-def _parse(word: str, retype: Callable[[str], str], for_triage: bool) -> Named:
+def _parse(word: str, retype: Callable[[str], str], for_triage: bool) -> RequestedSnapshot:
     retry_step = NextStep(retype("FILE"), "replace FILE with the right path or URL")
     if for_triage and (word.startswith("member://") or "until=" in word.partition("?")[2]):
         raise _usage_error(
@@ -198,16 +204,16 @@ def _parse(word: str, retype: Callable[[str], str], for_triage: bool) -> Named:
         if fault := check_snapshot_url(word):
             raise _usage_error(word, fault, "that URL is not allowed in a plan", retry_step)
         on_host = re.match(r"host://([^/]+)", word)
-        return Named(node=on_host[1] if on_host else "", url=word)
+        return RequestedSnapshot(node=on_host[1] if on_host else "", url=word)
     if on_host := re.fullmatch(r"host://([^/]+)(/.*)", word):
         if fault := check_snapshot_url(word):
             raise _usage_error(word, fault, "that name is not allowed in a plan", retry_step)
-        return Named(path=on_host[2], node=on_host[1])
+        return RequestedSnapshot(path=on_host[2], node=on_host[1])
     path = unquote(word.removeprefix("file://")) if word.startswith("file://") else word
     if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", path):
         fault = check_snapshot_url(word) or "is not a local file"
-        means = "runbook reads snapshots on this machine, on a node's disk, and in stores"
-        raise _usage_error(word, fault, means, retry_step)
+        meaning = "runbook reads snapshots on this machine, on a node's disk, and in stores"
+        raise _usage_error(word, fault, meaning, retry_step)
     return _parse_local_path(word, os.path.abspath(os.path.expanduser(path)), for_triage)
 
 
@@ -225,47 +231,51 @@ def _normalize(word: str, for_triage: bool) -> str:
     return with_absolute_times(word, datetime.now(UTC))
 
 
-def _parse_local_path(word: str, path: str, for_triage: bool) -> Named:
+def _parse_local_path(word: str, path: str, for_triage: bool) -> RequestedSnapshot:
     if os.path.isdir(path) and for_triage:  # a store without a backup, which is a risk
-        return Named(url=f"{Path(path).as_uri()}?{LATEST}")
+        return RequestedSnapshot(url=f"{Path(path).as_uri()}?{LATEST}")
     if os.path.isdir(path):
-        means = "name a snapshot, or the directory that has it"
-        raise _usage_error(word, "is a directory without backups", means, listing(path))
+        meaning = "name a snapshot, or the directory that has it"
+        raise _usage_error(word, "is a directory without backups", meaning, step_to_list_files(path))
     if not os.path.isfile(path):
-        means = "there is no such file on this machine; no host was searched for it"
-        raise _usage_error(word, "does not exist", means, listing(os.path.dirname(path)))
+        meaning = "there is no such file on this machine; no host was searched for it"
+        raise _usage_error(word, "does not exist", meaning, step_to_list_files(os.path.dirname(path)))
     if fault := check_snapshot_url(f"file://{quote(path)}"):
-        raise _usage_error(word, fault, "that name is not allowed in a plan", listing(os.path.dirname(path)))
-    return Named(path)
+        raise _usage_error(word, fault, "that name is not allowed in a plan", step_to_list_files(os.path.dirname(path)))
+    return RequestedSnapshot(path)
 
 
-def listing(folder: str) -> str:
+def step_to_list_files(folder: str) -> str:
     """Return the command that lists a local directory, or its nearest parent that exists."""
     while not os.path.isdir(folder):
         folder = os.path.dirname(folder)
     return NextStep(f"ls -l {shlex.quote(folder)}", "lists the files")
 
 
-def _usage_error(word: str, fault: str, means: str, step: str) -> UsageError:
+def _usage_error(word: str, fault: str, meaning: str, step: str) -> UsageError:
     how = "use a file on this machine, host://NODE/path, or a store's URL"
-    true = "no host was contacted, and no file was written"
+    facts = "no host was contacted, and no file was written"
     return UsageError(
         f"--snapshot {word}: it {fault}; {how}",
         reference="snapshot-argument-invalid",
-        true=true,
-        means=means,
+        facts=facts,
+        meaning=meaning,
         next=(step,),
     )
 
 
-def source(wanted: Named) -> Source:
+def read_snapshot(argument: RequestedSnapshot) -> SnapshotCandidate:
     """Read a local snapshot once, completely. Raises Flawed (exit code 3) if it is unusable.
 
     For a snapshot in a store, read only the sidecar, if the store answers.
     """
-    if wanted.url:
-        return Source(wanted.url) if wanted.node else stored_snapshot.looked_up(wanted.url, with_log=wanted.is_bare)
-    if wanted.node or not wanted.path:
-        return Source()
-    with open_snapshot(Path(wanted.path), Use.READ) as opened:
-        return replace(stored_snapshot.source_of(opened), url=f"file://{quote(wanted.path)}")
+    if argument.url:
+        return (
+            SnapshotCandidate(argument.url)
+            if argument.node
+            else stored_snapshot.look_up(argument.url, with_log=argument.is_bare)
+        )
+    if argument.node or not argument.path:
+        return SnapshotCandidate()
+    with open_snapshot(Path(argument.path), Use.READ) as opened:
+        return replace(stored_snapshot.describe_opened(opened), url=f"file://{quote(argument.path)}")

@@ -15,19 +15,19 @@ from functools import partial
 from pathlib import Path
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
-from runbook.discovery.surveying import target
+from runbook.discovery.surveying import target_of
 from runbook.hosts.upload import SourceError
-from runbook.members.nodes import nodes_in
+from runbook.members.nodes import read_nodes
 from runbook.members.recovery.disks import HostDisk
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import build_plan_snapshot
-from runbook.sources.download import UNAVAILABLE, downloaded
+from runbook.sources.download import UNAVAILABLE, open_stored
 from runbook.sources.opening import held_copy
 from runbook.survey.facts import HostFacts, etcd_prefix
 
@@ -52,7 +52,7 @@ class NodeReader:
 
         def take(place: str, read: _Read) -> _Nodes:
             if place not in self._readings:
-                self._readings[place] = beside(read)
+                self._readings[place] = run_in_thread(read)
             try:
                 nodes = self._readings[place].result(max(0.0, deadline - time.monotonic()))
             except TimeoutError:
@@ -61,11 +61,11 @@ class NodeReader:
                 result.failures.append(f"{place}: {error.message if isinstance(error, RunbookError) else error}")
             else:
                 if nodes:
-                    result.found[place] = nodes
+                    result.by_place[place] = nodes
                 return nodes
             return ()
 
-        local, remote = _source(hosts, url)
+        local, remote = _list_snapshot_files(hosts, url)
         for place, read in local:
             take(place, read)
         if not any(_has_control_plane(host.registered.nodes) for host in hosts):
@@ -86,14 +86,16 @@ def _list_member_databases(hosts: Sequence[HostFacts]) -> Iterator[tuple[str, _R
         path = f"{host.setup.paths.data_dir}/member/snap/db"
         stat = host.data.stats.get(path)
         if stat and stat.kind == "regular file":
-            yield f"the data of {host.setup.name}", partial(_on_host, host, etcd_prefix(hosts), path)
+            yield f"the data of {host.setup.name}", partial(_read_on_host, host, etcd_prefix(hosts), path)
 
 
 def _newest_revision(host: HostFacts) -> int:
     return max([host.data.revision or 0, *(status.revision for status in host.statuses)])
 
 
-def _source(hosts: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
+def _list_snapshot_files(
+    hosts: Sequence[HostFacts], url: str
+) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
     """Return the file behind a plan's URL: as a list of local files, or as a list of files elsewhere."""
     prefix = etcd_prefix(hosts)
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
@@ -103,32 +105,32 @@ def _source(hosts: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read
     if source and source.recovery and (directory := source.recovery.member_dir):
         holders = [host for host in hosts if host.setup.name and source.recovery.member in (host.setup.name, FRESHEST)]
         return [], [
-            (f"{directory} on {host.setup.name}", partial(_on_host, host, prefix, f"{directory}/snap/db"))
+            (f"{directory} on {host.setup.name}", partial(_read_on_host, host, prefix, f"{directory}/snap/db"))
             for host in holders
         ]
     if source and source.recovery:
         source = source.base
     if source is None:
         return [], []
-    if source.store or held_copy.named(source.source):
+    if source.store or held_copy.find(source.source):
         return [], [(source.source, partial(_read_in_store, source.source, prefix))]
     if source.node:
         holders = [host for host in hosts if host.setup.name == source.node]
-        return [], [(source.source, partial(_on_host, host, prefix, str(source.path))) for host in holders]
+        return [], [(source.source, partial(_read_on_host, host, prefix, str(source.path))) for host in holders]
     return [(str(source.path), partial(_read_local, source.path, prefix))], []
 
 
 def _read_local(path: Path, prefix: str) -> _Nodes:
     with path.open("rb") as file:
-        return nodes_in(file, prefix)
+        return read_nodes(file, prefix)
 
 
-def _on_host(host: HostFacts, prefix: str, path: str) -> _Nodes:
-    with scratch.room(0) as file, contextlib.closing(HostDisk(target(host))) as disk:
+def _read_on_host(host: HostFacts, prefix: str, path: str) -> _Nodes:
+    with scratch.create_file(0) as file, contextlib.closing(HostDisk(target_of(host))) as disk:
         disk.download_keys(path, f"{prefix}/minions/", file)
-        return nodes_in(file, prefix)
+        return read_nodes(file, prefix)
 
 
 def _read_in_store(url: str, prefix: str) -> _Nodes:
-    with downloaded(url) as file:
-        return nodes_in(file, prefix)
+    with open_stored(url) as file:
+        return read_nodes(file, prefix)

@@ -7,30 +7,30 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
-from runbook.cluster.member_database import Written
+from runbook.cluster.member_database import StoredMember
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import SnapshotReference, is_store_reference, parse_reference
 from runbook.sources.copies import in_store
-from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import Download, Opened, open_snapshot
+from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import NoneFits, find, only_others_count
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import NO_DIRECTORY, Store, StoreTrouble
-from runbook.stores.host import HostFiles
+from runbook.stores.host import HostStore
 from runbook.stores.registry import open_store
 from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source, StoreState
+from runbook.survey.facts.snapshot import SnapshotCandidate, StoreState
 
 STORE_TIMEOUT = 20.0
 """Seconds to wait for a store's list; a plan can be written without it."""
@@ -39,10 +39,13 @@ STORE_TIMEOUT = 20.0
 @contextlib.contextmanager
 def store_at(url: str, hosts: Sequence[HostFacts]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
-    nodes = tuple(replace(host.node, name=host.label, paths=host.setup.paths) for host in hosts if not host.silent)
+    nodes = tuple(replace(host.node, name=host.label, paths=host.setup.paths) for host in hosts if not host.why_silent)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
-    with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext(), store.one_listing():
+    with (
+        contextlib.closing(store) if isinstance(store, HostStore) else contextlib.nullcontext(),
+        store.cached_listing(),
+    ):
         yield store
 
 
@@ -52,71 +55,73 @@ def reference_of(url: str) -> SnapshotReference:
     return parse_reference(url) if is_store_reference(url) else SnapshotReference(place, name)
 
 
-def looked_up(url: str, hosts: Sequence[HostFacts] = (), *, with_log: bool = False) -> Source:
+def look_up(url: str, hosts: Sequence[HostFacts] = (), *, with_log: bool = False) -> SnapshotCandidate:
     """Read the store's list and sidecars, but no snapshot. ``with_log``: a store's URL includes any shipped log."""
     snapshot = _look_up(url, hosts, with_log)
     option = "latest" if with_log else url.partition("?")[2]
     return replace(snapshot, store=snapshot.store and replace(snapshot.store, option=option))
 
 
-def _look_up(url: str, hosts: Sequence[HostFacts], with_log: bool) -> Source:
+def _look_up(url: str, hosts: Sequence[HostFacts], with_log: bool) -> SnapshotCandidate:
     recovery = parse_recovery(url)
     if recovery and not recovery.from_store:
-        return Source(url)
+        return SnapshotCandidate(url)
     if recovery and recovery.until:  # only the name matters: the run finds the base
-        latest = looked_up(f"{url.partition('?')[0]}?latest", hosts)
-        return Source(url, cluster=latest.cluster, shared=latest.shared)
+        latest = look_up(f"{url.partition('?')[0]}?latest", hosts)
+        return SnapshotCandidate(url, cluster=latest.cluster, shared=latest.shared)
     reference = parse_reference(snapshot_part(url))
 
-    def ask_store() -> Source:
+    def ask_store() -> SnapshotCandidate:
         with store_at(reference.store_url, hosts) as store:
             if reference.name:
                 return _look_up_file(url, store, reference)
             return _look_up_for_hosts(url, store, reference, hosts, with_log)
 
     try:
-        return beside(ask_store).result(STORE_TIMEOUT)
+        return run_in_thread(ask_store).result(STORE_TIMEOUT)
     except (StoreTrouble, TimeoutError) as error:
         why = str(error) or f"no answer within {STORE_TIMEOUT:g} s"
         is_gone = isinstance(error, NoneFits) or getattr(error, "reason", "") == NO_DIRECTORY
         if with_log and not (reference.name or is_gone):  # nothing has shown that the store has no log
             url = f"{reference.store_url}?latest"
         state = None if reference.name else StoreState(reference.store_url, trouble="" if is_gone else why)
-        return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
+        return SnapshotCandidate(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
 def _look_up_for_hosts(
     url: str, store: Store, reference: SnapshotReference, hosts: Sequence[HostFacts], with_log: bool
-) -> Source:
+) -> SnapshotCandidate:
     """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
     listing = catalogue.read_newest(store, datetime.now(UTC), reference.moment)
-    name = cluster_names.of_hosts(listing.items, fingerprints_of(hosts))
-    cluster_items = cluster_names.of_cluster(listing.items, name)
+    name = cluster_names.find_name_by_cas(listing.items, fingerprints_of(hosts))
+    cluster_items = cluster_names.snapshots_of_cluster(listing.items, name)
     if cluster_items is not None:
         return replace(
             _look_up_in_store(url, store, reference, replace(listing, items=tuple(cluster_items)), with_log),
             cluster=name,
         )
     snapshot = _look_up_in_store(url, store, reference, listing, with_log)
-    unclear = f"{store.url} has {cluster_names.several(listing.items)}; {cluster_names.CHOOSE}"
+    unclear = f"{store.url} has {cluster_names.describe_clusters(listing.items)}; {cluster_names.HOW_TO_CHOOSE}"
     return replace(snapshot, shared=True, damage=snapshot.damage or unclear)
 
 
 def _look_up_in_store(
     url: str, store: Store, reference: SnapshotReference, listing: catalogue.Catalogue, with_log: bool
-) -> Source:
-    if not listing.newest() and only_others_count(shelf := Shelf.of(store), listing):
+) -> SnapshotCandidate:
+    if not listing.newest() and only_others_count(shelf := StoreFiles.from_store(store), listing):
         return _describe_foreign_backups(url, store, shelf)
-    sidecars = [item.sidecar for item in listing.items if item.good and item.sidecar]
-    times = [sidecar.taken for sidecar in sidecars]
-    times += [entry.at for sidecar in sidecars for entry in listing.logs.get(sidecar.name, ())[-1:]]
+    sidecars = [item.sidecar for item in listing.items if item.is_good and item.sidecar]
+    times = [sidecar.taken_at for sidecar in sidecars]
+    times += [entry.modified_at for sidecar in sidecars for entry in listing.logs.get(sidecar.name, ())[-1:]]
     state = StoreState(store.url, max(times, default=None), failed=_describe_failed_backup(listing))
     if with_log and any(sidecar.name in listing.logs for sidecar in sidecars):
         url = f"{reference.store_url}?latest"
     try:
         if sidecars and parse_recovery(url):
-            last = max(sidecars, key=lambda sidecar: sidecar.taken)
-            snapshot = Source(url, damage=_describe_strange_owner(store, last.name), recipients=last.stored.recipients)
+            last = max(sidecars, key=lambda sidecar: sidecar.taken_at)
+            snapshot = SnapshotCandidate(
+                url, damage=_describe_strange_owner(store, last.name), recipients=last.stored.recipients
+            )
             snapshot = replace(snapshot, least_revision=last.revision)
         else:
             snapshot = replace(
@@ -124,32 +129,32 @@ def _look_up_in_store(
                 unread=not reference.name and any(map(names.may_be_backup, listing.foreign)),
             )
     except StoreTrouble as error:
-        snapshot = Source(url, damage=f"{url} was not checked: {error}", absent=not sidecars)
-        if isinstance(error, NoneFits) and reference.moment and Shelf.of(store).backups:
-            snapshot = Source(url, unread=True)
+        snapshot = SnapshotCandidate(url, damage=f"{url} was not checked: {error}", absent=not sidecars)
+        if isinstance(error, NoneFits) and reference.moment and StoreFiles.from_store(store).backups:
+            snapshot = SnapshotCandidate(url, unread=True)
     return replace(_with_missing_disks(snapshot, store) if sidecars else snapshot, store=state)
 
 
-def _describe_foreign_backups(url: str, store: Store, shelf: Shelf) -> Source:
-    backups = shelf.at_home or shelf.backups
-    newest = max((names.taken(backup.entry) for backup in backups if backup.entry.size), default=None)
+def _describe_foreign_backups(url: str, store: Store, shelf: StoreFiles) -> SnapshotCandidate:
+    backups = shelf.top_level_backups or shelf.backups
+    newest = max((names.time_taken(backup.entry) for backup in backups if backup.entry.size), default=None)
     failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
-    unread = Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
+    unread = SnapshotCandidate(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
     return _with_missing_disks(unread, store)
 
 
-def _with_missing_disks(source: Source, store: Store) -> Source:
+def _with_missing_disks(source: SnapshotCandidate, store: Store) -> SnapshotCandidate:
     return replace(source, damage="; ".join(filter(None, (source.damage, *store.missing_disks()))))
 
 
 def _describe_strange_owner(store: Store, name: str) -> str:
-    return "; ".join(warning.saw for warning in in_store.strange_owner(store, name))
+    return "; ".join(warning.saw for warning in in_store.warn_of_strange_owner(store, name))
 
 
 def _describe_failed_backup(listing: catalogue.Catalogue) -> str:
     """Name the newest snapshot if it is unusable. One that lacks only its sidecar may be on its way."""
-    dated = [item for item in listing.items if not item.misdated]
-    last = max(dated, key=lambda item: item.sidecar.taken if item.sidecar else item.entry.at, default=None)
+    dated = [item for item in listing.items if not item.is_misdated]
+    last = max(dated, key=lambda item: item.sidecar.taken_at if item.sidecar else item.entry.modified_at, default=None)
     if last and not last.entry.size:
         return f"{last.name} (the file is empty)"
     return f"{last.name} ({last.why})" if last and last.sidecar and last.why else ""
@@ -157,21 +162,21 @@ def _describe_failed_backup(listing: catalogue.Catalogue) -> str:
 
 def _look_up_file(
     url: str, store: Store, reference: SnapshotReference, listing: catalogue.Catalogue | None = None
-) -> Source:
+) -> SnapshotCandidate:
     selection = find(store, reference, datetime.now(UTC), own_only=bool(listing and listing.items), listed=listing)
     if selection.sidecar is None:
         unknown = f"{url} has no metadata file (.json), so its revision is unknown until it is downloaded"
-        return Source(url, damage=unknown, unread=True)
-    source = of_sidecar(url, selection.sidecar, is_latest=not reference.name)
+        return SnapshotCandidate(url, damage=unknown, unread=True)
+    source = describe_sidecar(url, selection.sidecar, is_latest=not reference.name)
     return source if reference.name else replace(source, damage=_describe_strange_owner(store, selection.name))
 
 
-def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source:
+def describe_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> SnapshotCandidate:
     """Describe a snapshot of runbook. The latest snapshot changes, so a plan must not pin it."""
     hints = [f"currently this is {sidecar.name}, of the cluster {sidecar.cluster}"] if is_latest else []
     if keys := sidecar.stored.recipients:
         hints.append(f"encrypted for {', '.join(keys)}: to decrypt it, set identityFile or RUNBOOK_AGE_IDENTITY")
-    return Source(
+    return SnapshotCandidate(
         url,
         "" if is_latest else sidecar.sha256,
         sidecar.revision,
@@ -182,7 +187,7 @@ def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source
     )
 
 
-def read(source: Source, hosts: Sequence[HostFacts]) -> Source:
+def read_backup(source: SnapshotCandidate, hosts: Sequence[HostFacts]) -> SnapshotCandidate:
     """Read the backup that an ``unread`` source means now. Raises Refused if it is unusable."""
     reference = reference_of(source.url)
     members = [
@@ -192,7 +197,7 @@ def read(source: Source, hosts: Sequence[HostFacts]) -> Source:
     ]
     try:
         with store_at(reference.store_url, hosts) as store:
-            selection = find(store, reference, datetime.now(UTC), source.cluster, wanted=Wanted(members))
+            selection = find(store, reference, datetime.now(UTC), source.cluster, wanted=WantedCluster(members))
             if not selection.entry:
                 return source
             backup = Backup(store, selection.entry)
@@ -201,12 +206,12 @@ def read(source: Source, hosts: Sequence[HostFacts]) -> Source:
         raise Refused(str(error), reference="snapshot-invalid") from error
     except (StoreTrouble, OSError) as error:
         return replace(source, damage=f"{source.url} was not checked: {error}")
-    held_copy.also_known_as(backup.place, source.url)
-    doubts = [warning.saw for warning in selection.chosen.warnings()] if selection.chosen else []
-    snapshot = replace(source_of(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)
+    held_copy.add_alias(backup.place, source.url)
+    doubts = [warning.saw for warning in selection.choice.warnings()] if selection.choice else []
+    snapshot = replace(describe_opened(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)
     if reference.name:
         return snapshot
-    skipped = selection.chosen.reading.skipped(selection.chosen.ranking) if selection.chosen else ()
+    skipped = selection.choice.reading.find_skipped(selection.choice.ranking) if selection.choice else ()
     failed = next(
         (
             f"{candidate.backup.entry.name} ({candidate.copy.unusable})"
@@ -221,15 +226,15 @@ def read(source: Source, hosts: Sequence[HostFacts]) -> Source:
     return replace(snapshot, sha256="", hints=(f"currently this is {selection.name}",), store=state, unread=True)
 
 
-def source_of(opened: Opened, doubts: Sequence[str] = ()) -> Source:
+def describe_opened(opened: OpenedSnapshot, doubts: Sequence[str] = ()) -> SnapshotCandidate:
     """Return the source that names exactly this backup."""
     facts = opened.facts
     warnings = [*doubts, *opened.warnings()]
     members = tuple(
-        Written(member.name, member.peer_urls, member.client_urls) for member in reversed(opened.content.members)
+        StoredMember(member.name, member.peer_urls, member.client_urls) for member in reversed(opened.content.members)
     )
     hints = ("sha256 is that of the unpacked snapshot",) if opened.unpacked.packing else ()
-    return Source(
+    return SnapshotCandidate(
         opened.url,
         facts.sha256,
         facts.revision,

@@ -10,7 +10,14 @@ from dataclasses import dataclass, field, replace
 from runbook.base import untrusted
 from runbook.base.ip_versions import loopback_for, with_port
 from runbook.checks.preflight import etcd_tools
-from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, root_request, verdicts
+from runbook.checks.preflight.client_access import (
+    HandshakeResult,
+    candidate_key_pairs,
+    handshake_question,
+    parse_handshakes,
+    root_request,
+    why_etcd_would_refuse,
+)
 from runbook.cluster import etcd
 from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.parallel import connect
@@ -21,7 +28,7 @@ from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.survey import fitness
 from runbook.survey.cause import Problem
 from runbook.survey.causes.certificates import EXPIRES_SOON
-from runbook.survey.certificate_flaws import flaws
+from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit, collect
 from runbook.survey.collectors import certificates
 from runbook.survey.collectors.kubelet import KUBELET
@@ -31,18 +38,18 @@ from runbook.survey.discovering import cluster, data, setup
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ETCD_CLIENT, Certificates, Credential
 from runbook.survey.facts.setup import HostSetup
-from runbook.survey.requests import side_by_side
+from runbook.survey.requests import in_parallel
 
-Pair = tuple[str, str]
+KeyPair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
 
 
 def _collect_inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
-    answers = yield {str(index): command for index, command in enumerate(etcd_tools.inventory(visit.target))}
+    answers = yield {str(index): command for index, command in enumerate(etcd_tools.inventory_questions(visit.target))}
     return tuple(answers.values())
 
 
-FOR_A_PLAN = (
+PLAN_COLLECTORS = (
     cluster.NODES_OF_EACH,
     data.DATA,
     data.SECRETS,
@@ -50,21 +57,33 @@ FOR_A_PLAN = (
 )
 
 
-def survey(hosts: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
+def survey(connections: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
     """Return what each host runs, and whom it knows. The hosts keep their names from the command line."""
-    first = collect(hosts, [Visit(target(HostFacts(place))) for place in places], (setup.SETUP, setup.UNITS))
+    first = collect(connections, [Visit(target_of(HostFacts(place))) for place in places], (setup.SETUP, setup.UNITS))
     unread = {gap.host: HostSetup(gap.why) for gap in first.not_checked}
-    surveyed = added(hosts, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE)
-    etcd_collectors = (cluster.STATUS, cluster.ROSTER)
-    surveyed = added(
-        hosts, surveyed, *etcd_collectors, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM
+    surveyed = add_facts(
+        connections, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE
     )
-    return added(hosts, surveyed, *etcd_collectors) if any(host.setup.has_other_pair for host in surveyed) else surveyed
+    etcd_collectors = (cluster.STATUS, cluster.ROSTER)
+    surveyed = add_facts(
+        connections,
+        surveyed,
+        *etcd_collectors,
+        CLIENT_PAIR,
+        cluster.NODES_OF_FIRST,
+        cluster.NODES_IN_DOUBT,
+        cluster.KUBEADM,
+    )
+    return (
+        add_facts(connections, surveyed, *etcd_collectors)
+        if any(host.setup.has_other_pair for host in surveyed)
+        else surveyed
+    )
 
 
-def added(connections: Hosts, hosts: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
+def add_facts(connections: Hosts, hosts: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
     """Return the hosts with the facts of further collectors."""
-    visits = [Visit(target(host, len(hosts)), host.setup.config) for host in hosts if not host.silent]
+    visits = [Visit(target_of(host, len(hosts)), host.setup.config) for host in hosts if not host.why_silent]
     facts = collect(connections, visits, collectors, known=Facts(tuple(hosts)))
     by_name = {host.name: host for host in facts.hosts}
     for gap in facts.not_checked:
@@ -77,25 +96,25 @@ def added(connections: Hosts, hosts: Sequence[HostFacts], *collectors: Collector
 
 
 @dataclass
-class ForPlans:
+class PlanFactsCache:
     """Asks each host once for what only a plan needs, however many plans one command writes."""
 
     _known: dict[str, HostFacts] = field(default_factory=dict)
 
-    def added_to(self, hosts: Sequence[HostFacts]) -> list[HostFacts]:
+    def add_to(self, hosts: Sequence[HostFacts]) -> list[HostFacts]:
         """Return the hosts with those facts."""
         if new := [host for host in hosts if host.name not in self._known]:
-            with contextlib.closing(connect([target(host) for host in new], READ_ONLY_CLAIM)) as connections:
-                self._known |= {host.name: host for host in added(connections, new, *FOR_A_PLAN)}
+            with contextlib.closing(connect([target_of(host) for host in new], READ_ONLY_CLAIM)) as connections:
+                self._known |= {host.name: host for host in add_facts(connections, new, *PLAN_COLLECTORS)}
         return [self._known[host.name] for host in hosts]
 
 
-def target(host: HostFacts, count: int = 1) -> Target:
+def target_of(host: HostFacts, count: int = 1) -> Target:
     """Return the host as a target, with the paths and URLs of its own files; ``count`` hosts in all."""
     host_setup = host.setup
     address = next(iter(host.addresses), "")
     urls = host_setup.client_urls or (f"https://{with_port(loopback_for(address), 2379)}",)
-    services = (ETCD,) if host_setup.etcd_only and host_setup.unit else COMPONENTS
+    services = (ETCD,) if host_setup.is_etcd_only and host_setup.unit else COMPONENTS
     node = replace(
         host.node, paths=host_setup.paths, client_urls=urls, api_server=host_setup.api_server, services=services
     )
@@ -108,33 +127,39 @@ def _list_control_planes(hosts: Sequence[HostFacts]) -> list[tuple[HostFacts, No
     control_planes = []
     for host in hosts:
         services = (*([ETCD] if host.setup.member else []), *(API_AND_CONTROLLERS if host.setup.api else ()))
-        if services and not host.setup.holder:
-            control_planes.append((host, replace(target(host).node, services=services, peer_urls=host.setup.peer_urls)))
+        if services and not host.setup.lock_holder:
+            control_planes.append(
+                (host, replace(target_of(host).node, services=services, peer_urls=host.setup.peer_urls))
+            )
     return control_planes
 
 
 def with_fitness(connections: Hosts, hosts: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
     """Add the facts that show whether the services would start again."""
     visits = [
-        Visit(replace(target(host, len(hosts)), host=node), host.setup.config, answered=dict(host.setup.answered))
+        Visit(
+            replace(target_of(host, len(hosts)), host=node),
+            host.setup.config,
+            recent_answers=dict(host.setup.recent_answers),
+        )
         for host, node in _list_control_planes(hosts)
     ]
     return collect(connections, visits, (KUBELET, SERVICES), known=Facts(tuple(hosts))).hosts
 
 
-def lasting_problems(hosts: Sequence[HostFacts]) -> list[Problem]:
+def find_lasting_problems(hosts: Sequence[HostFacts]) -> list[Problem]:
     """Return what a restore would not cure, by the facts of :func:`with_fitness`."""
     control_planes = (
         HostFacts(node, host.machine, kubelet=host.kubelet, services=host.services)
         for host, node in _list_control_planes(hosts)
     )
-    return fitness.lasting_problems(Facts(tuple(control_planes)))
+    return fitness.find_lasting_problems(Facts(tuple(control_planes)))
 
 
 def fingerprints_of(hosts: Iterable[HostFacts]) -> dict[str, str]:
     """Return the fingerprints of the CAs that most members' hosts have, as in a sidecar; etcd's comes first."""
     by_host = (
-        certificates.fingerprints(target(host).node, host.certificates)
+        certificates.fingerprints(target_of(host).node, host.certificates)
         for host in hosts
         if host.setup.member and host.certificates
     )
@@ -143,16 +168,20 @@ def fingerprints_of(hosts: Iterable[HostFacts]) -> dict[str, str]:
     return dict(ordered[-1]) if ordered else {}
 
 
-def missed_backups(hosts: Iterable[HostFacts]) -> list[str]:
+def describe_missed_backups(hosts: Iterable[HostFacts]) -> list[str]:
     """Return a warning for each reason why the members' hosts may have more backups than are suggested."""
     members = (host for host in hosts if host.setup.member)
-    return [text for host in members for text in (*host.backups.strangers(host.label), *host.backups.gaps(host.label))]
+    return [
+        text
+        for host in members
+        for text in (*host.backups.warn_of_untrusted(host.label), *host.backups.warn_of_gaps(host.label))
+    ]
 
 
 def newest_backups(hosts: Iterable[HostFacts]) -> tuple[str, ...]:
     """Return the URLs of the three newest files that the members' hosts have in the usual places."""
     backups = (
-        (backup.at, f"host://{host.label}{backup.path}")
+        (backup.modified_at, f"host://{host.label}{backup.path}")
         for host in hosts
         if host.setup.member
         for backup in host.backups.backups()
@@ -162,12 +191,12 @@ def newest_backups(hosts: Iterable[HostFacts]) -> tuple[str, ...]:
 
 def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
     """Choose by the answers of a running etcd; for a dead one, by its manifest and the certificates."""
-    host_setup = visit.own.setup
-    if visit.own.statuses:
-        answer = (yield {"request": side_by_side(root_request(visit.target))})["request"]
+    host_setup = visit.host_facts.setup
+    if visit.host_facts.statuses:
+        answer = (yield {"request": in_parallel(root_request(visit.target))})["request"]
         if not etcd.DENIED.search(answer.err):
             return host_setup
-    tried = pairs(host_setup.paths)
+    tried = candidate_key_pairs(host_setup.paths)
     if host_setup.api:
         api_pair = (host_setup.api.file("etcd-certfile"), host_setup.api.file("etcd-keyfile"))
         if all(api_pair):
@@ -176,14 +205,20 @@ def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
         Credential(role=ETCD_CLIENT, path=path, key=key, ca=host_setup.paths.etcd_ca, needed=True)
         for path, key in tried
     ]
-    results = yield {"tls": handshakes(visit.target, tried), "files": certificates.question(files)}
+    results = yield {"tls": handshake_question(visit.target, tried), "files": certificates.question(files)}
     objections = {}
     with contextlib.suppress(untrusted.ParseError):
-        parsed = certificates.read(files, results["files"])
+        parsed = certificates.parse_answer(files, results["files"])
         objections = {pair: _find_objection(pair, host_setup.member, parsed) for pair in tried}
-    attempts = verdicts(results["tls"])
+    attempts = parse_handshakes(results["tls"])
     accepted = next(
-        (pair for pair in tried for attempt in attempts if attempt == Tried("accepted", pair[0], attempt.why)), None
+        (
+            pair
+            for pair in tried
+            for attempt in attempts
+            if attempt == HandshakeResult("accepted", pair[0], attempt.why)
+        ),
+        None,
     )
     refused = next((attempt.why for attempt in attempts if attempt.verdict in ("refused", "denied")), "")
     if not (accepted or refused):
@@ -199,14 +234,14 @@ def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
 
 
 def _has_tls(visit: Visit) -> bool:
-    return bool(visit.own.setup.member) and visit.target.node.has_tls
+    return bool(visit.host_facts.setup.member) and visit.target.node.has_tls
 
 
-def _find_objection(pair: Pair, member: MemberConfig | None, parsed: Certificates) -> str:
+def _find_objection(pair: KeyPair, member: MemberConfig | None, parsed: Certificates) -> str:
     """Return the objection to a pair, judged by the files alone."""
     file = next(credential for credential in parsed.files if (credential.path, credential.key) == pair)
-    file_flaws = (str(flaw) for flaw in flaws(parsed) if flaw.file == file and flaw.cause is not EXPIRES_SOON)
-    return next(file_flaws, "") or objection(file, member)
+    file_flaws = (str(flaw) for flaw in find_flaws(parsed) if flaw.file == file and flaw.cause is not EXPIRES_SOON)
+    return next(file_flaws, "") or why_etcd_would_refuse(file, member)
 
 
 CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _choose_client_pair, _has_tls)

@@ -14,12 +14,12 @@ from runbook.base.pasting import Prose
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
-from runbook.cluster.etcd_config import FORCE
+from runbook.cluster.etcd_config import FORCE_NEW_CLUSTER
 from runbook.discovery import api_hosts, failed_logins, settings
 from runbook.discovery import draft as drafting
-from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, etcd_file, no_control_plane
+from runbook.discovery.draft import UNLISTED_WARNING, Draft, StoredNodes, describe_missing_manifests, etcd_file
 from runbook.discovery.failed_logins import NEW_MACHINES
-from runbook.discovery.output_file import NO_PLAN, NOTHING
+from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
 from runbook.guidance.foreign_lock import LOCKED_MEANING
 from runbook.hosts.commands import ssh_command
 from runbook.model.command_lines import adopt_command
@@ -31,21 +31,21 @@ from runbook.planfile.formats import check_plan_name
 from runbook.planfile.locations import check_etcd_url
 from runbook.survey.discovering import units
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.requests import NO_TOOL
-from runbook.view.preview.quoting import grouped
+from runbook.view.preview.quoting import group_by_line
 
-SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}
+OTHER_SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}
 
 
-def judge(
+def make_draft(
     hosts: Sequence[HostFacts],
-    source: Source,
+    source: SnapshotCandidate,
     resolved: Mapping[str, Iterable[str]] | None = None,
     has_host_key: Mapping[str, bool] | None = None,
     stored: StoredNodes | None = None,
     upload: str = "",
-    again: api_hosts.Again = lambda hosts: " --host ".join(("runbook init", *hosts)),
+    retype: api_hosts.RetypeWithHosts = lambda hosts: " --host ".join(("runbook init", *hosts)),
     *,
     restores: bool = True,
 ) -> Draft:
@@ -58,37 +58,38 @@ def judge(
     stored = stored or StoredNodes()
     others = hosts
     _require_no_locks(
-        [host for host in hosts if host.setup.holder and _is_in_outage(host)], "that run has stopped the services there"
+        [host for host in hosts if host.setup.lock_holder and _is_in_outage(host)],
+        "that run has stopped the services there",
     )
-    if api_hosts.is_external(hosts) or api_hosts.lacks_one(hosts, stored):
-        apis = api_hosts.among(hosts)
+    if api_hosts.has_external_etcd(hosts) or api_hosts.has_member_outside_control_plane(hosts, stored):
+        apis = api_hosts.find_api_hosts(hosts)
         others = [host for host in hosts if host not in apis]
-        _require_usable_external_etcd(hosts, others, again)
-        api_hosts.refuse_half(hosts, stored, again, restores=restores)
+        _require_usable_external_etcd(hosts, others, retype)
+        api_hosts.require_etcd_and_api_hosts(hosts, stored, retype, restores=restores)
         if restores:
-            others = api_hosts.add(draft, hosts, resolved or {}, stored)
-    _require_usable_members(others, again)
-    typed_workers = [host for host in others if not host.silent and not host.setup.member]
+            others = api_hosts.add_api_hosts(draft, hosts, resolved or {}, stored)
+    _require_usable_members(others, retype)
+    typed_workers = [host for host in others if not host.why_silent and not host.setup.member]
     for host in hosts:
-        if host.setup.holder:
+        if host.setup.lock_holder:
             draft.warn(
                 "top",
-                f"another run has locked {host.name}: {describe_lock_holder(host.setup.holder)}; {LOCKED_MEANING}",
+                f"another run has locked {host.name}: {describe_lock_holder(host.setup.lock_holder)}; {LOCKED_MEANING}",
             )
         if host.setup.virtual_login:
             draft.warn("nodes", host.setup.virtual_login)
     _choose_supervisors(draft, hosts)
-    mind_clones(draft, hosts)
+    warn_of_clones(draft, hosts)
     drafting.add_nodes(draft, others, resolved or {})
-    drafting.common(draft, hosts)
-    api_hosts.name_other_members(draft, hosts)
+    drafting.share_common_settings(draft, hosts)
+    api_hosts.warn_of_other_members(draft, hosts)
     api_hosts.share_paths(draft)
     drafting.add_workers(draft, hosts, typed_workers, has_host_key or {}, stored)
-    settings.owner(draft, hosts)
-    settings.bump(draft, hosts)
-    settings.tools(draft, hosts)
-    settings.certificate(draft, hosts)
-    settings.verify(draft, hosts)
+    settings.choose_owner(draft, hosts)
+    settings.choose_bump(draft, hosts)
+    settings.choose_tools(draft, hosts)
+    settings.warn_of_client_certificate(draft, hosts)
+    settings.choose_objects_to_verify(draft, hosts)
     _warn_of_different_clusters(draft, hosts)
     _comment_on_members(draft, hosts)
     _choose_name(draft, hosts)
@@ -96,12 +97,12 @@ def judge(
 
 
 def _require_usable_external_etcd(
-    hosts: Sequence[HostFacts], without_api: Sequence[HostFacts], retype: api_hosts.Again
+    hosts: Sequence[HostFacts], without_api: Sequence[HostFacts], retype: api_hosts.RetypeWithHosts
 ) -> None:
-    without_services = [host for host in without_api if not (host.silent or host.setup.member)]
-    if any(host.setup.holder for host in without_services):
+    without_services = [host for host in without_api if not (host.why_silent or host.setup.member)]
+    if any(host.setup.lock_holder for host in without_services):
         _raise_for_missing_etcd(without_services, ())
-    _require_usable_units([host for host in hosts if not host.silent])
+    _require_usable_units([host for host in hosts if not host.why_silent])
     if not any(host.setup.member for host in hosts) and any(map(_find_other_distributions, without_services)):
         _require_usable_members(without_api, retype)
 
@@ -117,26 +118,28 @@ def _choose_supervisors(draft: Draft, hosts: Sequence[HostFacts]) -> None:
         ways += [(name, f"the API server is {api_unit or 'a static pod'}") for name, api_unit in api_units.items()]
         raise Refused(
             "the hosts run their services in different ways: "
-            + "; ".join(f"{listed(words)}: {way}" for words, way in grouped(ways)),
+            + "; ".join(f"{listed(words)}: {way}" for words, way in group_by_line(ways)),
             reference="layout-mixed",
-            true=NO_PLAN,
-            means="all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd",
+            facts=NO_PLAN,
+            meaning=(
+                "all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd"
+            ),
             next=(Prose("check that all hosts belong to one cluster, and that none has lost a manifest"),),
         )
     draft.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if is_api_unit else STATIC_POD, unit)
     for host in hosts:
         if not host.setup.unit:
             continue
-        for other in units.members(host.setup.units):
+        for other in units.find_members(host.setup.units):
             if other.unit != unit:
                 text = f"{other.unit} is another etcd, such as one for events; runbook leaves it alone"
                 draft.note("etcd", text, host.setup.name)
 
 
-def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Again) -> None:
-    answering = [host for host in hosts if not host.silent]
+def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.RetypeWithHosts) -> None:
+    answering = [host for host in hosts if not host.why_silent]
     if not answering:
-        raise failed_logins.refusal(hosts, retype(()))
+        raise failed_logins.no_host_read_error(hosts, retype(()))
     _require_clear_settings(answering)
     _require_usable_units(answering)
     without_member = [host for host in answering if host.setup.api and not host.setup.member]
@@ -154,8 +157,8 @@ def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Again)
                 f"{other} and {host.name} are two machines, "
                 f"but both {etcd_file(host)} files have --name={host.setup.name}",
                 reference="member-name-twice",
-                true=NO_PLAN,
-                means="one machine may be a copy or a replacement of the other; only one of them can be this member",
+                facts=NO_PLAN,
+                meaning="one machine may be a copy or a replacement of the other; only one of them can be this member",
                 next=(
                     NextStep(
                         "runbook init --host HOST --host HOST",
@@ -180,8 +183,8 @@ def _require_clear_settings(answering: Sequence[HostFacts]) -> None:
         raise Refused(
             f"{name} is ambiguous: " + "; ".join(f"{host.name}: {why}" for host, why in unclear),
             reference="etcd-manifest-unreadable",
-            true=NO_PLAN,
-            means=f"runbook reads a member's name, URLs and directories from its {name} and its configuration file",
+            facts=NO_PLAN,
+            meaning=f"runbook reads a member's name, URLs and directories from its {name} and its configuration file",
             next=(NextStep(edit, "give each setting once, with a plain value, then run runbook init again"),),
         )
 
@@ -192,16 +195,18 @@ def _require_usable_units(answering: Sequence[HostFacts]) -> None:
         url for host in answering for url in (*host.setup.etcd_servers, *chain(*host.setup.initial_cluster.values()))
     ]
     named = {host_of(url) for url in urls}
-    without_member = [host for host in answering if not (host.setup.member or host.api_only)]
-    suspects = [host for host in without_member if host.setup.api or not named or named & host.called]
-    obstacles = [(host, unit, why) for host in suspects for unit, why in units.obstacles(host.setup.units).items()]
+    without_member = [host for host in answering if not (host.setup.member or host.is_api_only)]
+    suspects = [host for host in without_member if host.setup.api or not named or named & host.known_names]
+    obstacles = [(host, unit, why) for host in suspects for unit, why in units.find_obstacles(host.setup.units).items()]
     if obstacles:
         first_host, first_unit, _ = obstacles[0]
         raise Refused(
             "etcd's systemd service cannot be used: " + "; ".join(f"{host.name}: {why}" for host, _, why in obstacles),
             reference="etcd-unit-unusable",
-            true=NO_PLAN,
-            means="runbook knows etcd as the process of a systemd service, and reads its settings from the unit files",
+            facts=NO_PLAN,
+            meaning=(
+                "runbook knows etcd as the process of a systemd service, and reads its settings from the unit files"
+            ),
             next=(ssh_command(first_host.place, "systemctl", "cat", "--", first_unit),),
         )
 
@@ -223,7 +228,7 @@ def _require_reachable_addresses(members: Sequence[HostFacts]) -> None:
                 continue
             is_unusable = is_self_url if len(members) > 1 else check_etcd_url
             if setting and host.setup.member and any(is_unusable(url) for url in host.setup.member.urls(flag)):
-                wrong.append((host, f"{setting.by} is {setting.value}"))
+                wrong.append((host, f"{setting.spelling} is {setting.value}"))
     if wrong:
         first_host, _ = wrong[0]
         edit = _command_to_open_settings(first_host)
@@ -231,28 +236,30 @@ def _require_reachable_addresses(members: Sequence[HostFacts]) -> None:
             "members advertise addresses that other hosts cannot reach: "
             + "; ".join(f"{host.name}: {why}" for host, why in wrong),
             reference="member-address-unreachable",
-            true=NO_PLAN,
-            means="after a restore, the members must reach each other at these addresses",
+            facts=NO_PLAN,
+            meaning="after a restore, the members must reach each other at these addresses",
             next=(NextStep(edit, "on each of these hosts, set the host's own address; then run runbook init again"),),
         )
 
 
 def _require_no_k3s(hosts: Sequence[HostFacts]) -> None:
     """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
-    servers = [(host.node, server) for host in hosts if (server := k3s_server.parsed(host.setup.rancher))]
-    if not servers or any(host.setup.member or host.setup.api or host.setup.holder for host in hosts):
+    servers = [
+        (host.node, server) for host in hosts if (server := k3s_server.parse_server(host.setup.rancher_settings))
+    ]
+    if not servers or any(host.setup.member or host.setup.api or host.setup.lock_holder for host in hosts):
         return
-    order = k3s_restore.order(servers, [host.name for host in hosts if host.silent])
+    order = k3s_restore.build_restore_order(servers, [host.name for host in hosts if host.why_silent])
     names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
     verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "only if you must restore: see above")
     raise Refused(
         f"this is {names}, not a kubeadm control plane: "
         f"runbook does not restore {listed(node.name for node, _ in servers)}",
         reference="distribution-unsupported",
-        true=NO_PLAN,
-        means=order.warning,
+        facts=NO_PLAN,
+        meaning=order.warning,
         next=(verify if order.tasks else Prose("use that distribution's own restore procedure"),),
-        by_hand=order.lines(),
+        by_hand=order.as_script(),
     )
 
 
@@ -266,23 +273,25 @@ def _require_no_locks(locked_hosts: Sequence[HostFacts], why: str) -> None:
     """Raise HostLocked if there are such hosts."""
     if locked_hosts:
         holders = "; ".join(
-            f"another run has locked {host.name}: {describe_lock_holder(host.setup.holder)}"
+            f"another run has locked {host.name}: {describe_lock_holder(host.setup.lock_holder)}"
             for host in locked_hosts
-            if host.setup.holder
+            if host.setup.lock_holder
         )
         first_host = next(
-            (host for host in locked_hosts if host.setup.holder and host.setup.holder.run), locked_hosts[0]
+            (host for host in locked_hosts if host.setup.lock_holder and host.setup.lock_holder.run), locked_hosts[0]
         )
         run, workspace = (
-            (first_host.setup.holder.run, first_host.setup.holder.workspace) if first_host.setup.holder else ("", "")
+            (first_host.setup.lock_holder.run, first_host.setup.lock_holder.workspace)
+            if first_host.setup.lock_holder
+            else ("", "")
         )
         adopt = adopt_command(first_host.node, run, workspace)
         steps = (f"runbook status {run}".strip(), NextStep(adopt, "only if the machine that started that run is lost"))
         raise HostLocked(
             f"{holders}; {why}",
             reference="host-locked",
-            true=NO_PLAN,
-            means=LOCKED_MEANING,
+            facts=NO_PLAN,
+            meaning=LOCKED_MEANING,
             next=steps,
         )
 
@@ -290,53 +299,55 @@ def _require_no_locks(locked_hosts: Sequence[HostFacts], why: str) -> None:
 def _raise_for_missing_etcd(answering: Sequence[HostFacts], without_member: Sequence[HostFacts]) -> None:
     """Refuse control planes without an etcd.yaml, and report what they have instead."""
     _require_no_locks(
-        [host for host in answering if host.setup.holder and not host.setup.member],
+        [host for host in answering if host.setup.lock_holder and not host.setup.member],
         "no etcd.yaml was found there, and that run may have moved it",
     )
     kinds = dict.fromkeys(kind for host in answering for kind in _find_other_distributions(host))
     instead = [f"{host.name}: {_describe_host_without_etcd(host)}" for host in (without_member or answering)]
     if kinds and not without_member:
         names = listed(kinds)
-        managed = next((other for other in distributions.OTHERS if other.provider and other.name in kinds), None)
-        means = f"{managed.provider} runs the control plane of {managed.name}, including etcd" if managed else ""
+        managed = next(
+            (other for other in distributions.OTHER_DISTRIBUTIONS if other.provider and other.name in kinds), None
+        )
+        meaning = f"{managed.provider} runs the control plane of {managed.name}, including etcd" if managed else ""
         raise Refused(
             f"this is {names}, not a kubeadm control plane: {'; '.join(instead)}",
             reference="distribution-unsupported",
-            true=NO_PLAN,
-            means=means or "runbook restores only etcd that is a static pod of kubeadm, or a systemd service",
+            facts=NO_PLAN,
+            meaning=meaning or "runbook restores only etcd that is a static pod of kubeadm, or a systemd service",
             next=(NextStep(Prose("follow that distribution's own recovery manual"), distributions.LAST_RESORT),),
         )
     raise Refused(
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
-        true=NO_PLAN,
-        means=f"runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, {NEW_MACHINES}",
+        facts=NO_PLAN,
+        meaning=f"runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, {NEW_MACHINES}",
         next=(Prose("move the manifests back to the kubelet's directory, or name the control planes with --host"),),
     )
 
 
 def _find_other_distributions(host: HostFacts) -> list[str]:
-    signs = [other.name for other in distributions.recognised(host.setup.signs)]
-    services = [kind for name, kind in SERVICES.items() if name in host.setup.active]
+    signs = [other.name for other in distributions.recognise(host.setup.distribution_files)]
+    services = [kind for name, kind in OTHER_SERVICES.items() if name in host.setup.distribution_services]
     return list(dict.fromkeys([*signs, *services]))
 
 
 def _describe_host_without_etcd(host: HostFacts) -> str:
     """Describe a host that has no usable etcd.yaml."""
-    if host.setup.unusable:
-        return host.setup.unusable
+    if host.setup.why_unusable:
+        return host.setup.why_unusable
     if host.setup.api:
         kinds = listed(_find_other_distributions(host))
         return (
             f"{host.setup.paths.manifests} has kube-apiserver.yaml, but no etcd.yaml{kinds and f'; signs of {kinds}'}"
         )
-    signs = listed(host.setup.signs)
-    return f"{no_control_plane(host)}{f'; found {signs}' if signs else ''}; is this host a worker?"
+    signs = listed(host.setup.distribution_files)
+    return f"{describe_missing_manifests(host)}{f'; found {signs}' if signs else ''}; is this host a worker?"
 
 
 def _warn_of_different_clusters(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn of members that are in different clusters: after a partial restore, or a member that started a new one."""
-    by_id = grouped((host.setup.name, f"{status.cluster_id:x}") for host in hosts for status in host.statuses)
+    by_id = group_by_line((host.setup.name, f"{status.cluster_id:x}") for host in hosts for status in host.statuses)
     if len(by_id) > 1:
         groups = "; ".join(f"{listed(names)} in {cluster}" for names, cluster in by_id)
         draft.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
@@ -345,16 +356,19 @@ def _warn_of_different_clusters(draft: Draft, hosts: Sequence[HostFacts]) -> Non
 def _comment_on_members(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
     member_hosts = [host for host in hosts if host.setup.member]
-    member_addresses = {name for host in member_hosts for name in host.called}
+    member_addresses = {name for host in member_hosts for name in host.known_names}
     if draft.runs_as.etcd_unit:
-        member_addresses |= {*draft.missing, *(host_of(url) for node in draft.nodes for url in node.client_urls)}
+        member_addresses |= {
+            *draft.missing_addresses,
+            *(host_of(url) for node in draft.nodes for url in node.client_urls),
+        }
     for host in member_hosts:
         _warn_of_dangerous_settings(draft, host)
     if not any(host.roster.members for host in member_hosts):
         _comment_on_missing_member_list(draft, member_hosts)
     listed_urls = {member.name: set(member.peer_urls) for host in member_hosts for member in host.roster.members}
     for host in member_hosts:
-        if host.foreign:
+        if host.remote_etcd_servers:
             _comment_on_etcd_servers(draft, host, member_addresses)
         if listed_urls:
             _compare_with_member_list(draft, host, listed_urls)
@@ -364,14 +378,18 @@ def _warn_of_dangerous_settings(draft: Draft, host: HostFacts) -> None:
     member = host.setup.member
     if not member:
         return
-    file = listed(member.place_of(FORCE).files) if member.unit and member.forces_new_cluster else etcd_file(host)
+    file = (
+        listed(member.locate_setting(FORCE_NEW_CLUSTER).files)
+        if member.unit and member.forces_new_cluster
+        else etcd_file(host)
+    )
     for danger in member.dangers:
         draft.warn(f"node {host.setup.name}", f"{file}: {danger}; `run` refuses that", host.setup.name)
 
 
 def _comment_on_missing_member_list(draft: Draft, member_hosts: Sequence[HostFacts]) -> None:
-    reasons = grouped(
-        (host.setup.name, host.roster.said or (host.member and host.member.said) or "not asked")
+    reasons = group_by_line(
+        (host.setup.name, host.roster.error or (host.member and host.member.said) or "not asked")
         for host in member_hosts
     )
     why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
@@ -383,7 +401,7 @@ def _comment_on_missing_member_list(draft: Draft, member_hosts: Sequence[HostFac
 def _comment_on_etcd_servers(draft: Draft, host: HostFacts, member_addresses: set[str]) -> None:
     name = host.setup.name
     text = f"kube-apiserver has --etcd-servers={','.join(host.setup.etcd_servers)}, not only the host's own member"
-    if not all(host_of(url) in member_addresses for url in host.foreign):
+    if not all(host_of(url) in member_addresses for url in host.remote_etcd_servers):
         text += "; `runbook run` accepts only this cluster's members, or their load balancer"
         draft.warn(f"node {name}", text, name)
     elif not host.setup.unit:
@@ -395,7 +413,7 @@ def _compare_with_member_list(draft: Draft, host: HostFacts, listed_urls: Mappin
     peer_urls = set(host.setup.peer_urls)
     if name not in listed_urls:
         if not any(peer_urls & urls for urls in listed_urls.values()):
-            draft.warn(f"node {name}", UNLISTED, name)
+            draft.warn(f"node {name}", UNLISTED_WARNING, name)
     elif listed_urls[name] != peer_urls:
         in_cluster = listed(sorted(listed_urls[name]))
         text = f"peer URLs: the cluster has {in_cluster}, but {etcd_file(host)} has {listed(host.setup.peer_urls)}"
@@ -415,32 +433,38 @@ def _choose_name(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     draft.note("name", "a default, because the cluster's name is unknown or not a DNS label")
 
 
-def one_machine(first: HostFacts, second: HostFacts) -> bool:
+def is_same_machine(first: HostFacts, second: HostFacts) -> bool:
     """Whether both hosts answered, and no answer distinguishes them."""
-    if first.silent or second.silent or (first.setup.name, first.hostname) != (second.setup.name, second.hostname):
+    if (
+        first.why_silent
+        or second.why_silent
+        or (first.setup.name, first.hostname) != (second.setup.name, second.hostname)
+    ):
         return False
-    if first.setup.boot and second.setup.boot and first.setup.boot != second.setup.boot:
+    if first.setup.boot_id and second.setup.boot_id and first.setup.boot_id != second.setup.boot_id:
         return False
     pairs = (({*first.addresses}, {*second.addresses}), (first.setup.host_keys, second.setup.host_keys))
     known = [(first_values, second_values) for first_values, second_values in pairs if first_values and second_values]
     if any(not first_values & second_values for first_values, second_values in known):
         return False
-    return bool(known) or bool(first.setup.boot and second.setup.boot)
+    return bool(known) or bool(first.setup.boot_id and second.setup.boot_id)
 
 
-def refuse_twins(hosts: Sequence[HostFacts], words: Mapping[str, str], retype: Callable[[Sequence[str]], str]) -> None:
+def require_distinct_machines(
+    hosts: Sequence[HostFacts], words: Mapping[str, str], retype: Callable[[Sequence[str]], str]
+) -> None:
     """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
 
     ``words``: the argument typed for each host, by the host's name; ``retype`` returns the same command with other
     hosts.
     """
     for first, second in combinations(hosts, 2):
-        if one_machine(first, second):
+        if is_same_machine(first, second):
             why = f"the host name is {first.hostname} on both, and no boot ID, address or SSH host key tells them apart"
-            raise twice(words[first.name], words[second.name], why, list(words.values()), retype)
+            raise host_twice_error(words[first.name], words[second.name], why, list(words.values()), retype)
 
 
-def twice(
+def host_twice_error(
     first: str, second: str, why: str, words: Sequence[str], retype: Callable[[Sequence[str]], str]
 ) -> UsageError:
     """Return the error for two arguments that mean one machine; the next command has only the first of them."""
@@ -451,15 +475,15 @@ def twice(
     return UsageError(
         f"--host {first} and --host {second} are the same machine: {why}",
         reference="host-given-twice",
-        true=NOTHING,
-        means="name each host once; if you meant another host, correct its --host",
+        facts=NOTHING_DONE,
+        meaning="name each host once; if you meant another host, correct its --host",
         next=(retype(rest),),
     )
 
 
-def mind_clones(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+def warn_of_clones(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Warn of machines that share an identifier that should be unique."""
-    answering = [host for host in hosts if not host.silent]
+    answering = [host for host in hosts if not host.why_silent]
     for names in _find_sharing_hosts((host.name, [host.setup.machine_id]) for host in answering):
         text = "these hosts have the same /etc/machine-id; kubeadm requires unique ones"
         draft.warn("nodes", f"{listed(names)}: {text}")
@@ -472,5 +496,5 @@ def mind_clones(draft: Draft, hosts: Sequence[HostFacts]) -> None:
 
 def _find_sharing_hosts(by_host: Iterable[tuple[str, Iterable[str]]]) -> list[tuple[str, ...]]:
     """Return the groups of hosts that have a value in common, each group once."""
-    groups = grouped((word, value) for word, values in by_host for value in values if value)
+    groups = group_by_line((word, value) for word, values in by_host for value in values if value)
     return list(dict.fromkeys(tuple(words) for words, _ in groups if len(words) > 1))

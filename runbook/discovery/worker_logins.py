@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from runbook.discovery.inventory import worker_in
+from runbook.discovery.inventory import find_worker
 from runbook.hosts.address import Address
 from runbook.hosts.host_argument import parse_targets, with_ssh_config
 from runbook.hosts.known_hosts import read_known_keys
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from runbook.discovery.draft import StoredNodes
     from runbook.survey.facts import HostFacts
 
-MOST = 100
+MAX_SSH_LOOKUPS = 100
 """Workers for which ``ssh`` is asked. Each question starts a process, and a cluster can have thousands."""
 
 
-def known(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
+def find_known_keys(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
     """Return which names and addresses of the workers SSH knows. A name with a ``HostName`` hides the address."""
-    lists = (*(host.registered.nodes for host in hosts), *stored.found.values())
+    lists = (*(host.registered.nodes for host in hosts), *stored.by_place.values())
     workers = dict.fromkeys((node.name, node.internal) for nodes in lists for node in nodes if not node.control_plane)
     first = _look_up_hop(hosts[0].place.host, hosts[0].place.ssh) if hosts and workers else None
     if first is None:
@@ -33,7 +33,9 @@ def known(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
     ssh = hosts[0].place.ssh
     has_host_key = {}
     for number, (name, internal) in enumerate(workers):
-        hops = {place: _look_up_hop(place, ssh) if number < MOST else None for place in (name, internal) if place}
+        hops = {
+            place: _look_up_hop(place, ssh) if number < MAX_SSH_LOOKUPS else None for place in (name, internal) if place
+        }
         for place, hop in hops.items():
             keys = hop.known_keys if hop else read_known_keys(first.known_hosts_files, place, ssh.port)
             has_host_key[place] = bool(keys.keys or keys.has_authority)
@@ -42,13 +44,13 @@ def known(hosts: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
     return has_host_key
 
 
-def configured(workers: Sequence[Worker], hosts: Sequence[HostFacts], typed: Sequence[str]) -> list[Worker]:
+def with_configured_logins(workers: Sequence[Worker], hosts: Sequence[HostFacts], typed: Sequence[str]) -> list[Worker]:
     """Give the workers their own configured user and port. They have the control planes' otherwise."""
     named = {host.place.host for host in hosts}
     keep_user = any("@" in word for word in typed)
 
     def with_login(worker: Worker) -> Worker:
-        if word := worker_in(typed, worker.host):
+        if word := find_worker(typed, worker.host):
             key = word.login.to_ssh().identity_file or worker.ssh.identity_file
             listed = parse_targets([word], replace(worker.ssh, identity_file=key))[0].node.ssh.for_others()
             return replace(worker, ssh=with_ssh_config(worker.host, listed, keep_user=True))
@@ -56,7 +58,7 @@ def configured(workers: Sequence[Worker], hosts: Sequence[HostFacts], typed: Seq
         return replace(worker, ssh=replace(ssh, port=worker.ssh.port) if ssh.port == 22 else ssh)
 
     return [
-        with_login(worker) if number < MOST and worker.host not in named else worker
+        with_login(worker) if number < MAX_SSH_LOOKUPS and worker.host not in named else worker
         for number, worker in enumerate(workers)
     ]
 

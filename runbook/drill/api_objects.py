@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping
 from urllib.parse import quote
 
 from runbook.base.text import plural
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.kinds import HEARTBEATS
 
-PAGE = 25
+PAGE_SIZE = 25
 """Objects per request. One object may have 1.5 MiB."""
-INTERNAL = frozenset(["other", "ranges", *HEARTBEATS])
+INTERNAL_KINDS = frozenset(["other", "ranges", *HEARTBEATS])
 """Keys that the API does not offer as objects."""
-CHANGING = frozenset(
+CHANGING_KINDS = frozenset(
     [
         "events",
         "leases",
@@ -25,39 +25,39 @@ CHANGING = frozenset(
     ]
 )
 """Kinds that expire, or that a starting API server removes itself."""
-BLOCKED = "/dev/null/blocked"
+BLOCKED_SOCKET = "/dev/null/blocked"
 """The socket to which the API server sends its connections to the real cluster. It cannot exist."""
 STORED_AS = {"replicationcontrollers": "controllers", "ingresses": "ingress"}
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 
-class Unlisted(Exception):
+class ListRefused(Exception):
     """The API server refused a list. Only its status is kept: its message may quote a value."""
 
     def __init__(self, status: int, answer: Json) -> None:
         super().__init__(status)
-        self.blocked = BLOCKED in str(answer.get("message"))
+        self.needs_webhook = BLOCKED_SOCKET in str(answer.get("message"))
         """The list needs a webhook, which a drill does not call."""
 
 
-def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None:
+def list_all(client: Client, in_file: Mapping[str, int], record: DrillRecord) -> None:
     """Record whether the API lists at least the file's objects of each kind. The API server adds its own."""
     custom = _custom_kind_paths(client)
     paths = _built_in_kind_paths(client, set(custom)) | custom
-    kinds = sorted(set(in_file) - INTERNAL)
+    kinds = sorted(set(in_file) - INTERNAL_KINDS)
     unread = [kind for kind in kinds if kind not in paths]
     problems = []
     listed_counts = {}
     for kind in (kind for kind in kinds if kind in paths):
         try:
             listed_counts[kind] = sum(1 for _ in _list_objects(client, paths[kind]))
-        except Unlisted as error:
-            if error.blocked:
+        except ListRefused as error:
+            if error.needs_webhook:
                 unread.append(kind)
             else:
                 problems.append(f"{kind}: HTTP {error}")
         else:
-            if listed_counts[kind] < in_file[kind] and kind not in CHANGING:
+            if listed_counts[kind] < in_file[kind] and kind not in CHANGING_KINDS:
                 problems.append(f"{kind}: {listed_counts[kind]} listed, {in_file[kind]} in the file")
     saw = "; ".join(problems) or f"the API lists the snapshot's objects of {plural(len(listed_counts), 'kind')}"
     record.judge("kinds", bool(listed_counts) and not problems, saw)
@@ -69,9 +69,9 @@ def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None
 def _list_objects(client: Client, path: str) -> Iterator[Json]:
     token = ""
     while True:
-        status, page = client.request("GET", f"{path}?limit={PAGE}&continue={quote(token)}")
+        status, page = client.request("GET", f"{path}?limit={PAGE_SIZE}&continue={quote(token)}")
         if status != 200:
-            raise Unlisted(status, page)
+            raise ListRefused(status, page)
         yield from page.get("items") or ()
         token = page["metadata"].get("continue", "")
         if not token:
@@ -88,7 +88,7 @@ def _custom_kind_paths(client: Client) -> dict[str, str]:
             served = [version for version in spec["versions"] if version["served"]]
             for version in sorted(served, key=lambda version: version["storage"]):
                 paths[name] = f"/apis/{spec['group']}/{version['name']}/{spec['names']['plural']}"
-    except Unlisted:
+    except ListRefused:
         pass  # the definitions are a kind too, and fail there
     return paths
 

@@ -46,8 +46,8 @@ def fetch_etcd(host: Target, out: Path | None) -> tuple[Path, str]:
     enter_lab(host.plan)
     link = Link(Address.from_target(host))
     try:
-        (answer,) = remote_command.ask(link, [tools.where(host, toolchain.ETCD)])
-        host_tools = {name: tool for name, tool in tools.found(answer).items() if tool.path}
+        (answer,) = remote_command.ask(link, [tools.locate_question(host, toolchain.ETCD)])
+        host_tools = {name: tool for name, tool in tools.parse_located(answer).items() if tool.path}
         if missing := [name for name in toolchain.ETCD if name not in host_tools]:
             why = f"the host has no etcd container with {listed(missing)} in its image"
             raise SourceError(why if answer.ok else answer.tail(1))

@@ -15,13 +15,13 @@ from urllib.parse import quote
 from runbook.base.errors import Refused, Unavailable, UsageError
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.drill import api_objects
-from runbook.drill.record import Record
+from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
-from runbook.etcd_files.objects.encryption import providers_in
+from runbook.etcd_files.objects.encryption import parse_providers
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import OwnCheck
-from runbook.sources.opening.opener import Opened
+from runbook.sources.opening.opener import OpenedSnapshot
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),
@@ -34,7 +34,7 @@ FLAGS = (
     "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
     "--egress-selector-config-file=egress.json",
 )
-_NOWHERE = {"proxyProtocol": "HTTPConnect", "transport": {"uds": {"udsName": api_objects.BLOCKED}}}
+_NOWHERE = {"proxyProtocol": "HTTPConnect", "transport": {"uds": {"udsName": api_objects.BLOCKED_SOCKET}}}
 EGRESS = {
     "apiVersion": "apiserver.k8s.io/v1beta1",
     "kind": "EgressSelectorConfiguration",
@@ -48,7 +48,7 @@ def kms_sockets(config: Path) -> list[Path]:
     try:
         paths = [
             str(provider["kms"]["endpoint"]).removeprefix("unix://")
-            for provider in providers_in(config)
+            for provider in parse_providers(config)
             if "kms" in provider
         ]
     except (ValueError, KeyError, TypeError) as error:
@@ -87,7 +87,7 @@ def start(
     return url
 
 
-def prove(sandbox: Sandbox, client: Client, drill: Drill, snapshot: Opened, record: Record) -> None:
+def run_level(sandbox: Sandbox, client: Client, drill: Drill, snapshot: OpenedSnapshot, record: DrillRecord) -> None:
     """Read every kind and the plan's objects, ask for permissions, and run the plan's own checks."""
     encrypted = {entry.kind for entry in snapshot.content.encrypted}
     locked = set() if drill.encryption_config else encrypted
@@ -119,7 +119,7 @@ def _api_path(key: str) -> str:
     return "/".join([group, *(f"namespaces/{part}" for part in namespace), kind, quote(name)])
 
 
-def _check_permissions(client: Client, record: Record) -> None:
+def _check_permissions(client: Client, record: DrillRecord) -> None:
     """Ask what `kubectl auth can-i --as` asks: RBAC must allow one request and deny another."""
 
     def allowed(user: str, resource: str) -> bool | None:
@@ -134,7 +134,7 @@ def _check_permissions(client: Client, record: Record) -> None:
     record.judge("can-i", (scheduler, stranger) == (True, False), saw)
 
 
-def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: Record) -> None:
+def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: DrillRecord) -> None:
     """The command's output is not recorded, because it may contain Secrets."""
     env = {"KUBECONFIG": str(sandbox.directory / "kubeconfig")}
     process = sandbox.start("check", ["sh", "-c", check.run], env, folder)

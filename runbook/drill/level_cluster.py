@@ -13,15 +13,15 @@ from pathlib import Path
 
 import yaml
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.errors import Refused, Unavailable
 from runbook.base.text import duration, plural
-from runbook.drill.level_data import QUOTA, RESTORE, differences, kinds
-from runbook.drill.record import Json, Record
+from runbook.drill.level_data import QUOTA, RESTORE_TIMEOUT, count_by_kind, describe_differences
+from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import RUNBOOK, Sandbox
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.model.drill_plan import Drill
 from runbook.model.events import Event
 from runbook.model.plan import Cluster
@@ -31,19 +31,19 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from runbook.runs import journal
 from runbook.runs.entries import StepChange
-from runbook.sources.opening.opener import Opened
+from runbook.sources.opening.opener import OpenedSnapshot
 
-LARGE = 1 << 30
+LARGE_SNAPSHOT_BYTES = 1 << 30
 """Bytes: half of etcd's default quota."""
-KEYS = "/etc/kubernetes/pki/encryption.yaml"
+ENCRYPTION_CONFIG_PATH = "/etc/kubernetes/pki/encryption.yaml"
 
 
-def prove(sandbox: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> None:
+def run_level(sandbox: Sandbox, drill: Drill, programs: Path, snapshot: OpenedSnapshot, record: DrillRecord) -> None:
     """Boot a lab with the etcd in the directory ``programs``, and restore. Raises Refused and Unavailable."""
     nodes = drill.nodes or len(snapshot.content.members) or 1
     try:
         with record.phase("lab"):
-            lab = Lab.up(sandbox.lab_name(), nodes=nodes, etcd=str(programs), disk=disk_for(snapshot), wait=180)
+            lab = Lab.up(sandbox.lab_name(), nodes=nodes, etcd=str(programs), disk=disk_size_for(snapshot), wait=180)
             configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
     except LabError as error:
         raise Unavailable(str(error), reference="drill-machine-failed") from error
@@ -59,7 +59,7 @@ def prove(sandbox: Sandbox, drill: Drill, programs: Path, snapshot: Opened, reco
     lab.in_operator(lambda: _compare(lab, snapshot, record))
 
 
-def disk_for(snapshot: Opened) -> str:
+def disk_size_for(snapshot: OpenedSnapshot) -> str:
     """Return the size of each host's disk, in bytes."""
     return str((6 << 30) + 3 * snapshot.path.stat().st_size)
 
@@ -79,9 +79,9 @@ def configure(lab: Lab, keys: Path | None, size: int) -> None:
     """The procedure refuses a snapshot that the hosts have no keys for, or that exceeds etcd's quota."""
     for host in lab.nodes:
         if keys:
-            install(lab, host.name, KEYS, keys.read_text("utf-8"))
-            _add_flag(lab, host.name, "kube-apiserver", f"--encryption-provider-config={KEYS}")
-        if size > LARGE:
+            install(lab, host.name, ENCRYPTION_CONFIG_PATH, keys.read_text("utf-8"))
+            _add_flag(lab, host.name, "kube-apiserver", f"--encryption-provider-config={ENCRYPTION_CONFIG_PATH}")
+        if size > LARGE_SNAPSHOT_BYTES:
             _add_flag(lab, host.name, "etcd", f"--quota-backend-bytes={QUOTA}")
     lab.wait_healthy(180)
 
@@ -106,7 +106,7 @@ def _kill_and_resume(sandbox: Sandbox, plan: Path) -> None:
     swap_step = procedure_for_plan(load(plan)).effects[Effect.REPLACES_DATA]
     swapped = {"event": Event.END, "step": swap_step}.items()
     process = sandbox.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
-    limit = time.monotonic() + RESTORE
+    limit = time.monotonic() + RESTORE_TIMEOUT
     while not any(swapped <= event.items() for event in _read_events(sandbox)):
         if sandbox.wait(process, 0.1) is not None or time.monotonic() > limit:
             raise _failure(sandbox)
@@ -115,13 +115,13 @@ def _kill_and_resume(sandbox: Sandbox, plan: Path) -> None:
     process.kill()
     process.wait()
     resume = sandbox.start("runbook", [*RUNBOOK, "resume", "--output=json"], env)
-    if sandbox.wait(resume, RESTORE) != 0:
+    if sandbox.wait(resume, RESTORE_TIMEOUT) != 0:
         raise _failure(sandbox)
 
 
 def _read_events(sandbox: Sandbox) -> list[Json]:
     events = []
-    for line in sandbox.log("runbook").read_bytes().splitlines():
+    for line in sandbox.log_path("runbook").read_bytes().splitlines():
         with contextlib.suppress(ValueError):  # a message for people, or a line that is still being written
             if line.startswith(b"{"):
                 events.append(json.loads(line))
@@ -142,18 +142,18 @@ def _measure_run(file: Path) -> Json:
     began = {entry.step: entry.time for entry in reversed(changes)}
     return {
         "id": history.run_id,
-        "outage_seconds": round(sum(between(down, up) for down, up in history.outages if up), 3),
+        "outage_seconds": round(sum(seconds_between(down, up) for down, up in history.outages if up), 3),
         "controllers_stopped_seconds": history.controllers_stopped_seconds(),
-        "steps": {entry.step: round(between(began[entry.step], entry.time), 3) for entry in changes},
+        "steps": {entry.step: round(seconds_between(began[entry.step], entry.time), 3) for entry in changes},
         "journal_head": journal.head_sha256(history.lines),
     }
 
 
-def _compare(lab: Lab, snapshot: Opened, record: Record) -> None:
+def _compare(lab: Lab, snapshot: OpenedSnapshot, record: DrillRecord) -> None:
     """Ask each member itself, at the revision that the restore gave the snapshot."""
     revision = snapshot.content.revision + Cluster().bump_revision
     for host in lab.nodes:
-        with contextlib.closing(etcd_of(lab, host)) as etcd:
-            mismatch = differences(snapshot.content.kinds, kinds(etcd, revision))
+        with contextlib.closing(connect_etcd(lab, host)) as etcd:
+            mismatch = describe_differences(snapshot.content.kinds, count_by_kind(etcd, revision))
         saw = mismatch or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
         record.judge(f"member/{host.name}", not mismatch, saw)

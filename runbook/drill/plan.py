@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from runbook.base.errors import UsageError
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import parse_recovery, with_absolute_times
@@ -20,17 +20,17 @@ from runbook.planfile.sources import route_through_store
 from runbook.planfile.writer import format_scalar
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import StoreTrouble
-from runbook.stores.bucket import as_configured
+from runbook.stores.bucket import with_shell_settings
 from runbook.stores.registry import open_store
 from runbook.stores.sidecar import cluster_of
 from runbook.view.templating import fill
 
 
-def drill_of(argument: str, tell: Callable[[str], None]) -> Drill:
+def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
     """Return the drill for a plan file, a snapshot file or a URL. Raises UsageError and PlanErrors."""
     if "?" in argument and "://" not in argument and not Path(argument).exists():
         directory, _, choice = argument.partition("?")
-        argument = f"{store_of(directory)}?{choice}"
+        argument = f"{store_url_of(directory)}?{choice}"
     if "://" in argument:
         return _drill_for_url(argument, tell)
     path = Path(argument)
@@ -54,16 +54,16 @@ def _drill_for_url(url: str, tell: Callable[[str], None]) -> Drill:
         if recovery and recovery.from_store:
             if parse_reference(recovery.base).name:
                 raise _invalid_url_error(url, "has name= after ?latest, which a drill does not take; leave it out")
-            return Drill(StoreLocation(store_of(url.partition("?")[0])), follow=True, until=recovery.until)
+            return Drill(StoreLocation(store_url_of(url.partition("?")[0])), follow=True, until=recovery.until)
         reference = parse_reference(url)
     except ValueError as error:
         raise _invalid_url_error(url, str(error)) from error
     if warning := reference.warn_if_future(datetime.now(UTC)):
         tell(f"warning: {warning}")
-    return Drill(StoreLocation(store_of(reference.store_url)), snapshot=reference.name, at=reference.at)
+    return Drill(StoreLocation(store_url_of(reference.store_url)), snapshot=reference.name, at=reference.at)
 
 
-def store_of(argument: str) -> str:
+def store_url_of(argument: str) -> str:
     """Return the URL of a store, given as a URL or a directory. Raises UsageError."""
     url = argument.rstrip("/") if "://" in argument else Path(argument).resolve().as_uri()
     fault = f"is on a node, but {NO_HOSTS}" if url.startswith("host://") else check_store_url(url)
@@ -73,7 +73,7 @@ def store_of(argument: str) -> str:
 
 
 def _invalid_url_error(argument: str, fault: str) -> UsageError:
-    return UsageError(f"{masked(argument)} {masked(fault)}", reference="store-url-invalid")
+    return UsageError(f"{mask_input(argument)} {mask_input(fault)}", reference="store-url-invalid")
 
 
 def _find_only_cluster(url: str) -> str:
@@ -83,20 +83,20 @@ def _find_only_cluster(url: str) -> str:
         names = {cluster_of(entry.name) for entry in store.entries()} - {""}
         if len(names) > 1:
             items = catalogue.read(store, datetime.now(UTC)).items
-            if snapshots := cluster_names.of_cluster(items, ""):
+            if snapshots := cluster_names.snapshots_of_cluster(items, ""):
                 return cluster_of(snapshots[0].name)
     except StoreTrouble:
         return ""
     return names.pop() if len(names) == 1 else ""
 
 
-def written(source: str, out: Path | None, etcd: Path | None, name: str = "") -> str:
+def render_plan(source: str, out: Path | None, etcd: Path | None, name: str = "") -> str:
     """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
-    url = store_of(source.partition("?")[0])
+    url = store_url_of(source.partition("?")[0])
     parent, _, last = url.rpartition("/")
     is_snapshot = bool(cluster_of(last)) or last.endswith((".db", *PACKED_SUFFIXES))
     is_foreign_snapshot = is_snapshot and not cluster_of(last)
-    location = as_configured(StoreLocation(url))
+    location = with_shell_settings(StoreLocation(url))
     values = {
         "endpoint": location.endpoint or None,
         "region": location.region or None,

@@ -9,11 +9,11 @@ from pathlib import Path
 from runbook.base.errors import Unavailable
 from runbook.drill.sandbox import environment
 from runbook.lab import etcdbuild, toolchain
-from runbook.lab.errors import Missing
-from runbook.lab.programs import cache_dir, on_path, says
+from runbook.lab.errors import MissingProgram
+from runbook.lab.programs import cache_dir, on_path, output_of
 
 APISERVER = "kube-apiserver"
-IN_THE_IMAGE = Path("/opt/etcd")
+IMAGE_ETCD_DIRECTORY = Path("/opt/etcd")
 """The Containerfile puts each series into a directory below this one."""
 
 
@@ -27,7 +27,7 @@ class Program:
 
 def version_of(path: Path) -> str:
     """Return the version that a program prints; "" if it does not run."""
-    output = says([str(path), "--version"], environment())
+    output = output_of([str(path), "--version"], environment())
     match = re.search(r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", output, re.MULTILINE)
     return match[1] if match else ""
 
@@ -37,7 +37,7 @@ def series_of(version: str) -> str:
     return ".".join(version.removeprefix("v").split(".")[:2])
 
 
-def etcd(directory: Path | None, series: str) -> Program:
+def find_etcd(directory: Path | None, series: str) -> Program:
     """Return an etcd of this series, with etcdctl and etcdutl next to it. Raises Unavailable.
 
     Without ``directory``, the cluster's own programs come first, if they were fetched. Then PATH, then the lab's
@@ -45,7 +45,7 @@ def etcd(directory: Path | None, series: str) -> Program:
     """
     etcd_on_path = on_path("etcd")
     from_path = [etcd_on_path.parent] if etcd_on_path else []
-    directories = [directory] if directory else [cached_etcd(series), *from_path, IN_THE_IMAGE / series]
+    directories = [directory] if directory else [cached_etcd(series), *from_path, IMAGE_ETCD_DIRECTORY / series]
     why = ""
     for candidate in directories:
         if program := _find_in_directory(candidate, series):
@@ -54,7 +54,7 @@ def etcd(directory: Path | None, series: str) -> Program:
         try:
             if program := _find_in_directory(toolchain.cached_etcd(series), series):
                 return program
-        except Missing as error:
+        except MissingProgram as error:
             why = f" ({error})"
     raise Unavailable(
         f"this snapshot needs etcd, etcdctl and etcdutl {series}, which are not in {directory or 'PATH'}{why}",
@@ -80,7 +80,7 @@ def cached_apiserver() -> Path:
     return cache_dir() / "drill" / APISERVER
 
 
-def apiserver(given: Path | None) -> Program:
+def find_apiserver(given: Path | None) -> Program:
     """Return the given kube-apiserver, or else the cached one or the one on PATH. Raises Unavailable."""
     candidates = [given] if given else [cached_apiserver(), on_path(APISERVER)]
     for path in candidates:

@@ -28,7 +28,7 @@ PHASES = {
     "load": "put the cluster's data on the lab",
     "play": "the game day begins",
 }
-RECOVERY = {
+RECOVERY_PHASES = {
     "data": ("select", "fetch", "verify", "restore", "etcd"),
     "api": ("select", "fetch", "verify", "restore", "etcd", "apiserver"),
     "cluster": ("select", "fetch", "procedure"),
@@ -37,7 +37,7 @@ RECOVERY = {
 
 
 @dataclass
-class Record:
+class DrillRecord:
     """``emit`` gets an event for each phase and check. ``phases`` are seconds by name."""
 
     emit: Callable[[Json], None]
@@ -71,7 +71,7 @@ class Record:
         """Record a check that either passes or fails."""
         self.note(check, "passed" if holds else "failed", saw)
 
-    def target(self, name: str, seconds: float | None, limit: float) -> bool:
+    def check_target(self, name: str, seconds: float | None, limit: float) -> bool:
         """Compare a figure with its target, if there is one. Return False if the target is missed."""
         if not limit:
             return True
@@ -80,6 +80,6 @@ class Record:
         self.note(name, "passed" if is_met else "warned", f"{name.upper()} {measured}, target {duration(limit)}")
         return is_met
 
-    def named(self, verdict: Verdict) -> list[str]:
+    def checks_with(self, verdict: Verdict) -> list[str]:
         """Return the checks with this verdict."""
         return [result["check"] for result in self.checks if result["verdict"] == verdict]

@@ -34,9 +34,9 @@ PREFIX = "runbook-drill-"
 LOOPBACK = "127.0.0.1"
 RUNBOOK = (sys.executable, "-P", "-m", "runbook")
 JANITOR = load(__file__, "janitor", "drill.JANITOR")
-START = 300.0
+START_TIMEOUT = 300.0
 """Seconds for a server to become ready. etcd first reads the whole database."""
-KILLED = 30.0
+KILL_TIMEOUT = 30.0
 """Seconds for a killed program to end. After a Ctrl-C inside ``Popen.wait``, an unlimited wait may never return."""
 _INHERITED = ("PATH", "PYTHONPATH", "PYTHONPYCACHEPREFIX", "LD_LIBRARY_PATH")
 """No credential, proxy, KUBECONFIG or ETCD_* variable reaches a program of the drill."""
@@ -61,7 +61,7 @@ class Sandbox:
         """Start a program, by default in the directory. Its output goes to the log of that name."""
         base_env = environment()
         base_env |= dict.fromkeys(("HOME", "TMPDIR"), str(self.directory))
-        with self.log(name).open("wb") as log:
+        with self.log_path(name).open("wb") as log:
             process = subprocess.Popen(
                 argv,
                 cwd=cwd or self.directory,
@@ -90,7 +90,7 @@ class Sandbox:
     def serve(self, name: str, argv: Argv, ready: Callable[[], object]) -> None:
         """Start a server, and wait until ``ready`` returns a true value. Raises as :meth:`run`."""
         process = self.start(name, argv)
-        limit = time.monotonic() + START
+        limit = time.monotonic() + START_TIMEOUT
         while process.poll() is None and time.monotonic() < limit:
             with contextlib.suppress(OSError):
                 if ready():
@@ -102,13 +102,13 @@ class Sandbox:
         """Kill all programs. Their data is a throwaway copy."""
         for process in reversed(self.processes):
             process.kill()
-            self.wait(process, KILLED)
+            self.wait(process, KILL_TIMEOUT)
 
-    def log(self, name: str) -> Path:
+    def log_path(self, name: str) -> Path:
         """Return the path of a program's output."""
         return self.directory / f"{name}.log"
 
-    def credentials(self) -> ssl.SSLContext:
+    def create_credentials(self) -> ssl.SSLContext:
         """Write ca.crt, tls.crt and tls.key, and return a client's context. Other users can reach loopback too."""
         authority = Authority("runbook-drill")
         crt, key = authority.issue("root", [CLIENT, SERVER], sans=[LOOPBACK], group="system:masters", days=1)
@@ -125,7 +125,7 @@ class Sandbox:
     def _failure(self, name: str, process: subprocess.Popen[bytes]) -> Exception:
         code = process.poll()
         process.kill()
-        lines = self.log(name).read_bytes()[-20_000:].decode(errors="replace").strip().splitlines() or [""]
+        lines = self.log_path(name).read_bytes()[-20_000:].decode(errors="replace").strip().splitlines() or [""]
         last = next((line for line in lines if line.startswith(("panic:", "Error:"))), lines[-1])
         ended = "took too long" if code is None else f"exited with {code}"
         message = f"{name} {ended}: {redact(last)[:400]}"
@@ -160,7 +160,7 @@ def free_ports(count: int) -> list[int]:
 @contextlib.contextmanager
 def sandbox() -> Iterator[Sandbox]:
     """Yield a new sandbox, after removing those of dead drills. Raises OSError."""
-    parent = Path(scratch.place()).absolute()
+    parent = Path(scratch.directory()).absolute()
     _remove_abandoned(parent)
     directory = parent / f"{PREFIX}{secrets.token_hex(6)}"
     pipe = subprocess.PIPE

@@ -8,14 +8,14 @@ from urllib.parse import unquote
 
 from runbook import __version__
 from runbook.base.errors import UsageError
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.planfile.writer import format_scalar
 from runbook.view import units
 from runbook.view.templating import fill
 
-KEYS = Path("/etc/runbook/keys")
+KEYS_DIRECTORY = Path("/etc/runbook/keys")
 """Where the CronJob mounts the Secret ``spec.schedule.keys``."""
 
 
@@ -41,7 +41,7 @@ def render(drill: Drill, kind: str, program: Path) -> str:
         "image": schedule.image,
         "secret": schedule.secret or None,
         "keys": schedule.keys,
-        "plan": decoded(drill.text),
+        "plan": decode_text(drill.text),
         "overdue": int(schedule.overdue),
         "rto": drill.rto or "+Inf",
         "rpo": drill.rpo or "+Inf",
@@ -59,7 +59,7 @@ def _service_values(drill: Drill, program: Path) -> dict[str, object]:
     return {
         "program": program,
         "plan_file": drill.file and drill.file.absolute(),
-        "calendar": units.calendar(parse_cron(drill.schedule.cron)),
+        "calendar": units.to_calendar_lines(parse_cron(drill.schedule.cron)),
         # A lab needs root, its own mounts, and sudo on its hosts.
         "user": None if needs_lab else "runbook",
         "yes": None if needs_lab else "yes",
@@ -88,12 +88,12 @@ def _pod_faults(drill: Drill) -> Iterator[str]:
     if drill.metrics:
         yield "spec.metrics: a pod has no textfile collector; remove the key, or use --systemd"
     if not drill.schedule.keys:
-        yield f"spec.schedule.keys: name the Secret with the signing key; the pod mounts it at {KEYS}"
+        yield f"spec.schedule.keys: name the Secret with the signing key; the pod mounts it at {KEYS_DIRECTORY}"
     files = {
         "spec.evidence.sign": drill.sign or Path(),
         "spec.snapshot.identityFile": drill.identity_file,
         "spec.verify.encryptionConfig": drill.encryption_config,
     }
     for key, path in files.items():
-        if path and path.parent != KEYS:
-            yield f"{key}: set it to {KEYS}/NAME, where NAME is a key of the Secret in spec.schedule.keys"
+        if path and path.parent != KEYS_DIRECTORY:
+            yield f"{key}: set it to {KEYS_DIRECTORY}/NAME, where NAME is a key of the Secret in spec.schedule.keys"

@@ -11,42 +11,42 @@ from pathlib import Path
 from typing import IO, Any
 
 from runbook.base import scratch
-from runbook.base.age_keys import IDENTITY, NoKey, identities_of
+from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, plural, size, utc
-from runbook.cluster.identity import described
-from runbook.drill.record import Record
+from runbook.cluster.identity import describe_mismatch
+from runbook.drill.record import DrillRecord
 from runbook.etcd_files.format.content import Content
 from runbook.members.followed import restoring
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.download import backup_of
 from runbook.sources.foreign import names
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.held_copy import HeldCopy
-from runbook.sources.opening.opener import Download, Opened, open_snapshot
-from runbook.sources.selection import Found, NoneFits, find, refuse_gap
+from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
+from runbook.sources.selection import NoneFits, SelectedSnapshot, find, require_no_gap
 from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked
 from runbook.stores.sidecar import Sidecar, cluster_of, is_signed
 from runbook.stores.upload import rfc3339
-from runbook.supervisors.kubeadm import stored
+from runbook.supervisors.kubeadm import stored_bundle
 
-UPLOAD = timedelta(minutes=30)
+UPLOAD_GRACE = timedelta(minutes=30)
 """A younger snapshot without a sidecar may belong to a backup that still runs."""
-IDLE = 3600.0
+MAX_LEASE_AGE = 3600.0
 """Seconds. A working cluster renews its Leases every few seconds."""
 
 
-def identities(drill: Drill) -> list[Any]:
+def load_identities(drill: Drill) -> list[Any]:
     """Return the keys that decrypt snapshots. Raises UsageError."""
-    file = drill.identity_file or os.environ.get(IDENTITY)
+    file = drill.identity_file or os.environ.get(IDENTITY_VARIABLE)
     try:
-        return identities_of(Path(file).expanduser()) if file else []
+        return read_identities(Path(file).expanduser()) if file else []
     except (NoKey, OSError) as error:
         raise UsageError(f"cannot use the private keys in {file}: {error}", reference="identity-invalid") from error
 
@@ -67,9 +67,9 @@ def _with_specific_references() -> Iterator[None]:
 
 
 @_with_specific_references()
-def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
+def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord) -> OpenedSnapshot:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
-    if drill.follow and (drill.until or not Shelf.of(store).is_another_tools):
+    if drill.follow and (drill.until or not StoreFiles.from_store(store).is_foreign):
         try:
             return _build_from_log(drill, store, keys, directory, record)
         except Refused as error:
@@ -78,7 +78,7 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
             record.note("followed", "warned", error.message)
     with record.phase("select"):
         selected, newest = _choose(drill, store, record)
-        if not selected.chosen:  # the choice among other tools' backups has these warnings already
+        if not selected.choice:  # the choice among other tools' backups has these warnings already
             _note_missing_disks(store, record)
     path = directory / "snapshot.db"
     with record.phase("fetch"):
@@ -103,16 +103,16 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
     return verified
 
 
-def _note_idle_leases(content: Content, taken: datetime, record: Record) -> None:
+def _note_idle_leases(content: Content, taken: datetime, record: DrillRecord) -> None:
     if not content.renewed:
         return
     idle = taken.timestamp() - content.renewed
-    if idle > IDLE:
+    if idle > MAX_LEASE_AGE:
         saw = f"the Leases were last renewed {duration(idle)} before the snapshot: was this etcd in use?"
         record.note("leases", "warned", saw)
 
 
-def _note_missing_disks(store: Store, record: Record) -> None:
+def _note_missing_disks(store: Store, record: DrillRecord) -> None:
     for saw in store.missing_disks():
         record.note("newer", "warned", saw)
 
@@ -123,23 +123,25 @@ def _create_file(path: Path, size_bytes: int) -> IO[bytes]:
     return open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
-def _build_from_log(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
+def _build_from_log(
+    drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord
+) -> OpenedSnapshot:
     """Build the snapshot from a followed log. The end of that log decides the RPO."""
     with record.phase("select"):
         try:
-            bases = restoring.bases(store, drill.name, drill.until, followed=True)
+            bases = restoring.find_bases(store, drill.name, drill.until, followed=True)
         except NoneFits as error:
             raise Refused(str(error), reference="drill-no-snapshot") from error
         _note_missing_disks(store, record)
         if bases[0].faulty:
-            record.note("newer", "warned", restoring.not_good(bases[0].faulty).saw)
+            record.note("newer", "warned", restoring.warn_of_faulty(bases[0].faulty).saw)
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:
             selected = _find_acceptable(drill, store, base.sidecar.name, record)
             log = restoring.StoredLog(base, keys, drill.signed_by)
             try:
-                scratch.require_room(scratch.place(), 3 * selected.plain_size)
+                scratch.require_room(scratch.directory(), 3 * selected.plain_size)
                 opened = open_snapshot(
                     backup_of(store, selected), Use.IDENTIFY, name=selected.name, download=Download(keys)
                 )
@@ -147,7 +149,7 @@ def _build_from_log(drill: Drill, store: Store, keys: list[Any], directory: Path
                     report = log.build(file, Recovery(until=drill.until), out)
                 break
             except Refused as error:
-                if base is bases[-1] or error.reference not in restoring.TOO_NEW:
+                if base is bases[-1] or error.reference not in restoring.BASE_TOO_NEW:
                     raise
     for note in report.notes:
         if note["id"] in ("followed", "broken", "moment"):  # the others name objects, which evidence must not
@@ -162,16 +164,16 @@ def _build_from_log(drill: Drill, store: Store, keys: list[Any], directory: Path
     with record.phase("verify"):
         rebuilt = open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.required_keys.values()))
         verified = _verify(rebuilt, record)
-    candidates = bundles.along_log(store, base.sidecar, report.revision, log.end, drill.signed_by)
-    fitting = stored.first_that_fits(store, candidates, keys, verified, drill.signed_by)
-    if fitting and fitting[0].order < candidates[0].order:
+    candidates = bundles.snapshots_along_log(store, base.sidecar, report.revision, log.end, drill.signed_by)
+    fitting = stored_bundle.find_first_that_fits(store, candidates, keys, verified, drill.signed_by)
+    if fitting and fitting[0].sort_key < candidates[0].sort_key:
         fitting = None  # a restore would fall back on an older bundle, but a drill must report the newest
     bundle_owner = fitting[0] if fitting else next(iter(candidates), selected.sidecar)
     _judge_bundle(store, bundle_owner, keys, verified.path, verified.content, record)
     return verified
 
 
-def _choose(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:
+def _choose(drill: Drill, store: Store, record: DrillRecord) -> tuple[SelectedSnapshot, datetime | None]:
     """Return the snapshot, and after a random choice the time of the newest snapshot."""
     recent = [] if drill.snapshot or drill.at else _list_recent(drill, store, record)
     # The newest snapshot decides the RPO, so it must be acceptable even if another one is restored.
@@ -179,12 +181,14 @@ def _choose(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime
     newest = None
     if drill.random_within and not drill.snapshot:
         in_window = [
-            sidecar.name for sidecar in recent if (record.began - sidecar.taken).total_seconds() <= drill.random_within
+            sidecar.name
+            for sidecar in recent
+            if (record.began - sidecar.taken_at).total_seconds() <= drill.random_within
         ]
-        if selected.chosen:
+        if selected.choice:
             ages = {
-                backup.entry.name: record.began - names.taken(backup.entry)
-                for backup in Shelf.of(store).near(selected.name)
+                backup.entry.name: record.began - names.time_taken(backup.entry)
+                for backup in StoreFiles.from_store(store).backups_near(selected.name)
             }
             in_window = [name for name, age in ages.items() if age.total_seconds() <= drill.random_within]
             in_window = [name for name in in_window if name == selected.name or names.promises_snapshot(name)]
@@ -200,7 +204,7 @@ def _choose(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime
     return selected, newest.taken if newest else None
 
 
-def _find_acceptable(drill: Drill, store: Store, name: str, record: Record) -> Found:
+def _find_acceptable(drill: Drill, store: Store, name: str, record: DrillRecord) -> SelectedSnapshot:
     """Find a snapshot, and check all that its sidecar and the store's list can show."""
     try:
         selected = find(
@@ -215,7 +219,7 @@ def _find_acceptable(drill: Drill, store: Store, name: str, record: Record) -> F
     record.snapshot = {"name": selected.name, "bytes": selected.plain_size, "sha256": selected.sha256}
     if drill.signed_by and not is_signed(selected.sidecar, drill.signed_by):
         raise Refused(f"{selected.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
-    for warning in selected.chosen.warnings() if selected.chosen else ():
+    for warning in selected.choice.warnings() if selected.choice else ():
         only_warns = drill.at or warning.id != "newer-faulty"
         record.note("newer", "warned" if only_warns else "failed", warning.saw)
     if selected.sidecar:
@@ -223,7 +227,9 @@ def _find_acceptable(drill: Drill, store: Store, name: str, record: Record) -> F
     return selected
 
 
-def _check_sidecar(drill: Drill, store: Store, selected: Found, sidecar: Sidecar, record: Record) -> None:
+def _check_sidecar(
+    drill: Drill, store: Store, selected: SelectedSnapshot, sidecar: Sidecar, record: DrillRecord
+) -> None:
     """Record what the sidecar says. Raises Refused if that rules the snapshot out."""
     record.cluster = drill.name or sidecar.cluster
     record.snapshot |= {
@@ -235,40 +241,40 @@ def _check_sidecar(drill: Drill, store: Store, selected: Found, sidecar: Sidecar
         raise Refused(
             f"{selected.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
         )
-    _require_not_in_future(selected.name, sidecar.taken)
+    _require_not_in_future(selected.name, sidecar.taken_at)
     stored_size = next((entry.size for entry in store.entries() if entry.name == selected.name), 0)
     if stored_size < selected.size:
         raise Refused(f"{selected.name} has {stored_size} of {selected.size} bytes", reference="snapshot-truncated")
     if sidecar.suspect:
-        record.note("suspect", "warned", f"{selected.name} is a snapshot of {described(sidecar.suspect)}")
+        record.note("suspect", "warned", f"{selected.name} is a snapshot of {describe_mismatch(sidecar.suspect)}")
     if sidecar.damaged:
         raise Refused(f"{selected.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
 
 
-def _belongs_to(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
+def _belongs_to(cluster: str, sidecar: Sidecar, store: Store, record: DrillRecord) -> bool:
     if sidecar.cluster == cluster:
         return True
-    return sidecar.cluster in cluster_names.names_of(catalogue.read_newest(store, record.began).items, cluster)
+    return sidecar.cluster in cluster_names.all_names_of(catalogue.read_newest(store, record.began).items, cluster)
 
 
-def _list_recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
+def _list_recent(drill: Drill, store: Store, record: DrillRecord) -> list[Sidecar]:
     """Return the cluster's completed backups, the newest first; none if the cluster is unclear.
 
     A restore skips those that are damaged, truncated or missing. A drill must report them.
     """
     read = catalogue.read if drill.random_within else catalogue.read_newest
     contents = read(store, record.began)
-    sidecars = [item.sidecar for item in contents.items if item.sidecar and not item.misdated]
+    sidecars = [item.sidecar for item in contents.items if item.sidecar and not item.is_misdated]
     sidecars += contents.orphans
     completed = [sidecar for sidecar in sidecars if (sidecar.verified or sidecar.damaged) and not sidecar.suspect]
-    completed.sort(key=lambda sidecar: (sidecar.taken, sidecar.name), reverse=True)
-    names = cluster_names.names_of(contents.items, drill.name or (completed[0].cluster if completed else ""))
+    completed.sort(key=lambda sidecar: (sidecar.taken_at, sidecar.name), reverse=True)
+    names = cluster_names.all_names_of(contents.items, drill.name or (completed[0].cluster if completed else ""))
     if drill.name:  # a plan's key may not open the snapshots of the cluster's other name
         with_exact_name = [sidecar for sidecar in completed if sidecar.cluster == drill.name]
         completed = with_exact_name or [sidecar for sidecar in completed if sidecar.cluster in names]
     if not completed or any(sidecar.cluster not in names for sidecar in completed):
         return []
-    refuse_gap(store, contents, completed[0], None)
+    require_no_gap(store, contents, completed[0], None)
     newer = [
         item
         for item in contents.items
@@ -276,35 +282,39 @@ def _list_recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     ]
     if newer:
         item = max(newer, key=lambda item: item.name)
-        is_broken = item.why and not (item.suspect or item.misdated) and record.began - item.entry.at > UPLOAD
+        is_broken = (
+            item.why
+            and not (item.is_suspect or item.is_misdated)
+            and record.began - item.entry.modified_at > UPLOAD_GRACE
+        )
         record.note("newer", "failed" if is_broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
     return completed
 
 
 def _require_not_in_future(name: str, taken: datetime) -> None:
-    if taken > datetime.now(UTC) + catalogue.AHEAD:
+    if taken > datetime.now(UTC) + catalogue.CLOCK_TOLERANCE:
         raise Refused(f"{name} is dated {utc(taken)}, in the future", reference="snapshot-from-future")
 
 
-def _verify(opened: Opened, record: Record) -> Opened:
+def _verify(opened: OpenedSnapshot, record: DrillRecord) -> OpenedSnapshot:
     record.snapshot["sha256"] = opened.facts.sha256
     opened.require(Use.DRILL)
     record.snapshot |= {"revision": opened.revision, "kinds": dict(opened.content.kinds)}
     objects = plural(opened.content.objects, "object")
     record.note("intact", "passed", f"{opened.name} is intact: {size(opened.facts.size)}, {objects}")
     for flaw in opened.flaws:
-        record.note(flaw.id, "warned", flaw.text(opened.name))
+        record.note(flaw.id, "warned", flaw.describe(opened.name))
     return opened
 
 
 def _judge_bundle(
-    store: Store, sidecar: Sidecar | None, keys: Sequence[Any], snapshot: Path, content: Content, record: Record
+    store: Store, sidecar: Sidecar | None, keys: Sequence[Any], snapshot: Path, content: Content, record: DrillRecord
 ) -> None:
     """Record the check ``bundle``, if the sidecar names one. Raises StoreTrouble and OSError."""
     if not (sidecar and sidecar.bundle):
         return
-    verdict = stored.judge(store, sidecar.bundle, keys, snapshot, content)
-    if verdict.state is not stored.State.COMPLETE:
+    verdict = stored_bundle.judge_bundle(store, sidecar.bundle, keys, snapshot, content)
+    if verdict.state is not stored_bundle.BundleState.COMPLETE:
         record.note("bundle", "failed", verdict.saw)
     else:
         record.note("bundle", "warned" if verdict.unproven else "passed", verdict.saw)

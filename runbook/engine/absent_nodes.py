@@ -57,7 +57,7 @@ class CatchUp:
     @property
     def inputs(self) -> RunInputs:
         """The run's inputs, with this node as the one that joins."""
-        return replace(self.run.inputs, absent=self._other_absent_nodes, joining=self.name, was_revived=False)
+        return replace(self.run.inputs, absent=self._other_absent_nodes, returning_node=self.name, was_revived=False)
 
     def ping(self) -> HostAnswer:
         """Ask the node a harmless question. The answer is unknown if it is still away."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import debug_log
-from runbook.base.errors import Halted, HostLocked, Sentences
+from runbook.base.errors import ClosingSentences, Halted, HostLocked
 from runbook.engine.context import RunContext
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import RunMachine, StepRun
@@ -195,6 +195,6 @@ class ActiveRun:
             return None
         return f"the output is in {self.journal.path.with_name(debug_log.NAME)}"
 
-    def describe_situation(self, answers: HostAnswers | None = None) -> Sentences:
+    def describe_situation(self, answers: HostAnswers | None = None) -> ClosingSentences:
         """Return the closing sentences of an error: what is true, what that means, and what to type."""
         return self.context.describe_situation(answers)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
-from runbook.base.errors import HostLocked, NextStep, Sentences
+from runbook.base.errors import ClosingSentences, HostLocked, NextStep
 from runbook.model.finding import Finding
 from runbook.model.reason import Reason
 from runbook.model.states import HostAnswers
@@ -17,18 +17,18 @@ from runbook.runs.run_history import RunHistory
 class Advice(Protocol):
     """The texts and commands with which the engine's errors end."""
 
-    def describe_run(self, history: RunHistory, run_id: str, answers: HostAnswers) -> Sentences:
+    def describe_run(self, history: RunHistory, run_id: str, answers: HostAnswers) -> ClosingSentences:
         """Return the sentences for the run's state. The answers are not journalled yet."""
 
     def describe_refused_rollback(
         self, history: RunHistory, run_id: str, answers: HostAnswers, without_old_data: Sequence[str] = (), /
-    ) -> Sentences:
+    ) -> ClosingSentences:
         """Return the sentences if a rollback may not start."""
 
-    def describe_missing_directory(self, history: RunHistory, run_id: str, hosts: Sequence[str]) -> Sentences:
+    def describe_missing_directory(self, history: RunHistory, run_id: str, hosts: Sequence[str]) -> ClosingSentences:
         """Return the sentences if these hosts have lost the run's directory, but have other traces of the run."""
 
-    def describe_takeover(self, run_id: str, adopt_command: str) -> Sentences:
+    def describe_takeover(self, run_id: str, adopt_command: str) -> ClosingSentences:
         """Return the sentences if another machine has the run. ``adopt_command`` is the command that takes it back."""
 
     def rollback_command(self, history: RunHistory, run_id: str) -> NextStep:
@@ -53,7 +53,7 @@ class Advice(Protocol):
         foreign_locks: Mapping[str, Reason],
         /,
         *,
-        true: str,
+        facts: str,
         again: str = "",
     ) -> HostLocked:
-        """Return the error for hosts that another run has locked. ``true`` and ``again`` are its closing lines."""
+        """Return the error for hosts that another run has locked. ``facts`` and ``again`` are its closing lines."""

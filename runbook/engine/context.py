@@ -6,7 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from runbook.base.clock import Clock
-from runbook.base.errors import Sentences
+from runbook.base.errors import ClosingSentences
 from runbook.engine.advice import Advice
 from runbook.model.procedure import Procedure
 from runbook.model.states import HostAnswers
@@ -37,6 +37,6 @@ class RunContext:
         """The run's current state, replayed from the journal."""
         return replay_with_effects(self.procedure.effects, self.journal.lines)
 
-    def describe_situation(self, answers: HostAnswers | None = None) -> Sentences:
+    def describe_situation(self, answers: HostAnswers | None = None) -> ClosingSentences:
         """Return the closing sentences of an error, from the run's state and the hosts' latest answers."""
         return self.advice.describe_run(self.history, self.run_id, answers or {})

@@ -262,15 +262,15 @@ class Engine(ActiveRun):
 
         history = self.history
         sentences = self.describe_situation()
-        sentences["true"] = "no host is changed"
+        sentences["facts"] = "no host is changed"
         if self.lock.has_begun:
-            sentences["true"] += "; the preparation was undone"
+            sentences["facts"] += "; the preparation was undone"
             not_undone_on = [name for name in history.absent if history.was_lock_begun_on(name)]
             if not_undone_on:
-                sentences["true"] += f", except on {', '.join(not_undone_on)} (absent)"
+                sentences["facts"] += f", except on {', '.join(not_undone_on)} (absent)"
         if foreign_locks:  # the other run's outage explains all other findings
             raise self.advice.foreign_lock_error(
-                self.hosts, self.executor.nodes, foreign_locks, true=sentences["true"], again=sentences["next"][0]
+                self.hosts, self.executor.nodes, foreign_locks, facts=sentences["facts"], again=sentences["next"][0]
             )
         raise Refused(message, reference="checks-failed", **sentences)
 

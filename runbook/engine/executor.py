@@ -101,8 +101,8 @@ class Executor:
         """The nodes that take part: all but the absent ones, or only the one that catches up."""
         plan = self.plan
         inputs = self.inputs
-        if inputs.joining:
-            return (Target(plan, inputs, plan.node(inputs.joining)),)
+        if inputs.returning_node:
+            return (Target(plan, inputs, plan.node(inputs.returning_node)),)
         return tuple(Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent)
 
     @property
@@ -110,7 +110,7 @@ class Executor:
         """The workers that take part: none while a node catches up."""
         plan = self.plan
         inputs = self.inputs
-        if inputs.joining:
+        if inputs.returning_node:
             return ()
         return tuple(Target(plan, inputs, worker) for worker in plan.workers)
 
@@ -344,8 +344,8 @@ class Executor:
             raise UsageError(
                 "; ".join(group_hosts_by_message(refusals.items())),
                 reference="other-version",
-                true="this command has started nothing more on the hosts",
-                means="the run's files there are not damaged, but only that release or a later one can use them",
+                facts="this command has started nothing more on the hosts",
+                meaning="the run's files there are not damaged, but only that release or a later one can use them",
                 next=(formats.UPGRADE, *self._suggest_going_without(list(refusals))),
             )
 
@@ -366,8 +366,8 @@ class Executor:
         if not missing_lines:
             return
         sentences = self.context.describe_situation()
-        sentences["means"] = (
-            f"another runbook process had continued this run, and is now locked out; {sentences['means']}"
+        sentences["meaning"] = (
+            f"another runbook process had continued this run, and is now locked out; {sentences['meaning']}"
         )
         raise Halted("; ".join(evidence.messages()), reference="run-continued-elsewhere", **sentences)
 
@@ -404,8 +404,8 @@ class Executor:
             f"the journal {self.journal.path} lacks lines that the copy on {hosts_ahead} has, from line {line} on: "
             "the file was truncated, altered, or restored from a backup",
             reference="journal-incomplete",
-            true="nothing was changed just now, and no copy of the journal on a host was overwritten",
-            means="without these lines, runbook does not know everything that this run has done",
+            facts="nothing was changed just now, and no copy of the journal on a host was overwritten",
+            meaning="without these lines, runbook does not know everything that this run has done",
             next=(
                 NextStep(adopt_command(self.plan.node(host), run_id), "rebuilds the journal from the hosts' copies"),
                 *self._suggest_going_without(list(self.copies.hosts_with_longer_journal)),
@@ -454,8 +454,8 @@ class Executor:
             if answer.is_yes or host not in self.operation.unjournalled_hosts
         }
         fields: dict[str, object] = {"from": source, "to": dest, "trigger": trigger, "saw": journalled_answers}
-        if self.inputs.joining:
-            fields["joining"] = self.inputs.joining
+        if self.inputs.returning_node:
+            fields["joining"] = self.inputs.returning_node
         elif dest in FINISHED:
             fields |= self.operation.describe_outcome(step)
         self.journal.append(Event.STEP, {**fields, **self.generation_field()}, step=step.id())

@@ -72,7 +72,7 @@ def abandon_and_refuse(run: ActiveRun, summary: str, message: str, next_steps: S
     facts = [RUN_UNCHANGED]
     if still_locked:
         facts.append(describe_unreleased_locks(still_locked))
-    sentences["true"] = "\n".join([*facts, sentences["true"]])
+    sentences["facts"] = "\n".join([*facts, sentences["facts"]])
 
     # The responder wants the data that `finish` would remove.
     usual_steps = run.advice.drop_finish_commands(sentences["next"])

@@ -76,7 +76,7 @@ class RunLock:
             f"runbook status {context.run_id}", "shows this run, which can continue once the other run has ended"
         )
         return context.advice.foreign_lock_error(
-            context.hosts, self.executor.nodes, foreign_locks, true="nothing was changed just now", again=show_status
+            context.hosts, self.executor.nodes, foreign_locks, facts="nothing was changed just now", again=show_status
         )
 
     def release(self) -> HostAnswers:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from runbook.base.clock import Clock
-from runbook.base.errors import Sentences
+from runbook.base.errors import ClosingSentences
 from runbook.engine.executor import Executor
 from runbook.model.generation import Generation
 from runbook.model.plan import Plan, Snapshot
@@ -65,4 +65,4 @@ class RunHandle(Protocol):
         self, *, approved_plan: Plan | None = None, sha256: str | None = None, staged_snapshot: Snapshot | None = None
     ) -> None: ...
     def halt(self, reason: str, message: str) -> None: ...
-    def describe_situation(self, answers: HostAnswers | None = None) -> Sentences: ...
+    def describe_situation(self, answers: HostAnswers | None = None) -> ClosingSentences: ...

@@ -50,8 +50,8 @@ def select_steps_to_undo(run: ActiveRun) -> list[StepRun]:
     raise Refused(
         f"{run.inputs.run} cannot be rolled back now: {describe_objections(objection)}",
         reference="undo-unsafe",
-        true="this command changed nothing",
-        means="a rollback now could stop what works, or destroy what is not from this run",
+        facts="this command changed nothing",
+        meaning="a rollback now could stop what works, or destroy what is not from this run",
         next=run.advice.alternatives_to_rollback(run.history, run.inputs.run),
     )
 

@@ -10,20 +10,20 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from runbook.base.text import list_first_few as some_words
 from runbook.base.text import listed, plural
-from runbook.base.text import some as some_words
-from runbook.cluster.identity import PUBLISHED
+from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format.object_names import kind_of, name_of, namespace_of
-from runbook.etcd_files.wal.writes import shown
+from runbook.etcd_files.wal.writes import printable_key
 from runbook.model.counted_loss import VERBS
 from runbook.model.kinds import inflect_kind
 from runbook.model.services import COMPONENTS
 
 EFFECTS = {"created": "gone afterwards", "changed": "changed back", "deleted": "back again"}
 """What the restore does to such an object."""
-NAMES = 20
+MAX_NAMES = 20
 """Names in a list of the summary, and kinds for each verb."""
-FIRST = 3
+NAMES_PER_KIND = 3
 """Names for each kind."""
 JOBS, CRON_JOBS = b"/registry/jobs/", b"/registry/cronjobs/"
 _ACCESS_KINDS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
@@ -35,7 +35,7 @@ _WRITTEN_BY_API_SERVERS = (
     b"/registry/ranges/secondaryserviceips",
     b"/registry/ranges/servicenodeports",
     b"/registry/configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking",
-    f"/registry{PUBLISHED}".encode(),
+    f"/registry{PUBLISHED_CAS_KEY}".encode(),
 )
 """What API servers write again by themselves when they start."""
 _MIRRORS = tuple(f"/registry/pods/kube-system/{service}-".encode() for service in COMPONENTS)
@@ -62,7 +62,7 @@ class Changes:
     jobs: Sequence[bytes] = ()
 
     @classmethod
-    def of(
+    def from_keys(
         cls,
         created: Iterable[bytes],
         changed: Iterable[bytes],
@@ -70,14 +70,14 @@ class Changes:
         unfinished: Callable[[bytes], bool],
         known: Container[bytes],
     ) -> Changes:
-        """Return the changes that count. ``known`` is as for :func:`counts`.
+        """Return the changes that count. ``known`` is as for :func:`counts_as_loss`.
 
         ``unfinished`` says whether a Job had not ended at the restored revision.
         Such a Job loses the record of its progress. A CronJob loses the time of its last schedule, so its controller
         starts the newest schedule that it now takes for missed.
         """
         created, changed, deleted = (
-            sorted(key for key in keys if counts(key, known)) for keys in (created, changed, deleted)
+            sorted(key for key in keys if counts_as_loss(key, known)) for keys in (created, changed, deleted)
         )
 
         def may_run_again(key: bytes) -> bool:
@@ -94,16 +94,16 @@ class Changes:
         """Return plain JSON data of a limited size, for findings and the journal.
 
         Each verb has its count. ``kinds`` has, by verb, the most frequent kinds. ``named`` has the lists that a
-        responder must see before a restore, each as :func:`named` returns it, if it is not empty.
+        responder must see before a restore, each as :func:`count_and_name` returns it, if it is not empty.
         """
         lists = {
             "namespaces-gone": _summarize_kind(self.created, "namespaces"),
             "namespaces-back": _summarize_kind(self.deleted, "namespaces"),
             "volumes-gone": _summarize_kind(self.created, "persistentvolumes"),
             "volumes-back": _summarize_kind(self.deleted, "persistentvolumes"),
-            "jobs": named(self.jobs),
-            "access-back": named(self._find_access_objects(self.deleted)),
-            "access-changed": named(self._find_access_objects(self.changed)),
+            "jobs": count_and_name(self.jobs),
+            "access-back": count_and_name(self._find_access_objects(self.deleted)),
+            "access-changed": count_and_name(self._find_access_objects(self.changed)),
         }
         return {
             **{verb: len(keys) for verb, keys in self.keys().items()},
@@ -124,11 +124,13 @@ class Changes:
     def lines(self, effect: str = "") -> list[str]:
         """Return a line for each object, with the effect of the restore, or with this one."""
         return [
-            f"{effect or EFFECTS[verb]:15}  {shown(name_of(key))}" for verb, keys in self.keys().items() for key in keys
+            f"{effect or EFFECTS[verb]:15}  {printable_key(name_of(key))}"
+            for verb, keys in self.keys().items()
+            for key in keys
         ]
 
 
-def counts(key: bytes, known: Container[bytes]) -> bool:
+def counts_as_loss(key: bytes, known: Container[bytes]) -> bool:
     """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
     return key not in _WRITTEN_BY_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
 
@@ -157,7 +159,7 @@ def compare(
             deleted.append(key)
         elif not _is_same_write(stamp, restored_stamp):
             changed.append(key)
-    return Changes.of(created, changed, deleted, unfinished, restored.keys() | created)
+    return Changes.from_keys(created, changed, deleted, unfinished, restored.keys() | created)
 
 
 def continues(later: Mapping[bytes, Stamp], earlier: Mapping[bytes, Stamp], revision: int) -> bool:
@@ -170,26 +172,26 @@ def _is_same_write(stamp: Stamp, other: Stamp) -> bool:
     return (stamp.changed, stamp.digest) == (other.changed, other.digest)
 
 
-def named(keys: Sequence[bytes]) -> dict[str, Any]:
+def count_and_name(keys: Sequence[bytes]) -> dict[str, Any]:
     """Return the ``count`` of these objects, and the first ``names`` as KIND/[NAMESPACE/]NAME."""
-    return {"count": len(keys), "names": [shown(name_of(key)) for key in keys[:NAMES]]}
+    return {"count": len(keys), "names": [printable_key(name_of(key)) for key in keys[:MAX_NAMES]]}
 
 
 def _summarize_kind(keys: Sequence[bytes], kind: str) -> dict[str, Any]:
     kind_keys = [key for key in keys if key.startswith(f"/registry/{kind}/".encode())]
-    return {"count": len(kind_keys), "names": [_short_name(key) for key in kind_keys[:NAMES]]}
+    return {"count": len(kind_keys), "names": [_short_name(key) for key in kind_keys[:MAX_NAMES]]}
 
 
 def _summarize_by_kind(keys: Sequence[bytes]) -> list[dict[str, Any]]:
     by_kind: dict[str, list[bytes]] = defaultdict(list)
     for key in keys:
         by_kind[kind_of(key)].append(key)
-    ordered = sorted(by_kind.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:NAMES]
+    ordered = sorted(by_kind.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:MAX_NAMES]
     return [
         {
-            "kind": shown(kind.encode()),
+            "kind": printable_key(kind.encode()),
             "count": len(kind_keys),
-            "names": [_short_name(key) for key in kind_keys[:FIRST]],
+            "names": [_short_name(key) for key in kind_keys[:NAMES_PER_KIND]],
         }
         for kind, kind_keys in ordered
     ]
@@ -197,15 +199,15 @@ def _summarize_by_kind(keys: Sequence[bytes]) -> list[dict[str, Any]]:
 
 def _short_name(key: bytes) -> str:
     """Return [NAMESPACE/]NAME, or the key itself if it is not an object."""
-    return shown(key if kind_of(key) == "other" else name_of(key).partition(b"/")[2])
+    return printable_key(key if kind_of(key) == "other" else name_of(key).partition(b"/")[2])
 
 
-def some(listing: Mapping[str, Any], limit: int = NAMES) -> str:
+def format_names(listing: Mapping[str, Any], limit: int = MAX_NAMES) -> str:
     """List the first names of a summary's list, and count the others."""
     return some_words(listing["names"], limit, total=listing["count"])
 
 
-def effects(summary: Mapping[str, Any]) -> str:
+def describe_effects(summary: Mapping[str, Any]) -> str:
     """Return the totals, such as ``3 objects gone afterwards, 1 back again``; "" if all are 0."""
     counts = [(summary[verb], EFFECTS[verb]) for verb in VERBS if summary.get(verb)]
     return listed(
@@ -219,12 +221,15 @@ def first_names(summary: Mapping[str, Any]) -> str:
     prefixes = ["" if kind["kind"] == "other" else f"{kind['kind']}/" for kind in kinds]
     pairs = list(zip(prefixes, kinds, strict=True))
     names = [
-        prefix + name for index in range(FIRST) for prefix, kind in pairs for name in kind["names"][index : index + 1]
+        prefix + name
+        for index in range(NAMES_PER_KIND)
+        for prefix, kind in pairs
+        for name in kind["names"][index : index + 1]
     ]
-    return some({"count": sum(summary[verb] for verb in VERBS), "names": names}, 10)
+    return format_names({"count": sum(summary[verb] for verb in VERBS), "names": names}, 10)
 
 
-def by_kind(summary: Mapping[str, Any], limit: int = 10) -> str:
+def describe_by_kind(summary: Mapping[str, Any], limit: int = 10) -> str:
     """Count a summary's objects by verb and kind; "" if there are none."""
     parts = []
     for verb in (verb for verb in VERBS if summary[verb]):

@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from runbook.base.errors import Refused, UsageError
 from runbook.etcd_files.format.bolt import Database
-from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.etcd_files.objects.index import Index, WantedKeys
 
 _PREFIX = b"/bootstrap/"
 _MAX_FILE_BYTES = 1 << 16
@@ -31,7 +31,7 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFIC
 
 
 @dataclass(frozen=True)
-class Token:
+class ServerToken:
     """``K10CA_HASH::USER:PASSWORD``, or only a password. ``whole`` is the text without the space around it."""
 
     whole: bytes = field(repr=False)
@@ -40,7 +40,7 @@ class Token:
     ca_hash: bytes = field(default=b"", repr=False)
 
 
-def read(path: Path) -> Token:
+def read(path: Path) -> ServerToken:
     """Read a token from a file or a pipe. Raises UsageError, without the path: it may be the token, by mistake."""
     try:
         with open(os.path.expanduser(path), "rb") as file:
@@ -54,7 +54,7 @@ def read(path: Path) -> Token:
         raise UsageError(f"the file of --token-file {error}", reference="token-invalid") from None
 
 
-def _parse_token(data: bytes) -> Token:
+def _parse_token(data: bytes) -> ServerToken:
     """Parse a token as k3s does. Raises ValueError, with the rest of a sentence about the file."""
     whole = data.strip()
     if not whole:
@@ -69,18 +69,18 @@ def _parse_token(data: bytes) -> Token:
     if _BOOTSTRAP_TOKEN.fullmatch(login):
         raise ValueError("has a bootstrap token, with which agents join, and not the server token")
     if not is_full:
-        return Token(whole, whole)
+        return ServerToken(whole, whole)
     user, _, password = login.partition(b":")
     if not password:
         raise ValueError("has a token that begins with K10, but does not end in ::USER:PASSWORD")
-    return Token(whole, password, user, ca_hash)
+    return ServerToken(whole, password, user, ca_hash)
 
 
-def check(token: Token, name: str, database: Database) -> tuple[str, ...]:
+def check(token: ServerToken, name: str, database: Database) -> tuple[str, ...]:
     """Decrypt the bootstrap data of the snapshot ``name``, and return warnings. Raises Refused and NotBolt."""
-    index = Index(name, database, Wanted(prefix=_PREFIX), ())
+    index = Index(name, database, WantedKeys(prefix=_PREFIX), ())
     # An empty value is the lock of a first server that has not yet saved its data.
-    sealed = {key: value for key in index.live if (value := index.stored(key)[1])}
+    sealed = {key: value for key in index.live if (value := index.read_stored(key)[1])}
     if not sealed:
         message = f"{name} has no bootstrap data to check the token against: is it a snapshot of k3s or RKE2?"
         raise Refused(message, reference="bootstrap-data-missing")
@@ -108,7 +108,7 @@ def _bootstrap_key(password: bytes) -> bytes:
     return _PREFIX + hashlib.sha256(password).hexdigest()[:12].encode()
 
 
-def _explain_mismatch(token: Token, index: Index) -> str:
+def _explain_mismatch(token: ServerToken, index: Index) -> str:
     if revision := dict(index.live.deletions()).get(_bootstrap_key(token.password)):
         return f"it was replaced at revision {revision}, before the snapshot was taken"
     if token.user == b"node":

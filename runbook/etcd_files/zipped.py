@@ -1,7 +1,8 @@
 """Unpack a zip with one snapshot in it, as k3s and RKE2 write with ``--etcd-snapshot-compress``.
 
 Nothing in a zip is trusted. Its entry's name is never used, and no more bytes are written than it declares. What it
-declares must be below :data:`LIMIT` and fit the database's own first pages, so most bad zips cost no disk at all.
+declares must be below :data:`MAX_UNPACKED_BYTES` and fit the database's own first pages, so most bad zips cost no disk
+at all.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ from runbook.base.errors import Refused
 from runbook.base.text import size
 from runbook.etcd_files.format.bolt import Database, NotBolt
 
-LIMIT = 16 << 30
+MAX_UNPACKED_BYTES = 16 << 30
 """The most bytes that a file may unpack to: twice the largest database that etcd recommends."""
 _PIECE = 1 << 20
-UNUSED = 32 << 20
+MAX_UNUSED_BYTES = 32 << 20
 """Bytes that may follow the pages in use. A snapshot has only its trailer there, but bbolt grows a file by 16 MiB."""
 _ENCRYPTED = 0x41
 """The flags of an entry for both kinds of encryption."""
@@ -35,7 +36,7 @@ _AGAIN = "Copy it again, or use another snapshot."
 
 
 @contextlib.contextmanager
-def opened(path: Path | int, name: str) -> Iterator[Zipped]:
+def open_zip(path: Path | int, name: str) -> Iterator[Zipped]:
     """Yield the snapshot in a zip, by path or descriptor. ``name`` is for messages. Raises Refused and OSError."""
     with _File(path, name) as file:
         try:
@@ -64,14 +65,14 @@ class Zipped:
         except NotBolt as error:
             saw = f"{name}: the file in this zip is not an etcd snapshot: it {error}"
             raise Refused(f"{saw}. Use another snapshot.", reference="snapshot-invalid") from None
-        if declared > used + UNUSED:
+        if declared > used + MAX_UNUSED_BYTES:
             raise _too_large(name, f"unpacks to {size(declared)}, but the database in it has only {size(used)}")
 
     def unpack(self, into: IO[bytes]) -> None:
         """Write the snapshot to a file in ``scratch``'s directory. Raises Refused and OSError."""
         piece = self._head
         while piece:
-            with scratch.own_disk(scratch.place()):
+            with scratch.naming_local_errors(scratch.directory()):
                 into.write(piece)
                 into.flush()
             piece = self._read_piece()
@@ -114,8 +115,8 @@ def _only_entry(archive: zipfile.ZipFile, name: str) -> zipfile.ZipInfo:
         raise _unsupported(name, "is encrypted with a password")
     if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):  # the others unpack without a bound
         raise _unsupported(name, f"is compressed with method {entry.compress_type}, not with deflate")
-    if entry.file_size > LIMIT:
-        raise _too_large(name, f"unpacks to {size(entry.file_size)}, but the limit is {size(LIMIT)}")
+    if entry.file_size > MAX_UNPACKED_BYTES:
+        raise _too_large(name, f"unpacks to {size(entry.file_size)}, but the limit is {size(MAX_UNPACKED_BYTES)}")
     return entry
 
 

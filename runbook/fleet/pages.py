@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from importlib import resources
 
-from runbook.base.text import columns, duration, plural, printable, stamp, utc
-from runbook.drill.evidence.audit import FIGURES
+from runbook.base.text import columns, duration, format_timestamp, plural, printable, utc
+from runbook.drill.evidence.audit import FIGURE_KEYS
 from runbook.drill.record import Json
-from runbook.view.report.html import environment
+from runbook.view.report.html import make_environment
 
 OUTCOMES = {0: "passed", 1: "error", 2: "error", 3: "failed", 7: "missed-target", 8: "unavailable"}
 """By exit code."""
@@ -44,23 +44,23 @@ class Page:
     def html(self) -> str:
         """Return a page that needs no other file."""
         templates = resources.files("runbook.fleet") / "templates"
-        template = environment(lambda name: (templates / name).read_text("utf-8")).get_template("fleet.html")
+        template = make_environment(lambda name: (templates / name).read_text("utf-8")).get_template("fleet.html")
         return template.render(page=self, head=self.head).encode("ascii", "xmlcharrefreplace").decode()
 
 
-def pairs(labels: Mapping[str, str]) -> list[str]:
+def format_labels(labels: Mapping[str, str]) -> list[str]:
     """Return each label as ``KEY=VALUE``."""
     return [f"{key}={value}" for key, value in labels.items()]
 
 
-def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
+def results_page(fleet: str, verb: str, results: Sequence[Json]) -> Page:
     """Return the page of `fleet drill` or `fleet verify`, with the failures first."""
     rows = [
         {
             "Cluster": result["cluster"],
             "State": OUTCOMES[result["exit_code"]],
             **_format_figures(result),
-            "Labels": " ".join(pairs(result["labels"])),
+            "Labels": " ".join(format_labels(result["labels"])),
             "Warnings": " ".join(result["warnings"]),
             "Finding": f"{result['error']} [{result['reference']}]" if result["exit_code"] else "",
         }
@@ -72,7 +72,7 @@ def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
     return Page(title, passed == len(rows), [f"{done} at {utc(datetime.now(UTC))}."], rows)
 
 
-def of_report(report: Json) -> Page:
+def report_page(report: Json) -> Page:
     """Return the page of `fleet report`. A report without any cluster is not good."""
     rows = [_make_row(cluster) for cluster in report["clusters"]]
     proven = report["counts"]["proven"]
@@ -85,7 +85,7 @@ def of_report(report: Json) -> Page:
     if ignored := report["ignored"]:
         notes.append(f"Renamed statements were ignored: {len(ignored)}, such as {ignored[0]}.")
     limit = duration(report["overdue_seconds"])
-    notes.append(f"Read from {report['store']} at {stamp(report['at'])}. A drill is overdue after {limit}.")
+    notes.append(f"Read from {report['store']} at {format_timestamp(report['at'])}. A drill is overdue after {limit}.")
     title = f"{report['fleet'] or 'Fleet'}: {proven} of {plural(len(rows), 'cluster')} proven restorable"
     return Page(title, 0 < proven == len(rows), notes, rows)
 
@@ -96,17 +96,17 @@ def _make_row(cluster: Json) -> dict[str, str]:
     return {
         "Cluster": cluster["cluster"],
         "State": cluster["state"] + (", overdue" if also_late else ""),
-        "Last proven drill": stamp(proven.get("finished", "")),
+        "Last proven drill": format_timestamp(proven.get("finished", "")),
         "Level": proven.get("level", ""),
         **_format_figures(proven),
         "Trend": _format_trend(cluster["trend"]) if cluster["trend"] else "",
-        "Labels": " ".join(pairs(cluster["labels"])),
+        "Labels": " ".join(format_labels(cluster["labels"])),
         "Finding": _describe_finding(cluster["newest"]) if cluster["newest"] else "no drill at the inventory's level",
     }
 
 
 def _format_figures(facts: Json) -> dict[str, str]:
-    return {HEADINGS[key]: "" if facts.get(key) is None else duration(facts[key]) for key in FIGURES}
+    return {HEADINGS[key]: "" if facts.get(key) is None else duration(facts[key]) for key in FIGURE_KEYS}
 
 
 def _format_trend(trend: Json) -> str:
@@ -122,5 +122,5 @@ def _describe_finding(newest: Json) -> str:
         return " ".join([f"{newest['file']} [{newest['reference']}]", *checks])
     if not newest["proven"]:
         rpo, rto = (figure or "unknown" for figure in _format_figures(newest).values())
-        return f"claims to have passed at {stamp(newest['finished'])}, with RPO {rpo} and RTO {rto}"
+        return f"claims to have passed at {format_timestamp(newest['finished'])}, with RPO {rpo} and RTO {rto}"
     return "passed with warnings" if newest["result"] == "WARNED" else ""

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from typing import IO, cast
 
-from runbook.base.background import beside, ends
+from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
 from runbook.base.text import duration
 from runbook.drill.record import Json
@@ -23,19 +23,19 @@ from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import FleetCluster, Inventory
 
 WORKER = (sys.executable, "-P", "-m", worker.__name__)
-GRACE = 10.0
+GRACE_SECONDS = 10.0
 """Seconds for a worker to clean up. After that it is killed, and its janitor cleans up."""
 ERRORS = {kind.code: kind for kind in (RunbookError, UsageError, Refused, Unverified, Unavailable)}
 
 
-def selected(inventory: Inventory, labels: Sequence[str], index: int | None) -> Inventory:
+def select_clusters(inventory: Inventory, labels: Sequence[str], index: int | None) -> Inventory:
     """Keep the clusters with this index and with all these labels, each ``KEY=VALUE``. Raises UsageError."""
     clusters = inventory.clusters
     if index is not None and not 0 <= index < len(clusters):
         message = f"--index: found {index}; allowed for {inventory.file}: 0 to {len(clusters) - 1}"
         raise UsageError(message, reference="fleet-no-cluster")
     with_index = [cluster for cluster in clusters if index in (None, cluster.index)]
-    matching = tuple(cluster for cluster in with_index if set(labels) <= set(pages.pairs(cluster.labels)))
+    matching = tuple(cluster for cluster in with_index if set(labels) <= set(pages.format_labels(cluster.labels)))
     if not matching:
         message = f"--selector: no cluster matches {' and '.join(labels)}; allowed: KEY=VALUE from {inventory.file}"
         raise UsageError(message, reference="fleet-no-cluster")
@@ -51,7 +51,9 @@ def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None])
         try:
             result = _run_in_worker(verb, cluster.drill, inventory.timeout, stop)
         except OSError as error:
-            result = worker.result(Unavailable(f"cannot start a worker: {error}", reference="drill-machine-failed"))
+            result = worker.make_result(
+                Unavailable(f"cannot start a worker: {error}", reference="drill-machine-failed")
+            )
         return {"cluster": cluster.drill.name, "index": cluster.index, "labels": dict(cluster.labels), **result}
 
     try:
@@ -70,25 +72,25 @@ def _run_in_worker(verb: str, drill: Drill, seconds: float, stop: threading.Even
     deadline = time.monotonic() + seconds
     # In its own session, the worker does not get the terminal's Ctrl-C as a second signal.
     with subprocess.Popen(WORKER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as process:
-        answer = beside(cast("IO[bytes]", process.stdout).read)
+        answer = run_in_thread(cast("IO[bytes]", process.stdout).read)
         with cast("IO[bytes]", process.stdin) as task:
             pickle.dump((verb, drill), task)
             task.flush()
-            while not ends(answer, 0.1):
+            while not ends_within(answer, 0.1):
                 if stop.is_set() or time.monotonic() > deadline:
                     break
         with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(GRACE)
+            process.wait(GRACE_SECONDS)
         process.kill()
         if process.wait() == 0:
             return dict(json.loads(answer.result()))
     if time.monotonic() > deadline:
-        return worker.result(Unavailable(f"stopped after {duration(seconds)}", reference="fleet-timeout"))
+        return worker.make_result(Unavailable(f"stopped after {duration(seconds)}", reference="fleet-timeout"))
     message = f"the worker ended with status {process.returncode}, perhaps for lack of memory"
-    return worker.result(Unavailable(message, reference="drill-machine-failed"))
+    return worker.make_result(Unavailable(message, reference="drill-machine-failed"))
 
 
-def failure(results: Sequence[Json]) -> RunbookError | None:
+def worst_failure(results: Sequence[Json]) -> RunbookError | None:
     """Return the error with the lowest exit code. So 8, "retry", never hides a bad backup."""
     failed = [result for result in results if result["exit_code"]]
     if not failed:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from runbook.base.errors import Unavailable
-from runbook.drill.evidence.audit import FIGURES, Policy, stored
+from runbook.drill.evidence.audit import FIGURE_KEYS, AuditPolicy, audit_stored
 from runbook.drill.evidence.statement import SUFFIX
 from runbook.drill.record import Json
 from runbook.model.fleet_plan import Inventory
@@ -21,19 +21,19 @@ from runbook.stores.upload import rfc3339
 
 STATES = ("untrusted", "failed", "missed-target", "never", "overdue", "unchecked", "proven")
 """In the order of the report."""
-GENUINE = {"evidence-of-failure": "failed", "drill-target-missed": "missed-target"}
+STATE_BY_REFERENCE = {"evidence-of-failure": "failed", "drill-target-missed": "missed-target"}
 """The states for refusals that do not question the statement itself."""
-NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
-TREND = timedelta(days=7, hours=12)
+STATEMENT_NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
+TREND_PERIOD = timedelta(days=7, hours=12)
 """How far the trend looks back. The half day is for nightly drills that end at different times."""
-READERS = 16
+PARALLEL_READS = 16
 """Requests to an object store at the same time."""
 
 
-def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
+def make_report(place: StoreLocation, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
     """Judge the inventory's clusters, or else all in the store. ``overdue`` is in seconds. Raises Unavailable."""
     now = datetime.now(UTC)
-    policy = Policy(signers)
+    policy = AuditPolicy(signers)
     listed = {entry.drill.name: entry for entry in inventory.clusters} if inventory else {}
 
     def make_row(cluster: str) -> Json:
@@ -51,7 +51,7 @@ def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | N
             "trend": proven and _compute_trend(store, names[cluster], cluster_policy, proven),
         }
 
-    pool = ThreadPoolExecutor(1 if place.url.startswith("file://") else READERS)
+    pool = ThreadPoolExecutor(1 if place.url.startswith("file://") else PARALLEL_READS)
     try:
         store = open_store(place, None)
         names, ignored = _list_statements(store)
@@ -80,8 +80,8 @@ def _list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
     for entry in store.entries():
         if not entry.name.endswith(SUFFIX):
             continue
-        if match := NAME.fullmatch(entry.name):
-            statements.append((match["time"], entry.at, match["cluster"], entry.name))
+        if match := STATEMENT_NAME.fullmatch(entry.name):
+            statements.append((match["time"], entry.modified_at, match["cluster"], entry.name))
         else:
             ignored.append(entry.name)
     for *_, cluster, name in sorted(statements, reverse=True):
@@ -89,11 +89,11 @@ def _list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
     return names, ignored
 
 
-def _find_newest(store: Store, names: Sequence[str], policy: Policy) -> tuple[Json | None, Json | None]:
+def _find_newest(store: Store, names: Sequence[str], policy: AuditPolicy) -> tuple[Json | None, Json | None]:
     """Return the newest statement and the newest proof. A drill that passed at too low a level is neither."""
     newest = None
     for name in names:
-        statement = stored(store, name, policy).document()
+        statement = audit_stored(store, name, policy).document()
         if statement.get("reference") == "evidence-level-too-low":
             continue
         newest = newest or statement
@@ -109,21 +109,21 @@ def _judge_state(newest: Json | None, *, late: bool) -> str:
     if not newest:
         return "never"
     if not newest["proven"]:
-        return GENUINE.get(newest["reference"], "untrusted")
+        return STATE_BY_REFERENCE.get(newest["reference"], "untrusted")
     return "overdue" if late else "proven"
 
 
-def _compute_trend(store: Store, names: Sequence[str], policy: Policy, last: Json) -> Json | None:
+def _compute_trend(store: Store, names: Sequence[str], policy: AuditPolicy, last: Json) -> Json | None:
     """Return the change in seconds since the first proof of the week before, or else since the previous proof."""
-    since = f"{policy.cluster}-{datetime.fromisoformat(last['finished']) - TREND:%Y%m%dt%H%M%Sz}"
+    since = f"{policy.cluster}-{datetime.fromisoformat(last['finished']) - TREND_PERIOD:%Y%m%dt%H%M%Sz}"
     older = names[names.index(last["file"]) + 1 :]
     week = [name for name in older if name >= since]
     for name in (*reversed(week), *older[len(week) :]):
-        statement = stored(store, name, policy).document()
+        statement = audit_stored(store, name, policy).document()
         if (
             statement["proven"] and statement["level"] == last["level"]
         ):  # the recovery times of two levels are not comparable
-            change = {key: _difference(last[key], statement[key]) for key in FIGURES}
+            change = {key: _difference(last[key], statement[key]) for key in FIGURE_KEYS}
             return {"since": statement["finished"], **change}
     return None
 

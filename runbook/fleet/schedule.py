@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 from runbook import __version__
 from runbook.base.errors import UsageError
-from runbook.base.files import decoded
-from runbook.drill.schedule import KEYS, timing_faults
+from runbook.base.files import decode_text
+from runbook.drill.schedule import KEYS_DIRECTORY, timing_faults
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import StoreLocation
@@ -35,13 +35,13 @@ def render(inventory: Inventory, verb: str) -> str:
         "verb": verb,
         "name": name,
         "config": f"{name}-{hashlib.sha256(inventory.text).hexdigest()[:10]}",
-        "inventory": decoded(inventory.text),
+        "inventory": decode_text(inventory.text),
         "count": count,
         "max_failed": min(schedule.max_failed, count),
         "deadline": max(1, int(schedule.deadline)),
         "secret": schedule.secret or None,
         "keys": schedule.keys or None,
-        "keys_path": str(KEYS) if schedule.keys else None,
+        "keys_path": str(KEYS_DIRECTORY) if schedule.keys else None,
         "ports": sorted(set(schedule.ports or map(_port, stores))),
         "networks": tuple({"ipBlock": {"cidr": network}} for network in schedule.networks) or None,
     }
@@ -81,7 +81,7 @@ def _find_cluster_faults(drill: Drill, verb: str, keys: str) -> Iterator[str]:
         if url.startswith("file://"):
             yield f"{key}: a pod cannot reach a directory; use an object store"
     if any(files.values()) and not keys:
-        yield f"spec.schedule.keys: name the Secret with the key files; the pod mounts it at {KEYS}"
+        yield f"spec.schedule.keys: name the Secret with the key files; the pod mounts it at {KEYS_DIRECTORY}"
     for key, path in files.items():
-        if path and path.parent != KEYS:
-            yield f"{key}: set it to {KEYS}/NAME, where NAME is a key of the Secret in spec.schedule.keys"
+        if path and path.parent != KEYS_DIRECTORY:
+            yield f"{key}: set it to {KEYS_DIRECTORY}/NAME, where NAME is a key of the Secret in spec.schedule.keys"

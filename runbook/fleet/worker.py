@@ -11,18 +11,18 @@ import sys
 from collections.abc import Callable
 
 from runbook.base import process
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Interrupted, RunbookError, Unverified
 from runbook.base.text import printable
 from runbook.drill import run, snapshot
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import sandbox
 from runbook.model.drill_plan import Drill
 from runbook.runs import crash_log
 from runbook.stores.registry import open_store
 
 
-def result(error: RunbookError | None, **facts: object) -> Json:
+def make_result(error: RunbookError | None, **facts: object) -> Json:
     """Return the result for one cluster. It always has the same keys."""
     unknown = dict.fromkeys(("snapshot", "rpo_seconds", "rto_seconds", "evidence", "reference", "error"))
     failure = {"exit_code": error.code, "reference": error.reference, "error": error.message} if error else {}
@@ -32,7 +32,7 @@ def result(error: RunbookError | None, **facts: object) -> Json:
 def _drill(drill: Drill, tell: Callable[[str], None]) -> Json:
     outcome = run.run(drill, lambda _: None, tell)
     facts = outcome.statement["predicate"]
-    return result(
+    return make_result(
         outcome.error,
         snapshot=facts["snapshot"].get("name"),
         rpo_seconds=facts["rpo_seconds"],
@@ -43,17 +43,19 @@ def _drill(drill: Drill, tell: Callable[[str], None]) -> Json:
 
 
 def _verify(drill: Drill, tell: Callable[[str], None]) -> Json:
-    record = Record(lambda _: None, drill.name)
-    keys = snapshot.identities(drill)
+    record = DrillRecord(lambda _: None, drill.name)
+    keys = snapshot.load_identities(drill)
 
     def read() -> None:
         with sandbox() as box:
             snapshot.obtain(drill, open_store(drill.store, None, tell), keys, box.directory, record)
 
-    error = run.failure_of(read, record)
-    if not error and not record.target("rpo", record.rpo, drill.rpo):
+    error = run.catch_failure(read, record)
+    if not error and not record.check_target("rpo", record.rpo, drill.rpo):
         error = Unverified("the snapshot is intact, but older than the target for RPO", reference="snapshot-too-old")
-    return result(error, snapshot=record.snapshot.get("name"), rpo_seconds=record.rpo, warnings=record.named("warned"))
+    return make_result(
+        error, snapshot=record.snapshot.get("name"), rpo_seconds=record.rpo, warnings=record.checks_with("warned")
+    )
 
 
 def _stop_at_end_of_input() -> None:
@@ -69,18 +71,18 @@ def _work(verb: str, drill: Drill) -> Json:
     try:
         return {"drill": _drill, "verify": _verify}[verb](drill, tell)
     except RunbookError as error:
-        return result(error)
+        return make_result(error)
     except Exception as error:  # a traceback could quote the snapshot
         report_path = crash_log.write_report(error)
         message = f"internal error: {type(error).__name__}" + (f"; details are in {report_path}" if report_path else "")
-        return result(RunbookError(message, reference="internal-error"))
+        return make_result(RunbookError(message, reference="internal-error"))
 
 
 if __name__ == "__main__":
-    process.hold()
+    process.prepare_streams()
     with contextlib.suppress(KeyboardInterrupt), process.interrupt_on_signals():
         task = pickle.load(sys.stdin.buffer)  # noqa: S301 - only the parent process can write to this pipe
-        beside(_stop_at_end_of_input)
+        run_in_thread(_stop_at_end_of_input)
         print(json.dumps(_work(*task)))
-        process.leave(0)
-    process.leave(Interrupted.code)
+        process.exit_now(0)
+    process.exit_now(Interrupted.code)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
-from runbook.base.files import contents, replace_file
+from runbook.base.files import read_regular_file, replace_file
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
@@ -60,8 +60,8 @@ def load_plan_and_inputs(
         raise UsageError(
             f"{run.plan_path} was edited after it was approved",
             reference="run-plan-edited",
-            true="this command changed nothing",
-            means="a run can continue only with its approved plan",
+            facts="this command changed nothing",
+            meaning="a run can continue only with its approved plan",
             next=lost_plan.edited_plan_advice(run, history, retry_command),
         )
     load: Callable[..., Plan] = planfile.load
@@ -82,7 +82,7 @@ def load_plan_and_inputs(
 def _was_validated_here(history: RunHistory) -> bool:
     """Return True if the journal's checksums are of texts that this release, or an earlier one, has accepted here."""
     is_adopted = any(line["event"] == Event.ADOPTED for line in history.lines)
-    is_of_later_release = any(formats.later_writer(line.get("version")) for line in history.lines)
+    is_of_later_release = any(formats.describe_later_writer(line.get("version")) for line in history.lines)
     return not (is_adopted or is_of_later_release or history.is_unsigned)
 
 
@@ -105,7 +105,7 @@ def _with_journalled_source(plan: Plan, history: RunHistory) -> Plan:
 def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
     """Raises UsageError if the settings' text does not have the journalled SHA-256."""
     try:
-        actual_sha256 = hashlib.sha256(contents(run.settings_path)).hexdigest()
+        actual_sha256 = hashlib.sha256(read_regular_file(run.settings_path)).hexdigest()
     except OSError as error:
         actual_sha256 = error.strerror or str(error)
     if actual_sha256 == history.settings_sha256 or history.is_unsigned:  # 0.1.0 recorded none
@@ -114,8 +114,8 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
         f"{run.settings_path} was changed after the run saved it: its SHA-256 was {history.settings_sha256}, now: "
         f"{actual_sha256}",
         reference="run-settings-edited",
-        true="this command changed nothing",
-        means="this file is the run's own copy of its settings; change them only with `runbook resume --plan FILE`",
+        facts="this command changed nothing",
+        meaning="this file is the run's own copy of its settings; change them only with `runbook resume --plan FILE`",
         next=(
             NextStep(
                 f"cp {shlex.quote(str(run.plan_path))} settings.yaml",
@@ -129,13 +129,13 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
 def read_approved_text(run: runs.Run, history: RunHistory, retry_command: str) -> bytes:
     """Return the text of the run's plan file, which may have been edited. Raises PlanMissing."""
     try:
-        return contents(run.plan_path)
+        return read_regular_file(run.plan_path)
     except OSError as error:
         raise PlanMissing(
             f"the approved plan of {run.id} cannot be read: {run.plan_path}: {error.strerror}",
             reference="run-plan-missing",
-            true="this command changed nothing; the hosts are in the state in which the run stopped",
-            means="the journal has the run's progress, but only the plan defines its steps",
+            facts="this command changed nothing; the hosts are in the state in which the run stopped",
+            meaning="the journal has the run's progress, but only the plan defines its steps",
             next=lost_plan.missing_plan_advice(run, history, retry_command),
         ) from error
 
@@ -159,8 +159,8 @@ def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
         raise UsageError(
             f"{settings_plan.file}: these fields cannot change during a run: {', '.join(changed_fields)}",
             reference="plan-pinned",
-            true="this command changed nothing",
-            means="--plan can change only connection, timeout, verify and notify settings, and commands of steps",
+            facts="this command changed nothing",
+            meaning="--plan can change only connection, timeout, verify and notify settings, and commands of steps",
             next=(
                 NextStep(
                     f"diff {shlex.quote(str(settings_plan.file))} {shlex.quote(str(plan.file))}",
@@ -197,7 +197,7 @@ def _load_settings_file(file: Path, plan: Plan, history: RunHistory) -> Plan:
     """Load the file of ``resume --plan``. The run's ``--snapshot`` holds for it too."""
     source = ""
     if history.header.get(SNAPSHOT_GIVEN):
-        source = (plan.restore.snapshot.literal or plan.restore.snapshot).source
+        source = (plan.as_restore.snapshot.literal or plan.as_restore.snapshot).source
     return planfile.load_with_warnings(file, base=file.parent, snapshot=source)[0]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.base.errors import Sentences
+from runbook.base.errors import ClosingSentences
 from runbook.guidance import explanation, foreign_lock, next_steps, repairs, run_commands
 from runbook.guidance.findings import blocking_groups, format_refusal
 from runbook.model.finding import Finding
@@ -21,11 +21,11 @@ class EngineAdvice:
     drop_finish_commands = staticmethod(run_commands.without_finish)
     foreign_lock_error = staticmethod(foreign_lock.host_locked_error)
 
-    def describe_takeover(self, run_id: str, adopt_command: str) -> Sentences:
+    def describe_takeover(self, run_id: str, adopt_command: str) -> ClosingSentences:
         """Return the sentences if another machine has the run."""
         return {
-            "true": "this machine can no longer change anything for this run",
-            "means": explanation.SUPERSEDED,
+            "facts": "this machine can no longer change anything for this run",
+            "meaning": explanation.SUPERSEDED,
             "next": run_commands.superseded_advice(adopt_command, run_id),
         }
 

@@ -274,16 +274,14 @@ def format_table(
     relevant_findings = findings if include_passed else problems_to_read(findings)
     shown_groups = group_problems(finding for finding in relevant_findings if finding not in shown_elsewhere)
     finding_lines = [
-        row
-        for line in (*format_passed_findings(findings), *format_groups(shown_groups))
-        for row in screen.wrapped(line)
+        row for line in (*format_passed_findings(findings), *format_groups(shown_groups)) for row in screen.wrap(line)
     ]
     summary = format_counts(groups)
     if not include_passed:
         summary += f"; {plural(len(passed_rows), 'check')} passed"
         if unasked_hosts:
             summary += " on every host"
-    summary_lines = screen.wrapped(summary)
+    summary_lines = screen.wrap(summary)
     return [
         *(lines if len(rows) > 1 else []),
         *legend,

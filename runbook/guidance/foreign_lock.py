@@ -37,11 +37,11 @@ def read_lock_holders(hosts: Hosts, targets: Sequence[Target]) -> dict[str, Lock
 
 
 def host_locked_error(
-    hosts: Hosts, targets: Sequence[Target], lock_reasons: Mapping[str, Reason], *, true: str, again: str = ""
+    hosts: Hosts, targets: Sequence[Target], lock_reasons: Mapping[str, Reason], *, facts: str, again: str = ""
 ) -> HostLocked:
     """Return the error. The hosts are asked once more, for the holder's last sign of life.
 
-    ``lock_reasons`` has the lock as last seen, by host. ``true`` says what the caller has changed, if anything.
+    ``lock_reasons`` has the lock as last seen, by host. ``facts`` says what the caller has changed, if anything.
     ``again`` is the command to type once the other run has ended; without a note, it gets one that says so.
     """
     locked_targets = [target for target in targets if target.name in lock_reasons]
@@ -79,7 +79,7 @@ def host_locked_error(
     if again:
         has_note = isinstance(again, NextStep) and again.note
         next_steps.append(again if has_note else NextStep(again, "once the other run has ended"))
-    return HostLocked("; ".join(messages), reference="run-locked", true=true, means=LOCKED_MEANING, next=next_steps)
+    return HostLocked("; ".join(messages), reference="run-locked", facts=facts, meaning=LOCKED_MEANING, next=next_steps)
 
 
 def _seconds_since_sign_of_life(lock_holder: LockHolder) -> float:
@@ -91,7 +91,7 @@ def advice_for_holder(lock_holder: LockHolder, targets: Sequence[Target]) -> lis
     local_run = next((run for run in runs.all_runs() if run.id == lock_holder.run), None)
     if local_run is None:
         ask_step = (
-            f"ask {lock_holder.holder or 'the person who started that run'}; on that machine, type: "
+            f"ask {lock_holder.user_at_machine or 'the person who started that run'}; on that machine, type: "
             f"runbook status {lock_holder.run}"
         )
         takeover_command = adopt_command(targets[0].host, lock_holder.run, lock_holder.workspace)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from runbook.base.errors import NextStep
-from runbook.base.text import stamp
+from runbook.base.text import format_timestamp
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope
@@ -18,7 +18,7 @@ NEW_PLAN_NEEDED = (
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster."""
     if history.status == RunStatus.COMPLETE:
-        verified_at = stamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
+        verified_at = format_timestamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
         return [f"the cluster on the new machines was verified at {verified_at}"]
     if history.status == RunStatus.ROLLED_BACK:
         return _describe_rolled_back(history)

@@ -195,9 +195,9 @@ class _FactCollector:
     def _apply_step_change(self, entry: StepChange) -> None:
         step_id = entry.step
         swap_id = self.procedure.effects.get(Effect.REPLACES_DATA, "")
-        if step_id == swap_id and not entry.joining:
+        if step_id == swap_id and not entry.returning_node:
             self.swapped_generation = entry.generation if entry.to in FINISHED else None
-        is_repeated_stop = step_id == self.procedure.effects.get(Effect.BEGINS_OUTAGE) and not entry.joining
+        is_repeated_stop = step_id == self.procedure.effects.get(Effect.BEGINS_OUTAGE) and not entry.returning_node
         if is_repeated_stop and entry.generation == self.swapped_generation and entry.to in FINISHED:
             step_id = swap_id  # after a revival; the hosts are as the swap had left them
         for host, answer in entry.saw.items():
@@ -301,7 +301,11 @@ def state_after_step(
     step = procedure.find_step(step_id)
     if not step:
         return HostState(step_id, f"{step_id} done", "")
-    template = step.after_text_for_single_role if sole_service and step.after_text_for_single_role else step.after
+    template = (
+        step.state_when_done_for_single_role
+        if sole_service and step.state_when_done_for_single_role
+        else step.state_when_done
+    )
     kept_text = ""
     if sole_service != API_SERVER:
         kept_text = fill_in_data_labels(step.kept_data_text, generation, has_old_data=has_old_data)
@@ -319,7 +323,7 @@ def state_after_undo(
         return HostState("", f"{step_id} undone", "")
     index = ids.index(step_id)
     if host_steps[index].phase is Phase.REPAIR:
-        return HostState("", host_steps[index].after_undo or "the repair was taken back as far as possible", "")
+        return HostState("", host_steps[index].state_when_undone or "the repair was taken back as far as possible", "")
     if Effect.MAKES_SNAPSHOT in host_steps[index].effects:
         text = fill_in_data_labels("the {kept} cluster is the same as before this rollback", generation)
         return HostState("", text, "")

@@ -60,7 +60,7 @@ def require_ignorable(references: Iterable[str], named_in: str, next_step: NextS
     refusals = [f"{named_in}: {why}" for why in map(why_not_ignorable, references) if why]
     if refusals:
         raise UsageError(
-            "\n".join(refusals), reference="ignore-check", true="this command changed nothing", next=(next_step,)
+            "\n".join(refusals), reference="ignore-check", facts="this command changed nothing", next=(next_step,)
         )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
-from runbook.base.text import stamp
+from runbook.base.text import format_timestamp
 from runbook.guidance import run_commands, run_selection
 from runbook.guidance.run_selection import LocalRun
 from runbook.model.plan import Plan
@@ -45,9 +45,9 @@ def require_none(plan: Plan, run: Run) -> None:
     raise UsageError(
         f"a later run of {plan.file} was refused, so name the run that you mean to roll back",
         reference="run-ambiguous",
-        true="nothing was changed",
-        means=f"a refused run needs no rollback; {run.id} is complete, and began at "
-        f"{stamp(local.history.header['at'])}",
+        facts="nothing was changed",
+        meaning=f"a refused run needs no rollback; {run.id} is complete, and began at "
+        f"{format_timestamp(local.history.header['at'])}",
         next=(NextStep(rollback, f"only if you mean that earlier run: {rollback.note}"), "runbook runs --all"),
     )
 

@@ -82,7 +82,7 @@ def _restore_plan_command(run: Run, history: RunHistory) -> str:
 
 def _is_approved(file: Path, history: RunHistory) -> bool:
     try:
-        return hashlib.sha256(files.contents(file)).hexdigest() == history.header.get("plan_sha256")
+        return hashlib.sha256(files.read_regular_file(file)).hexdigest() == history.header.get("plan_sha256")
     except (OSError, ValueError):
         return False
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from runbook.base.errors import NextStep, Sentences
+from runbook.base.errors import ClosingSentences, NextStep
 from runbook.base.pasting import Prose
-from runbook.base.text import group_hosts_by_message, stamp
+from runbook.base.text import format_timestamp, group_hosts_by_message
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import advice_without_hosts, format_hosts_answer
 from runbook.model.run_status import UNFINISHED_ROLLBACK
@@ -16,16 +16,18 @@ from runbook.runs.run_history import RunHistory
 SILENT_NOW_TEXT = "does not answer now"
 
 
-def describe_situation(history: RunHistory, run_id: str, answers: Mapping[str, HostAnswer] | None = None) -> Sentences:
+def describe_situation(
+    history: RunHistory, run_id: str, answers: Mapping[str, HostAnswer] | None = None
+) -> ClosingSentences:
     """Return the sentences for the run's state; ``answers`` has the hosts' latest answers if not yet journalled."""
     return {
-        "true": _describe_hosts(history, answers or {}),
-        "means": explanation.describe_meaning(history),
+        "facts": _describe_hosts(history, answers or {}),
+        "meaning": explanation.describe_meaning(history),
         "next": run_commands.advice_for_run(history, run_id),
     }
 
 
-def describe_from_journal(history: RunHistory, run_id: str) -> Sentences:
+def describe_from_journal(history: RunHistory, run_id: str) -> ClosingSentences:
     """Return the sentences from the journal alone, with the time at which a host last answered."""
     last_entry_at = history.lines[-1]["at"] if history.lines else ""
     last_answer_at = max(
@@ -33,17 +35,20 @@ def describe_from_journal(history: RunHistory, run_id: str) -> Sentences:
     )
     current_state = _describe_hosts(history, {}, "did not answer when last asked")
     if last_answer_at:
-        current_state = f"as of {stamp(last_answer_at)}, when a host last answered this machine:\n{current_state}"
+        current_state = (
+            f"as of {format_timestamp(last_answer_at)}, when a host last answered this machine:\n{current_state}"
+        )
     elif last_entry_at:
         current_state = (
-            f"as of {stamp(last_entry_at)}, the time of the last entry in this machine's journal:\n{current_state}"
+            f"as of {format_timestamp(last_entry_at)}, "
+            f"the time of the last entry in this machine's journal:\n{current_state}"
         )
-    return {**describe_situation(history, run_id), "true": current_state}
+    return {**describe_situation(history, run_id), "facts": current_state}
 
 
 def describe_refused_rollback(
     history: RunHistory, run_id: str, answers: Mapping[str, HostAnswer], hosts_without_old_data: Sequence[str] = ()
-) -> Sentences:
+) -> ClosingSentences:
     """Return the sentences if a rollback may not start: a host says no, is silent, or has lost its old data."""
     silent_hosts = [host for host, answer in answers.items() if answer.is_unknown]
     rollback_command = run_commands.rollback_command(history, run_id).command
@@ -74,20 +79,22 @@ def describe_refused_rollback(
         advice = [NextStep("runbook runs", runs_note)]
     current_state = f"this command changed nothing\n{_describe_hosts(history, answers)}"
     return {
-        "true": current_state,
-        "means": meaning,
+        "facts": current_state,
+        "meaning": meaning,
         "next": (*advice, NextStep(f"runbook status {run_id}", "shows the state of each host")),
     }
 
 
-def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[str]) -> Sentences:
+def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[str]) -> ClosingSentences:
     """Return the sentences if the run's directory is gone from hosts, but other traces of the run are left."""
     retry_command = f"runbook resume {run_id}"
     if history.status in UNFINISHED_ROLLBACK:
         retry_command = run_commands.rollback_command(history, run_id).command
     return {
-        "true": f"this command changed nothing\n{_describe_hosts(history, {})}",
-        "means": "the missing directory had the saved manifests, so the run cannot continue or roll back on that host",
+        "facts": f"this command changed nothing\n{_describe_hosts(history, {})}",
+        "meaning": (
+            "the missing directory had the saved manifests, so the run cannot continue or roll back on that host"
+        ),
         "next": (
             NextStep(
                 Prose(

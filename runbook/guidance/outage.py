@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from runbook.base.clock import between
-from runbook.base.text import duration, listed, stamp
+from runbook.base.clock import seconds_between
+from runbook.base.text import duration, format_timestamp, listed
 from runbook.guidance import host_facts
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
@@ -77,7 +77,7 @@ def format_total_outage(history: RunHistory) -> str:
     total_duration = duration(history.outage_seconds())
     if len(history.outages) < 2 or not history.outage_start:
         return total_duration
-    last_duration = duration(between(history.outage_start, history.outage_end or history.known_until))
+    last_duration = duration(seconds_between(history.outage_start, history.outage_end or history.known_until))
     return f"{total_duration} in all (the last time: {last_duration})"
 
 
@@ -90,11 +90,11 @@ def describe_last_seen(history: RunHistory) -> str:
             f"the {data_label} cluster is not confirmed to work on {hosts}, which you accepted with `finish --accept`"
         )
     if history.served_at:
-        return f"the {data_label} cluster served on all checked hosts at {stamp(history.served_at)}"
+        return f"the {data_label} cluster served on all checked hosts at {format_timestamp(history.served_at)}"
     if done_at := history.done_at(history.step_with_effect(Effect.VERIFIES)):
-        return f"the {data_label} cluster was verified at {stamp(done_at)}"
+        return f"the {data_label} cluster was verified at {format_timestamp(done_at)}"
     if done_at := history.done_at(history.step_with_effect(Effect.ENDS_OUTAGE)):
-        return f"the API servers of the {data_label} cluster were ready at {stamp(done_at)}"
+        return f"the API servers of the {data_label} cluster were ready at {format_timestamp(done_at)}"
     return f"the {data_label} cluster is not confirmed to work"
 
 
@@ -105,7 +105,7 @@ def describe_service(history: RunHistory) -> str:
     if is_api_down(history):
         ready_hosts = _partly_ready_hosts(history)
         status_text = f"was last seen ready on {', '.join(ready_hosts)} only" if ready_hosts else "is down"
-        status_text += f", as of {stamp(last_answer_time(history))}"
+        status_text += f", as of {format_timestamp(last_answer_time(history))}"
         times_text = f"outage so far {format_outage_so_far(history)}; {describe_controller_stop(history)}"
         return f"the Kubernetes API {status_text} ({times_text}): workloads run, but nothing is scheduled or repaired"
     last_seen_text = describe_last_seen(history)
@@ -138,14 +138,14 @@ def _find_lasting_revival(history: RunHistory) -> Revival | None:
 def _describe_revival(revival: Revival) -> str:
     state = "was ready" if revival.api_ready else "was not ready"
     started = f"somebody else has started the cluster on the {listed(revival.served)} data during the outage"
-    return f"{started}; the Kubernetes API {state} at {stamp(revival.at)}"
+    return f"{started}; the Kubernetes API {state} at {format_timestamp(revival.at)}"
 
 
 def format_outage_so_far(history: RunHistory) -> str:
     """The duration of the current outage, and of all outages of the run if there were others before."""
     if not history.outage_start:
         return duration(0)
-    current_duration = duration(between(history.outage_start, history.known_until))
+    current_duration = duration(seconds_between(history.outage_start, history.known_until))
     if len(history.outages) > 1:
         return f"{current_duration}, {duration(history.outage_seconds())} in all outages of this run"
     return current_duration

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from runbook.base.errors import NextStep, Sentences, Unverified
+from runbook.base.errors import ClosingSentences, NextStep, Unverified
 from runbook.base.redaction import redact
 from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
@@ -165,7 +165,7 @@ def describe_not_undone(history: RunHistory) -> str:
     return f"these steps of your plan were not undone: {', '.join(names)}" if names else ""
 
 
-def require_undone(history: RunHistory, sentences: Sentences, cause: str = "") -> None:
+def require_undone(history: RunHistory, sentences: ClosingSentences, cause: str = "") -> None:
     """Raise Unverified if a rollback has left an undo to a person. ``cause``: why it began by itself."""
     names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.undo_failures]
     if names:

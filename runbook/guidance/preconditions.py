@@ -262,7 +262,7 @@ def require_finishable(history: RunHistory, run_id: str, *, accept: bool) -> Non
 def moved_on_error(history: RunHistory, run_id: str) -> UsageError:
     """Return the error of a command that asked a question, while the run was changed elsewhere."""
     sentences = next_steps.describe_from_journal(history, run_id)
-    sentences["true"] = f"nothing was removed\n{sentences['true']}"
+    sentences["facts"] = f"nothing was removed\n{sentences['facts']}"
     sentences["next"] = (NextStep(f"runbook status {run_id}"), *sentences["next"])
     return UsageError(
         f"{run_id} changed while this command waited for your answer: it is {_describe_status(history)} now",
@@ -285,32 +285,34 @@ def require_known_version(history: RunHistory, run_id: str, verb: str) -> None:
         raise UsageError(
             f"the journal of {run_id} does not record a start, so the run never started",
             reference="run-never-began",
-            true="the run changed no host",
-            means="there is nothing to resume or roll back",
+            facts="the run changed no host",
+            meaning="there is nothing to resume or roll back",
             next=("runbook runs",),
         )
     engines = [engine.line for engine in history.entries(EngineStart)]
-    later_build = next((line for line in (history.build, *engines) if formats.later_writer(line.get("version"))), None)
-    if not later_build and formats.release(history.build["version"]) >= OLDEST_RESUMABLE_RELEASE:
+    later_build = next(
+        (line for line in (history.build, *engines) if formats.describe_later_writer(line.get("version"))), None
+    )
+    if not later_build and formats.parse_release(history.build["version"]) >= OLDEST_RESUMABLE_RELEASE:
         return
     build = later_build or history.build
     holder = (later_build or {}).get("holder") or history.header.get("holder")
     if history.is_unsigned and not later_build:
-        means = "this version lists, reports and finishes such a run, but only that version can continue it"
+        meaning = "this version lists, reports and finishes such a run, but only that version can continue it"
         if verb == "rollback":
             command = run_commands.rollback_command(history, run_id)
         else:
             command = NextStep(f"runbook {verb} {run_id}")
         steps = first_release.with_first_release([command])
     else:
-        means = "this version may not know that version's steps; install that version"
+        meaning = "this version may not know that version's steps; install that version"
         note = f"shows who has worked on the run; {holder or 'that machine'} has that version"
         steps = (*program_source.install_steps(build), NextStep(f"runbook report {run_id}", note))
     verb_for_build = "started" if build == history.build else "continued"
     raise UsageError(
         f"this run was {verb_for_build} by runbook {program_source.describe(build)}; this is runbook {__version__}",
         reference="other-version",
-        true="this command changed nothing",
-        means=means,
+        facts="this command changed nothing",
+        meaning=meaning,
         next=steps,
     )

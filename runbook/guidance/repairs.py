@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from runbook.base.errors import NextStep
-from runbook.base.text import listed, stamp
+from runbook.base.text import format_timestamp, listed
 from runbook.guidance import before_the_run, host_facts
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.repair_outcome import STILL_DOWN, last_verification, leaves_cluster_down
@@ -109,7 +109,7 @@ def list_statements(history: RunHistory) -> list[str]:
             return [f"the repair has ended, but not every object is as it was: {repair_names}", *kept_notes]
         if leaves_cluster_down(history):
             return [f"{STILL_DOWN}, although the repair's steps are done: {repair_names}", *kept_notes]
-        verified_at = stamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
+        verified_at = format_timestamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
         return [f"the repair was verified at {verified_at}: {repair_names}", *kept_notes]
     if not has_changed_cluster(history):
         return [UNCHANGED]

@@ -10,7 +10,7 @@ from runbook.base.errors import NextStep
 from runbook.base.pasting import Prose
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
-from runbook.cluster.admission import UNTIL
+from runbook.cluster.admission import REENABLE_ADVICE
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.lost_plan import plan_arguments
@@ -357,11 +357,11 @@ def suspend_webhook_advice(history: RunHistory) -> list[NextStep]:
         return []
     on_host = f"on {history.members[0]}"
     kubeconfig = Paths().kubeconfig
-    failure_match = admission.FAILED.search(history.why)
+    failure_match = admission.FAILED_CALL.search(history.why)
     if failure_match:
-        note = f"{on_host}: suspends the webhook; {UNTIL}"
+        note = f"{on_host}: suspends the webhook; {REENABLE_ADVICE}"
     else:
-        note = f"{on_host}, only if this webhook is the cause; {UNTIL}"
+        note = f"{on_host}, only if this webhook is the cause; {REENABLE_ADVICE}"
     commands = []
     for result in history.check_results:
         if result.check != check_ids.ADMISSION_WEBHOOKS:
@@ -375,6 +375,9 @@ def suspend_webhook_advice(history: RunHistory) -> list[NextStep]:
     if failure_match and not commands:
         edit_command = f"kubectl edit {','.join(admission.KINDS).lower()} --kubeconfig {kubeconfig}"
         return [
-            NextStep(edit_command, f"{on_host}: give the webhook {failure_match[1]} `failurePolicy: Ignore`; {UNTIL}")
+            NextStep(
+                edit_command,
+                f"{on_host}: give the webhook {failure_match[1]} `failurePolicy: Ignore`; {REENABLE_ADVICE}",
+            )
         ]
     return [NextStep(command, note) for command in dict.fromkeys(commands)]

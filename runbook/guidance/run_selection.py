@@ -13,7 +13,7 @@ from typing import NamedTuple
 from runbook.base import invocation
 from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.state_directory import state_path, usual_state_path
-from runbook.base.text import columns, stamp, visible
+from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import plan_handle, run_commands
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.plan import Plan
@@ -233,8 +233,8 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
     raise UsageError(
         f"{plan.file} has no open run on this machine",
         reference="no-run-known",
-        true="nothing was changed",
-        means=_PER_USER_NOTE,
+        facts="nothing was changed",
+        meaning=_PER_USER_NOTE,
         next=(
             NextStep(f"runbook status {file}", "asks the hosts for a run, and changes nothing"),
             NextStep(f"runbook adopt {file}", "takes over a run that was started on another machine"),
@@ -256,8 +256,8 @@ def _select_by_name(name: str, verb: str) -> Run:
         raise UsageError(
             "the argument RUN is empty",
             reference="run-unknown",
-            true="nothing was changed",
-            means="perhaps a shell variable in your command is not set",
+            facts="nothing was changed",
+            meaning="perhaps a shell variable in your command is not set",
             next=("runbook runs",),
         )
     all_runs = runs.all_runs()
@@ -280,8 +280,8 @@ def _select_by_name(name: str, verb: str) -> Run:
         raise UsageError(
             f"run {name} not found on this machine, in {runs.state_dir()}",
             reference="run-unknown",
-            true="nothing was changed",
-            means=_PER_USER_NOTE,
+            facts="nothing was changed",
+            meaning=_PER_USER_NOTE,
             next=(
                 NextStep(f"runbook adopt --host [user@]HOST --run {name}", "HOST: any host of that run"),
                 NextStep("runbook runs", "lists the runs on this machine"),
@@ -309,8 +309,8 @@ def _require_no_run_of_sudo_user(name: str, verb: str) -> None:
         raise UsageError(
             f"root has no {'such' if name else 'open'} run, but {user} has runs in {user_state_dir}",
             reference="no-run-known",
-            true="nothing was changed",
-            means="runs are stored per user, and under sudo you see root's",
+            facts="nothing was changed",
+            meaning="runs are stored per user, and under sudo you see root's",
             next=(NextStep(retry_command, f"as {user}, without sudo"), NextStep("runbook runs", "lists root's runs")),
         )
 
@@ -324,8 +324,8 @@ def _no_run_error(verb: str) -> UsageError:
     return UsageError(
         f"no run found on this machine, in {runs.state_dir()}",
         reference="no-run-known",
-        true="nothing was changed",
-        means=_PER_USER_NOTE,
+        facts="nothing was changed",
+        meaning=_PER_USER_NOTE,
         next=(
             *diagnose_advice,
             NextStep("runbook status PLAN", "asks the plan's hosts for a run, and changes nothing"),
@@ -346,8 +346,8 @@ def _ambiguous_run_error(headline: str, candidates: Sequence[LocalRun], verb: st
     return UsageError(
         "\n".join([f"{headline}:", *lines]),
         reference="run-ambiguous",
-        true="nothing was changed",
-        means="this command needs exactly one run",
+        facts="nothing was changed",
+        meaning="this command needs exactly one run",
         next=tuple(_command_for_run(local_run, verb) for local_run in newest),
     )
 
@@ -355,7 +355,7 @@ def _ambiguous_run_error(headline: str, candidates: Sequence[LocalRun], verb: st
 def _describe_last_activity(local_run: LocalRun) -> str:
     if not (local_run.history and local_run.history.lines):
         return ""
-    return f"last activity {stamp(local_run.history.lines[-1]['at'])}"
+    return f"last activity {format_timestamp(local_run.history.lines[-1]['at'])}"
 
 
 def _is_command_advised(local_run: LocalRun, verb: str) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from shlex import quote
 
-from runbook.base.text import listed, plural, printable, some
+from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.guidance import stakes
 from runbook.model.counted_loss import LossCount
 from runbook.model.events import Event
@@ -56,7 +56,7 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
         sentences.append(f"{only_copy} {loss_in_kept_data}. {why}")
     elif count.unaccepted and count.unaccepted.count:
         objects = plural(count.unaccepted.count, "object")
-        names = some(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)
+        names = list_first_few(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)
         sentences.append(f"{only_copy} {objects} from after revision {accepted.revision}, which you accepted: {names}.")
     # No prompt has counted the writes to these.
     sentences += [f"{data_label} may be the only copy of {cluster}." for cluster in count.other_clusters]

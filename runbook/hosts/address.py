@@ -44,7 +44,9 @@ class Address:
         place = target.host
         ssh = target.host.ssh
         address = cls.from_ssh(place.name, place.host, ssh)
-        if isinstance(place, Node) and target.inputs.holder != RunInputs.holder:  # only a run has a holder
+        if (
+            isinstance(place, Node) and target.inputs.user_at_machine != RunInputs.user_at_machine
+        ):  # only a run has a holder
             address = replace(address, node_file=f"{target.run_dir}/{NODE_FILE}")
         has_plan_file = target.plan.text or isinstance(target.plan, RestorePlan | RepairPlan)
         return address if has_plan_file else replace(address, named_by=HOST_OPTION)

@@ -53,8 +53,8 @@ def require_local_node_is_here(plan: Plan) -> None:
             raise Refused(
                 f"the plan is for use on {node.name} itself (ssh.transport: local), but {reason}",
                 reference="local-node-elsewhere",
-                true="no connection was made, and nothing was changed",
-                means=f"type the command on {node.name}; to work from here, remove `transport: local` from the plan, "
+                facts="no connection was made, and nothing was changed",
+                meaning=f"type the command on {node.name}; to work from here, remove `transport: local` from the plan, "
                 "and give that node a `host` that SSH can reach",
             )
 
@@ -66,13 +66,13 @@ def enter_lab_of(known_hosts_file: Path) -> None:
     """
     if not lab_network.is_known_hosts(known_hosts_file):
         return
-    network_holder = lab_network.holder_of(known_hosts_file)
+    network_holder = lab_network.find_holder_pid(known_hosts_file)
     if network_holder is None:
         raise UsageError(
             f"the plan's knownHostsFile {known_hosts_file} belongs to a lab that is not running",
             reference="lab-not-up",
-            true="no connection was made, and nothing was changed",
-            means="no lab of that name is running",
+            facts="no connection was made, and nothing was changed",
+            meaning="no lab of that name is running",
             next=(f"runbook lab --name {known_hosts_file.parent.name} up",),
         )
     lab_network.enter(network_holder)

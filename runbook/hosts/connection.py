@@ -26,7 +26,7 @@ from runbook.hosts.ssh_master import ControlMaster
 from runbook.hosts.traffic import UploadProgress, seconds_since_received
 from runbook.hosts.transport_choice import why_ssh_is_needed
 from runbook.model.step import Command
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 if TYPE_CHECKING:
     import paramiko
@@ -148,7 +148,7 @@ class Link:
         try:
             return sudo.start(self.address, command, open_channel)
         except Unreachable as error:
-            if error.trouble.cause is Cause.LOST:
+            if error.trouble.cause is HostFailureCause.LOST:
                 self.drop()
             raise
         finally:
@@ -203,7 +203,9 @@ class Link:
             argv = [self._ssh_argv[0], *batch_options, *self._ssh_argv[1:], command]
             return SshChannel(argv, settings.environment() | askpass_env, self.kill_on_drop)
         except OSError as error:
-            raise Unreachable(self.address, HostFailure(f"cannot start ssh: {error}", Cause.SETTINGS)) from error
+            raise Unreachable(
+                self.address, HostFailure(f"cannot start ssh: {error}", HostFailureCause.SETTINGS)
+            ) from error
 
     def ensure_connected(self) -> None:
         """Ensure a connection. Raises :class:`Unreachable`.
@@ -306,11 +308,11 @@ class Link:
         why_no_ssh = next(filter(None, (hop.settings.why_no_ssh for hop in hops)), "")
         fabric_only = bool(why_no_ssh) or self.address.transport == "fabric"
         if self.uses_ssh and why_no_ssh:
-            trouble = HostFailure(f"this host needs the system's ssh, but {why_no_ssh}", Cause.SETTINGS)
+            trouble = HostFailure(f"this host needs the system's ssh, but {why_no_ssh}", HostFailureCause.SETTINGS)
             raise Unreachable(self.address, trouble, Retry.NEVER)
         if fabric_only and any(hop.settings.get("revokedhostkeys") for hop in hops):
             why_fabric = why_no_ssh or "the transport is fabric"
-            trouble = HostFailure(f"only ssh can check RevokedHostKeys, but {why_fabric}", Cause.SETTINGS)
+            trouble = HostFailure(f"only ssh can check RevokedHostKeys, but {why_fabric}", HostFailureCause.SETTINGS)
             raise Unreachable(self.address, trouble, Retry.NEVER)
         if self._prefers_ssh and not fabric_only:
             self.uses_ssh = True

@@ -10,7 +10,7 @@ import contextlib
 import threading
 from collections.abc import Iterator
 
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.hosts import remote_command
 from runbook.hosts.connection import Link
 from runbook.hosts.traffic import UploadProgress
@@ -45,8 +45,8 @@ def _poll_sizes(link: Link, files: tuple[str, str], progress: UploadProgress, fi
             (result,) = remote_command.ask(link, [size_command])
             source_size, _, copy_size = result.out.strip().partition("\n")
             if result.ok:
-                progress.size = whole(source_size) or 0
-                progress.sent = whole(copy_size) or 0
+                progress.size = parse_digits(source_size) or 0
+                progress.sent = parse_digits(copy_size) or 0
             else:
                 progress.size = progress.sent = 0
             if result.unknown or result.trouble:  # repeated failed logins may get this machine banned

@@ -82,7 +82,7 @@ def _demo_refusal(cause: str) -> Refused:
     return Refused(
         f"this is the demo's shell, and {cause}",
         reference="outside-the-demo",
-        true="no connection was made, and nothing was changed",
-        means="here runbook works only on the demo's hosts and their directories",
+        facts="no connection was made, and nothing was changed",
+        meaning="here runbook works only on the demo's hosts and their directories",
         next=(_EXIT_STEP,),
     )

@@ -17,7 +17,7 @@ from runbook.hosts.login_errors import GCM_CIPHERS, NeedsSsh, Retry, Unreachable
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import environment
 from runbook.hosts.transport_choice import can_use_other_method, can_use_password
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 if TYPE_CHECKING:
     import paramiko
@@ -45,7 +45,7 @@ def open_hop(
         except KeyError as error:
             text = f"the SSH configuration has a token or variable that runbook cannot replace: {error.args[0]}"
             if fabric_only:
-                raise Unreachable(hop.address, HostFailure(text, Cause.SETTINGS), Retry.NEVER) from error
+                raise Unreachable(hop.address, HostFailure(text, HostFailureCause.SETTINGS), Retry.NEVER) from error
             raise NeedsSsh(text) from error
         # a plan whose key needs ssh may rely on the agent, which ssh would not ask
         has_usable_key = hop.identity_file and any(not identity.obstacle for identity in keys)
@@ -207,7 +207,7 @@ class _LoginAttempt:
         """Accept only a known key."""
         if not self._hop.known_keys.accepts(key.asbytes()):
             trouble = host_keys.describe_rejected_key(self._hop, key.get_name(), key.asbytes())
-            if trouble.cause is Cause.KEY_UNKNOWN and host_key_prompt.may_ask(self._hop):
+            if trouble.cause is HostFailureCause.KEY_UNKNOWN and host_key_prompt.may_ask(self._hop):
                 raise host_key_prompt.UnknownKey(self._hop, trouble, key.get_name(), key.asbytes())
             raise Unreachable(self._hop.address, trouble, Retry.NEVER)
 
@@ -276,7 +276,7 @@ class _LoginAttempt:
                 return NeedsSsh(str(error))
             if "host key" in str(error):
                 return Unreachable(hop.address, host_keys.describe_other_key_types(hop), Retry.NEVER)
-            return Unreachable(hop.address, HostFailure(str(error), Cause.SETTINGS), Retry.NEVER)
+            return Unreachable(hop.address, HostFailure(str(error), HostFailureCause.SETTINGS), Retry.NEVER)
         if self._proxy and not got_banner:
             return login_errors.proxy_failed(hop.address, hop.proxy_command, self._proxy.terminate())
         return login_errors.sshd_busy(

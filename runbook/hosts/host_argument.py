@@ -47,7 +47,7 @@ def parse_targets(arguments: Sequence[str], ssh: Ssh) -> list[Target]:
             raise UsageError(
                 f"--host {argument!r} is not HOST, USER@HOST or USER@HOST:PORT",
                 reference="host-invalid",
-                true="nothing was changed",
+                facts="nothing was changed",
             )
         host = match["bracketed"] or match["name"] or match["ipv6"]
         port = int(match["port"] or 0)

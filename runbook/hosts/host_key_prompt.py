@@ -16,7 +16,7 @@ from runbook.base.text import visible
 from runbook.hosts.known_hosts import find_bad_encoding, fingerprint
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.model.trouble import FINGERPRINTS_COMMAND, Cause, HostFailure
+from runbook.model.trouble import FINGERPRINTS_COMMAND, HostFailure, HostFailureCause
 
 ANSWER_TIMEOUT = 600.0
 """Seconds for the answer. The person may have to open the host's console first."""
@@ -78,7 +78,7 @@ def ask_and_record(hop: Hop, key: UnknownKey) -> None:
         except OSError as error:
             record_declined(hop)
             text = f"cannot add the host's key to {hop.user_known_hosts_files[0]}: {error.strerror}"
-            raise Unreachable(hop.address, HostFailure(text, Cause.SETTINGS), Retry.NEVER) from error
+            raise Unreachable(hop.address, HostFailure(text, HostFailureCause.SETTINGS), Retry.NEVER) from error
 
 
 def _ask_whether_to_trust(hop: Hop, key: UnknownKey) -> bool:

@@ -6,7 +6,7 @@ import shlex
 
 from runbook.hosts.known_hosts import AUTHORITY, find_bad_encoding, fingerprint, known_hosts_option
 from runbook.hosts.route import Hop
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 
 def manual_login_command(hop: Hop, command: str = "true", *options: str) -> str:
@@ -23,14 +23,16 @@ def manual_login_command(hop: Hop, command: str = "true", *options: str) -> str:
     return shlex.join(["ssh", *arguments, f"{settings.user}@{address.host}", command])
 
 
-def describe_untrusted(hop: Hop, text: str, cause: Cause = Cause.KEY_UNKNOWN) -> HostFailure:
+def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailureCause.KEY_UNKNOWN) -> HostFailure:
     """Return the trouble with a host key. A changed key is removed before the new one is trusted."""
     settings = hop.settings
     known = hop.known_keys
-    if cause is Cause.KEY_UNKNOWN and (trouble := _find_encoding_trouble(hop)):
+    if cause is HostFailureCause.KEY_UNKNOWN and (trouble := _find_encoding_trouble(hop)):
         return trouble
     file = shlex.quote(str(known.file))
-    preparation = f"ssh-keygen -R '{known.name}' -f {file} && " if cause is Cause.KEY_CHANGED and known.keys else ""
+    preparation = (
+        f"ssh-keygen -R '{known.name}' -f {file} && " if cause is HostFailureCause.KEY_CHANGED and known.keys else ""
+    )
     if known.file.parent == settings.home / ".ssh" and not known.file.parent.exists():
         preparation = f"mkdir -p -m 700 {shlex.quote(str(known.file.parent))} && "
     if not (hop.is_behind_jump or hop.proxy_command or settings.get("hostkeyalias")):
@@ -50,7 +52,9 @@ def _find_encoding_trouble(hop: Hop) -> HostFailure | None:
         if encoding := find_bad_encoding(path, name):
             saved_with = "a byte order mark" if encoding == "UTF-8" else encoding
             problem = f"{path} has an entry for {name}, but SSH does not read {saved_with}"
-            return HostFailure(problem, Cause.SETTINGS, "that the file is saved as UTF-8 without a byte order mark")
+            return HostFailure(
+                problem, HostFailureCause.SETTINGS, "that the file is saved as UTF-8 without a byte order mark"
+            )
     return None
 
 
@@ -71,7 +75,7 @@ def describe_other_key_types(hop: Hop) -> HostFailure:
         f"the host has none of the key types that {known.file} lists for {known.name} ({key_types}). "
         "The host was reinstalled, or another machine answers at its address"
     )
-    return describe_untrusted(hop, text, Cause.KEY_CHANGED)
+    return describe_untrusted(hop, text, HostFailureCause.KEY_CHANGED)
 
 
 def describe_rejected_key(hop: Hop, key_type: str, blob: bytes) -> HostFailure:
@@ -83,7 +87,7 @@ def describe_rejected_key(hop: Hop, key_type: str, blob: bytes) -> HostFailure:
             f"the host key {offered_key} is marked @revoked for {known.name} in {known.file}. "
             "Do not connect to this host"
         )
-        return HostFailure(text, Cause.KEY_REVOKED)
+        return HostFailure(text, HostFailureCause.KEY_REVOKED)
     if known.has_authority:
         return _describe_certified(hop)
     if not known.keys:
@@ -102,7 +106,7 @@ def describe_changed_key(hop: Hop, offered_key: str) -> HostFailure:
         "The host was reinstalled, or another machine answers at its address. "
         "Find out which of the two before you continue"
     )
-    return describe_untrusted(hop, text, Cause.KEY_CHANGED)
+    return describe_untrusted(hop, text, HostFailureCause.KEY_CHANGED)
 
 
 def _describe_certified(hop: Hop) -> HostFailure:
@@ -115,4 +119,4 @@ def _describe_certified(hop: Hop) -> HostFailure:
         f"but {reason}. Change that, or use ssh to add the host's own keys to the file"
     )
     fix = f"{print_keys} | sed 's/^/{known.name} /' >> {shlex.quote(str(known.file))}"
-    return HostFailure(text, Cause.KEY_CERTIFIED, fix=fix)
+    return HostFailure(text, HostFailureCause.KEY_CERTIFIED, fix=fix)

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from runbook.base.files import decoded, encoding_of
+from runbook.base.files import decode_text, encoding_of
 
 AUTHORITY = "@cert-authority"
 REVOKED = "@revoked"
@@ -112,7 +112,7 @@ def find_bad_encoding(file: Path, name: str) -> str | None:
     """Return the file's encoding if that hides an entry for this name from ``ssh``, and so from us."""
     with contextlib.suppress(OSError):
         data = file.expanduser().read_bytes()
-        if any(_parse_entries(decoded(data, "replace"), name)) and not any(_read_entries(file, name)):
+        if any(_parse_entries(decode_text(data, "replace"), name)) and not any(_read_entries(file, name)):
             return encoding_of(data)
     return None
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from runbook.base.text import duration, printable
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import is_private_key
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 GCM_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 """The fastest ciphers, which both clients prefer."""
@@ -32,7 +32,7 @@ class Unreachable(Exception):
     def __init__(self, address: Address, trouble: HostFailure, retry: Retry = Retry.LATER) -> None:
         super().__init__(f"{address.label}: {trouble}")
         if address.is_jump_host:  # the host itself may be well
-            cause = Cause.JUMP_HOST if trouble.cause is Cause.UNREACHABLE else trouble.cause
+            cause = HostFailureCause.JUMP_HOST if trouble.cause is HostFailureCause.UNREACHABLE else trouble.cause
             trouble = replace(trouble, text=f"{address.label}: {trouble.text}", cause=cause)
         self.trouble = trouble
         self.retry = retry
@@ -43,7 +43,10 @@ class Unreachable(Exception):
     @property
     def is_refusal(self) -> bool:
         """True if a host or a proxy has counted a failed login."""
-        return self.retry is Retry.NEVER and self.trouble.cause in (Cause.LOGIN_REFUSED, Cause.PROXY)
+        return self.retry is Retry.NEVER and self.trouble.cause in (
+            HostFailureCause.LOGIN_REFUSED,
+            HostFailureCause.PROXY,
+        )
 
 
 class NeedsSsh(Exception):
@@ -77,14 +80,16 @@ def proxy_failed(address: Address, command: str, message: str) -> Unreachable:
     """Return the error for a ``ProxyCommand`` that did not lead to an sshd. Its arguments may be secret."""
     program = command.split(maxsplit=1)[0]
     text = f"the ProxyCommand ({program}) did not connect to the host: {message or 'it printed no reason'}"
-    trouble = HostFailure(text, Cause.PROXY, "the proxy, and that your login for it has not expired")
+    trouble = HostFailure(text, HostFailureCause.PROXY, "the proxy, and that your login for it has not expired")
     return Unreachable(address, trouble, Retry.NEVER if is_refusal(message) else Retry.LATER)
 
 
 def name_unknown(address: Address, reason: str) -> Unreachable:
     """Return the error for a name that cannot be resolved."""
     check = f"{address.named_by}, and DNS or /etc/hosts on this machine"
-    return Unreachable(address, HostFailure(f"cannot resolve the host's name ({reason})", Cause.NAME_UNKNOWN, check))
+    return Unreachable(
+        address, HostFailure(f"cannot resolve the host's name ({reason})", HostFailureCause.NAME_UNKNOWN, check)
+    )
 
 
 def no_answer(address: Address, port: int) -> Unreachable:
@@ -97,7 +102,7 @@ def no_answer(address: Address, port: int) -> Unreachable:
 
 def not_connected(address: Address, port: int, error: OSError) -> Unreachable:
     """Return the error for a failed TCP connection. One that is refused or closed shows that the host is up."""
-    cause = Cause.SSH_UNAVAILABLE if isinstance(error, ConnectionError) else Cause.UNREACHABLE
+    cause = HostFailureCause.SSH_UNAVAILABLE if isinstance(error, ConnectionError) else HostFailureCause.UNREACHABLE
     check = f"that the host is up and that its sshd listens on port {port}"
     # reset, not refused: the host has just come back, and closes its end of the last connection
     retry = Retry.AT_ONCE if isinstance(error, ConnectionResetError) else Retry.LATER
@@ -108,7 +113,7 @@ def not_forwarded(address: Address, jump_host: str, reason: str) -> Unreachable:
     """Return the error for a jump host that cannot connect to the next host."""
     text = f"the jump host {jump_host} cannot connect to this host: {reason}"
     check = "that the jump host allows forwarding (AllowTcpForwarding) and can reach this host"
-    return Unreachable(address, HostFailure(text, Cause.JUMP_HOST, check))
+    return Unreachable(address, HostFailure(text, HostFailureCause.JUMP_HOST, check))
 
 
 def sshd_busy(address: Address, reason: str, retry: Retry = Retry.AT_ONCE) -> Unreachable:
@@ -118,7 +123,7 @@ def sshd_busy(address: Address, reason: str, retry: Retry = Retry.AT_ONCE) -> Un
         "sshd on the host: its log, the host's load, MaxStartups, and PerSourcePenalties "
         "(after a few failed logins, OpenSSH 9.8 and newer drop an address's connections for up to 10 minutes)"
     )
-    return Unreachable(address, HostFailure(text, Cause.SSH_UNAVAILABLE, check), retry)
+    return Unreachable(address, HostFailure(text, HostFailureCause.SSH_UNAVAILABLE, check), retry)
 
 
 def login_refused(address: Address, user: str, reason: str, manual_login: str) -> Unreachable:
@@ -126,11 +131,11 @@ def login_refused(address: Address, user: str, reason: str, manual_login: str) -
     file = address.identity_file
     if file and not _is_key(Path(file).expanduser()):
         text = f"{file} is not a private key, and no other key can log in"
-        return Unreachable(address, HostFailure(text, Cause.LOGIN_REFUSED), Retry.NEVER)
+        return Unreachable(address, HostFailure(text, HostFailureCause.LOGIN_REFUSED), Retry.NEVER)
     credentials = f"the key {file}" if file else "the keys of your SSH configuration and agent"
     text = f"the login as {user} failed with {credentials}: {reason}"
     return Unreachable(
-        address, HostFailure(text, Cause.LOGIN_REFUSED, f"the login manually: {manual_login}"), Retry.NEVER
+        address, HostFailure(text, HostFailureCause.LOGIN_REFUSED, f"the login manually: {manual_login}"), Retry.NEVER
     )
 
 

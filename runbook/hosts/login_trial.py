@@ -12,7 +12,7 @@ from runbook.hosts import remote_script, sudo_passwords
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.login_memory import Login
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 _PRINT_USER_ID = b'echo "runbook-user-id=$(id -u)"; exit\n'
 _USER_ID = re.compile(rb"runbook-user-id=(\d*)\n")
@@ -46,7 +46,7 @@ def try_login(link: Link, login: Login) -> FailedLogin | None:
     if user_id == "0" or (user_id is not None and login.user == "root"):
         return None
 
-    trouble = HostFailure(f"{login.user} gets no shell of root", Cause.SHELL_UNUSABLE)
+    trouble = HostFailure(f"{login.user} gets no shell of root", HostFailureCause.SHELL_UNUSABLE)
     sudo_may_ask = login.keys_only and link.address.uses_sudo and sudo_passwords.are_available()
     unusable = Unreachable(link.address, trouble, Retry.NEVER)
     return FailedLogin(unusable, concerns_user=True, password_may_help=sudo_may_ask, is_unprivileged=True)
@@ -56,7 +56,7 @@ def _concerns_user(error: Unreachable) -> bool:
     """Besides refusing a user, sshd may just close the connection, as it does for an account that PAM denies."""
     if error.is_of_jump_host or error.retry is Retry.AT_ONCE:
         return False
-    return error.trouble.cause in (Cause.LOGIN_REFUSED, Cause.SSH_UNAVAILABLE)
+    return error.trouble.cause in (HostFailureCause.LOGIN_REFUSED, HostFailureCause.SSH_UNAVAILABLE)
 
 
 def _ask_user_id(link: Link) -> str | None:
@@ -80,4 +80,4 @@ def _ask_user_id(link: Link) -> str | None:
             output = output[-4096:] + out
     link.drop()
     text = f"the host stopped answering after {link.address.user} had logged in"
-    raise Unreachable(link.address, HostFailure(text, Cause.LOST))
+    raise Unreachable(link.address, HostFailure(text, HostFailureCause.LOST))

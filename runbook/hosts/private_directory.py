@@ -57,5 +57,5 @@ def _create() -> Path:
     ]
     usable.sort(key=lambda parent: os.statvfs(parent).f_flag & getattr(os, "ST_NOEXEC", 0))
     directory = Path(tempfile.mkdtemp(prefix="runbook-ssh-", dir=next(iter(usable), None))).absolute()
-    atexit.register(leftovers.remover(directory).communicate)
+    atexit.register(leftovers.start_remover(directory).communicate)
     return directory

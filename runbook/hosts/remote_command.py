@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from runbook.base.debug_log import is_wanted, logger
 from runbook.base.redaction import Secret
-from runbook.base.untrusted import CUT, whole
+from runbook.base.untrusted import CUT_MARK, parse_digits
 from runbook.base.waits import WAITS
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
@@ -18,7 +18,7 @@ from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
 from runbook.model.step_output import decode_recent, make_safe
-from runbook.model.trouble import Cause, HostFailure, sudo_remedy
+from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
 """Bytes kept of a read-only command's output, and of its errors."""
@@ -104,11 +104,13 @@ def _ask_with_retry(link: Link, commands: Sequence[Command]) -> tuple[Result, ..
         except ExitedEarly as error:
             if not results:
                 return tuple(no_shell_result(link, error) for _ in commands)
-            trouble = HostFailure(f"the shell on the host exited with code {error.code}: {error.output}", Cause.LOST)
+            trouble = HostFailure(
+                f"the shell on the host exited with code {error.code}: {error.output}", HostFailureCause.LOST
+            )
             break
         except HostLost as error:
             link.drop()
-            trouble = HostFailure(str(error), Cause.LOST)
+            trouble = HostFailure(str(error), HostFailureCause.LOST)
             if isinstance(error, HostSilent):
                 break
     return (*results, *(unanswered_result(trouble) for _ in commands[len(results) :]))
@@ -146,7 +148,7 @@ def _with_locations(link: Link, command: Command) -> Command:
 
 def _result_from_frame(frame: Frame, seconds: float, timeout: float) -> Result:
     """Return a frame's result. A program that did not end in time after SIGTERM also gives 124."""
-    code = whole(frame.code, 3)
+    code = parse_digits(frame.code, 3)
     # GNU timeout then gives 137, BusyBox's always gives 143
     if code in (137, 143) and seconds >= remote_script.whole_seconds(timeout):
         code = 124
@@ -157,7 +159,7 @@ def _result_from_frame(frame: Frame, seconds: float, timeout: float) -> Result:
 
 def _decode_output(body: bytes, dropped_bytes: int) -> str:
     text = body.decode(errors="replace")
-    return f"{text}\n{CUT} {dropped_bytes} bytes more]" if dropped_bytes else text
+    return f"{text}\n{CUT_MARK} {dropped_bytes} bytes more]" if dropped_bytes else text
 
 
 def unanswered_result(trouble: HostFailure, note: str = "", seconds: float = 0.0) -> Result:
@@ -168,10 +170,10 @@ def unanswered_result(trouble: HostFailure, note: str = "", seconds: float = 0.0
 def no_shell_result(link: Link, error: ExitedEarly, seconds: float = 0.0) -> Result:
     """Return the result if there was no shell to run anything in."""
     address = link.address
-    cause = Cause.SHELL_UNUSABLE
+    cause = HostFailureCause.SHELL_UNUSABLE
     text = f"cannot start a shell on the host, so nothing was run (exit code {error.code}): {error.output}"
     if address.uses_sudo and "sudo" in error.output:
-        cause = Cause.SUDO_REFUSED
+        cause = HostFailureCause.SUDO_REFUSED
         remedy = sudo_remedy(address.user or "USER", error.output)
         text = f"sudo refused, so nothing was run: {error.output}; {remedy}, or log in as root"
     return Result(error.code or NO_SHELL, err=text, seconds=seconds, trouble=HostFailure(text, cause))
@@ -196,7 +198,9 @@ def run_bare(link: Link, command: Command) -> Result:
         return unanswered_result(error.trouble, "; nothing was started")
     except (HostLost, ExitedEarly) as error:
         link.drop()
-        return unanswered_result(HostFailure(str(error), Cause.LOST), "; the command may or may not have run")
+        return unanswered_result(
+            HostFailure(str(error), HostFailureCause.LOST), "; the command may or may not have run"
+        )
 
 
 def _longest_wait(timeout: float) -> float:
@@ -282,7 +286,7 @@ class DetachedCommand:
                     break
             except HostLost as error:
                 self._link.drop()
-                trouble = HostFailure(str(error), Cause.LOST)
+                trouble = HostFailure(str(error), HostFailureCause.LOST)
             now = time.monotonic()
             if not self._lost_at:
                 self._lost_at = now
@@ -331,7 +335,7 @@ class DetachedCommand:
                     frame = self._skip_heartbeats(session, max_silence)
             except ExitedEarly as error:
                 trouble = HostFailure(
-                    f"the shell on the host exited with code {error.code}: {error.output}", Cause.LOST
+                    f"the shell on the host exited with code {error.code}: {error.output}", HostFailureCause.LOST
                 )
                 return unanswered_result(trouble, seconds=self._elapsed)
             if not send_data or (self._has_known_length and frame.code == "0"):

@@ -14,7 +14,7 @@ from runbook.hosts.known_hosts import KnownKeys, read_known_keys
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.settings import Settings, look_up_settings
 from runbook.model.plan import Ssh
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 PLACEHOLDER_PROXY = "true"
 """Stands for the ``ProxyCommand`` of a host behind a jump host while its settings are looked up."""
@@ -85,14 +85,14 @@ def find_route(address: Address) -> list[Hop]:
     hops = _find_hops(address)
     for hop in hops:
         if objection := demo_guard.why_login_forbidden(hop.settings.host, hop.settings.port):
-            raise Unreachable(address, HostFailure(objection, Cause.SETTINGS), Retry.NEVER)
+            raise Unreachable(address, HostFailure(objection, HostFailureCause.SETTINGS), Retry.NEVER)
     return hops
 
 
 def _find_hops(address: Address) -> list[Hop]:
     if address.identity_file and not Path(address.identity_file).expanduser().is_file():
         text = f"the SSH key file {address.identity_file} does not exist on this machine"
-        raise Unreachable(address, HostFailure(text, Cause.SETTINGS), Retry.NEVER)
+        raise Unreachable(address, HostFailure(text, HostFailureCause.SETTINGS), Retry.NEVER)
     if address.jump:
         return _hops_through_jumps(address, address.jump, look_up_settings(address, PLACEHOLDER_PROXY), ())
     if address.is_jump_host:
@@ -107,7 +107,7 @@ def _hops_from_config(address: Address, later_hosts: Sequence[str]) -> list[Hop]
         jumps = settings.expand_command(settings.get("proxyjump"))
     except KeyError as error:
         text = f"ProxyJump {settings.get('proxyjump')} has the unknown token %{error.args[0]}"
-        raise Unreachable(address, HostFailure(text, Cause.SETTINGS), Retry.NEVER) from error
+        raise Unreachable(address, HostFailure(text, HostFailureCause.SETTINGS), Retry.NEVER) from error
     if not jumps:
         return [Hop(address, settings)]
     if later_hosts:

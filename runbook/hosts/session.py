@@ -18,7 +18,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.framing import StreamSplitter
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.ssh_channel import SshChannel
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 POLL_INTERVAL = 2.0
 MAX_STDERR_BYTES = 4 * 1024 * 1024
@@ -210,7 +210,7 @@ def _wrong_node_error(address: Address, recorded_node: str) -> Unreachable:
     )
     check = f"that the plan has {address.name}'s own address, and no virtual IP"
     check += "; `runbook resume --plan FILE` takes a corrected copy"
-    return Unreachable(address, HostFailure(text, Cause.OTHER_NODE, check), Retry.NEVER)
+    return Unreachable(address, HostFailure(text, HostFailureCause.OTHER_NODE, check), Retry.NEVER)
 
 
 @contextlib.contextmanager

@@ -19,7 +19,7 @@ from runbook.base.text import duration
 from runbook.hosts import private_directory, ssh_config
 from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Retry, Unreachable, stderr_summary
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 Values = Mapping[str, Sequence[str]]
 
@@ -109,7 +109,7 @@ def look_up_settings(address: Address, proxy: str = "") -> Settings:
     ``proxy`` is a ``ProxyCommand`` that replaces the configured way to the host.
     """
     if not _SAFE_ALIAS.fullmatch(address.host):
-        trouble = HostFailure(f"{address.host!r} is not a host name", Cause.NAME_UNKNOWN, address.named_by)
+        trouble = HostFailure(f"{address.host!r} is not a host name", HostFailureCause.NAME_UNKNOWN, address.named_by)
         raise Unreachable(address, trouble, Retry.NEVER)
     candidates = {"User": address.user, "Port": address.port, "ProxyCommand": proxy}
     overrides = {keyword: str(value) for keyword, value in candidates.items() if value}
@@ -120,7 +120,7 @@ def look_up_settings(address: Address, proxy: str = "") -> Settings:
     try:
         values = ssh_config.read_values(address.host, overrides)
     except ssh_config.UnusableConfig as error:
-        trouble = HostFailure(f"cannot use the SSH configuration: {error}", Cause.SETTINGS, "that file")
+        trouble = HostFailure(f"cannot use the SSH configuration: {error}", HostFailureCause.SETTINGS, "that file")
         raise Unreachable(address, trouble, Retry.NEVER) from error
     return Settings(address.host, values, frozenset(values), Path.home(), why_no_ssh=why_no_ssh)
 

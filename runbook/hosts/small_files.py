@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base.shell import load
-from runbook.base.untrusted import CUT
+from runbook.base.untrusted import CUT_MARK
 from runbook.hosts import scripts
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
@@ -50,7 +50,7 @@ def why_unusable(result: Result) -> str | None:
     """Return the reason why an answer cannot be used; None if it can."""
     if not result.ok:
         return result.tail() or f"exit code {result.code}"
-    return "the host's answer was too long, and was cut off" if CUT in result.out else None
+    return "the host's answer was too long, and was cut off" if CUT_MARK in result.out else None
 
 
 def fetch_file(hosts: Hosts, dirs: Mapping[str, str], name: str) -> dict[str, bytes | None]:

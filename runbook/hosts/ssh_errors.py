@@ -11,7 +11,7 @@ from runbook.hosts.identities import NEEDS_PASSPHRASE, has_locked_key
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
 from runbook.hosts.transport_choice import can_use_password
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 _OFFERED_KEY = re.compile(r"the (\S+) key sent by the remote host is\s+(\S+?)\.?$", re.MULTILINE)
 _OFFERED_METHODS = re.compile(r"Permission denied \((.*)\)")
@@ -50,7 +50,9 @@ def parse_login_failure(hop: Hop, jump_host: str, log: bytes, proxy_log: bytes) 
     if _CLOSED.search(text):
         return login_errors.sshd_busy(address, summary, Retry.LATER)
     trouble = HostFailure(
-        f"ssh cannot log in: {summary}", Cause.SETTINGS, f"the login manually: {host_keys.manual_login_command(hop)}"
+        f"ssh cannot log in: {summary}",
+        HostFailureCause.SETTINGS,
+        f"the login manually: {host_keys.manual_login_command(hop)}",
     )
     return Unreachable(address, trouble, Retry.NEVER)
 
@@ -69,7 +71,9 @@ def _find_host_key_trouble(hop: Hop, text: str, summary: str) -> HostFailure | N
         return None
     known = hop.known_keys
     if "revoked" in text.lower():
-        return HostFailure(f"the host key of {known.name} is revoked. Do not connect to this host", Cause.KEY_REVOKED)
+        return HostFailure(
+            f"the host key of {known.name} is revoked. Do not connect to this host", HostFailureCause.KEY_REVOKED
+        )
     if "HAS CHANGED" in text:
         offered = _OFFERED_KEY.search(text)
         return host_keys.describe_changed_key(hop, f"{offered[1]} {offered[2]}" if offered else "another key")

@@ -30,7 +30,7 @@ from runbook.hosts import (
 )
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 MASTERS_VARIABLE = "RUNBOOK_SSH_MASTERS"
 """The variable that tells a child process of runbook where its parent's masters are."""
@@ -215,7 +215,7 @@ def _log_in(hop: Hop, argv: Sequence[str], name: str, jump_host: str, on_waiting
             )
     except OSError as error:
         raise Unreachable(
-            hop.address, HostFailure(f"cannot start ssh: {error}", Cause.SETTINGS), Retry.NEVER
+            hop.address, HostFailure(f"cannot start ssh: {error}", HostFailureCause.SETTINGS), Retry.NEVER
         ) from error
     master = ControlMaster(path, process)
     try:
@@ -225,7 +225,7 @@ def _log_in(hop: Hop, argv: Sequence[str], name: str, jump_host: str, on_waiting
         failure = ssh_errors.parse_login_failure(
             hop, jump_host, b"" if master.is_alive else log.read_bytes(), proxy_log.read_bytes()
         )
-        if ask_options and failure.trouble.cause is Cause.KEY_UNKNOWN:
+        if ask_options and failure.trouble.cause is HostFailureCause.KEY_UNKNOWN:
             host_key_prompt.record_declined(hop)
         raise failure
     except BaseException:

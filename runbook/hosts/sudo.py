@@ -18,7 +18,7 @@ from runbook.hosts.channel import Channel
 from runbook.hosts.login_errors import Retry, Unreachable, stderr_summary
 from runbook.hosts.remote_script import SUDO_PREFIX
 from runbook.hosts.settings import local_user
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 PROMPT_MARKER = "runbook-sudo-asks"
 PASSED_MARKER = "runbook-sudo-passed"
@@ -47,7 +47,7 @@ def start(address: Address, command: str, open_channel: Callable[[str], Channel]
         try:
             passed = _answer_prompts(channel, address, login, attempt)
         except OSError as error:
-            raise Unreachable(address, HostFailure(f"sudo did not answer: {error}", Cause.LOST)) from error
+            raise Unreachable(address, HostFailure(f"sudo did not answer: {error}", HostFailureCause.LOST)) from error
         finally:
             attempt.close()
             if not passed:
@@ -87,7 +87,7 @@ def _answer_prompts(channel: Channel, address: Address, login: str, attempt: sud
             break
         channel.send(password + b"\n", WAITS.shell_start)
     check = f"the password of {attempt.user}, and that {address.user} may run any command with sudo"
-    _REFUSALS[login] = HostFailure(f"sudo refused, so nothing was run: {reason}", Cause.SUDO_REFUSED, check)
+    _REFUSALS[login] = HostFailure(f"sudo refused, so nothing was run: {reason}", HostFailureCause.SUDO_REFUSED, check)
     return False
 
 

@@ -20,7 +20,7 @@ from io import FileIO
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
 from runbook.hosts import compression, remote_script, ssh_master
 from runbook.hosts.address import Address
@@ -31,7 +31,7 @@ from runbook.hosts.session import ExitedEarly, HostLost, Session, SessionFactory
 from runbook.hosts.traffic import UploadProgress
 from runbook.model.step import Result
 from runbook.model.transport import Claim
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 MAX_INLINE_BYTES = 64 * 1024
 """Texts up to this size are sent inside the script, which saves a round trip."""
@@ -166,7 +166,7 @@ class NodeFile:
             frame = self._session.next_frame(WAITS.shell_start)
         except (Unreachable, HostLost, ExitedEarly) as error:
             raise SourceError(f"cannot read {self._path} on {self._link.address.label}: {error}") from error
-        size = whole(frame.code)
+        size = parse_digits(frame.code)
         if size is None:
             stderr = frame.err.decode(errors="replace").strip()
             raise SourceError(f"cannot read {self._path} on {self._link.address.label}: {stderr}")
@@ -320,7 +320,7 @@ class _Sender:
         """Send what the host lacks, and close the input unless the host counts the bytes."""
         offset_text, _, decompressor = request.partition(" ")
         size = self.link.upload.size
-        resumed_from = min(whole(offset_text) or 0, size)
+        resumed_from = min(parse_digits(offset_text) or 0, size)
         self.link.upload = UploadProgress(size, resumed_from, resumed_from=resumed_from)
         try:
             if not isinstance(self.source, LocalFile):
@@ -430,5 +430,5 @@ def _parse_result(line: bytes) -> Result:
     """Return the result that the upload process wrote as JSON."""
     fields = json.loads(line)
     if trouble := fields["trouble"]:
-        fields["trouble"] = HostFailure(**{**trouble, "cause": Cause(trouble["cause"])})
+        fields["trouble"] = HostFailure(**{**trouble, "cause": HostFailureCause(trouble["cause"])})
     return Result(**fields)

@@ -13,23 +13,23 @@ from runbook.base.sshsig import new_key
 from runbook.lab import toolchain
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file, write_base
 from runbook.lab.errors import LabError, LabUsageError
-from runbook.lab.fill import first_objects
+from runbook.lab.fill import write_first_objects
 from runbook.lab.handle import LabHandle
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, OPERATOR_IPV6, SHARED, Host, on_link
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, OPERATOR_IPV6, SHARED, Host, address_on_link
 from runbook.lab.pki import ClusterPki
 from runbook.lab.privileges import WITHOUT_ROOT
-from runbook.lab.process import script
+from runbook.lab.process import start_guest_script
 from runbook.lab.units import ETCD_SETTINGS
 
 
-def bridge(*, ipv6: bool = False) -> str:
+def bridge_commands(*, ipv6: bool = False) -> str:
     """Return the commands for `ip` that make the lab's network."""
-    operator = on_link(OPERATOR_IPV6 if ipv6 else OPERATOR_IP)
+    operator = address_on_link(OPERATOR_IPV6 if ipv6 else OPERATOR_IP)
     return f"link set lo up\nlink add br0 type bridge\naddr add {operator} dev br0\nlink set br0 up"
 
 
-def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_hosts: int = 0) -> None:
+def require_valid_parameters(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_hosts: int = 0) -> None:
     """Refuse invalid parameters."""
     if not 1 <= nodes <= MAX_NODES or not 0 <= workers <= MAX_WORKERS:
         raise LabUsageError(
@@ -45,9 +45,9 @@ def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_host
         raise LabUsageError(f"disk {disk!r}: must be a size such as 512m or 6g")
 
 
-def hold(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
+def start_holder(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
     """Start the holder. It keeps the lock until its pid file exists, so a killed `up` leaves no unknown process."""
-    process = script(
+    process = start_guest_script(
         "holder", str(lab.dir), str(lock), disk, *(host.name for host in hosts), stderr=subprocess.PIPE, pass_fds=[lock]
     )
     _, error = process.communicate()
@@ -56,7 +56,7 @@ def hold(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
         raise LabError(f"lab {lab.name} cannot create its namespaces: {cause}. {WITHOUT_ROOT}")
 
 
-def furnish(
+def write_lab_files(
     lab: LabHandle,
     tools: toolchain.Toolchain,
     hosts: Sequence[Host],
@@ -85,11 +85,11 @@ def furnish(
     write_private(lab.dir / "hosts" / "names", hosts_file(hosts).encode())
     (lab.dir / "hosts" / "names").chmod(0o644)
     write_private(lab.ssh_config, ssh_config(lab, hosts).encode())
-    operator_pki(lab, pki, next(host for host in hosts if host.api))
+    write_operator_pki(lab, pki, next(host for host in hosts if host.api))
     write_private(lab.layout.spec, json.dumps(spec, indent=2).encode())
 
 
-def operator_pki(lab: LabHandle, pki: ClusterPki, api: Host) -> None:
+def write_operator_pki(lab: LabHandle, pki: ClusterPki, api: Host) -> None:
     """Write the operator's credentials for etcd and the API servers."""
     crt, key = pki.etcd_ca.issue("lab-operator", pki.client_usage)
     servers = [api.url(6443)]
@@ -131,4 +131,4 @@ def settle(lab: LabHandle, wait: float) -> None:
         lab.exec(host.name, ["rm", "-f", f"{GUEST}/etc/bootstrap-etcd"], check=True)
         if lab.spec["units"]:  # as Kubespray does after the installation
             lab.exec(host.name, ["sed", "-i", "$a ETCD_INITIAL_CLUSTER_STATE=existing", ETCD_SETTINGS], check=True)
-    first_objects(lab)
+    write_first_objects(lab)

@@ -22,9 +22,9 @@ from runbook.lab.pki import ClusterPki, Files
 from runbook.lab.toolchain import ETCD, Toolchain
 
 USER_ID = 2000
-ON_HOSTS = ("etcdctl", "etcdutl", "kubectl")  # a kubeadm host has no etcd program: it is in the container
+PROGRAMS_ON_PATH = ("etcdctl", "etcdutl", "kubectl")  # a kubeadm host has no etcd program: it is in the container
 # Empty on every host: this machine's own data, which a host must not see, and directories that a host fills itself.
-EMPTY = {
+EMPTY_DIRECTORIES = {
     "root": 0o700,
     "home": 0o755,
     "srv": 0o755,
@@ -45,7 +45,7 @@ EMPTY = {
     "var/tmp": 0o1777,
 }
 # The usual directories in `/`; all others on this machine are hidden too.
-TOP = frozenset(
+TOP_DIRECTORIES = frozenset(
     [
         "bin",
         "boot",
@@ -93,7 +93,7 @@ def guest_python() -> tuple[str, list[tuple[str, str]]]:
     Prefer the system's own: it is on every host already, and every user there can reach it.
     """
     system = "/usr/bin/python3"
-    check = [system, "-I", "-S", "-c", stand_ins.SUITS]
+    check = [system, "-I", "-S", "-c", stand_ins.PYTHON_CHECK]
     if os.path.exists(system) and subprocess.run(check, check=False, capture_output=True).returncode == 0:
         return system, []
     prefix = os.path.realpath(sys.base_prefix)
@@ -124,7 +124,7 @@ def write_base(base: Path, tools: Toolchain) -> list[tuple[str, str]]:
     for directory, name in itertools.product(("usr/local/bin", "usr/bin"), ("systemctl", "journalctl")):
         (base / directory / name).symlink_to(f"{GUEST}/bin/{name}")
     (base / ".stamp.json").unlink(missing_ok=True)
-    hide_the_rest(base / "opt")
+    make_opaque(base / "opt")
     return binds
 
 
@@ -137,7 +137,7 @@ def _link_program(name: str, program: Path, base: Path, guest: Path, binds: list
     (guest / "tools" / name).touch(0o755)
     binds.append((os.path.realpath(program), f"{GUEST}/tools/{name}"))
     link.symlink_to(f"../tools/{name}")
-    if name in ON_HOSTS:
+    if name in PROGRAMS_ON_PATH:
         (base / "usr/local/bin" / name).symlink_to(f"{GUEST}/bin/{name}")
 
 
@@ -155,7 +155,7 @@ def _write_stand_ins(guest: Path, python: str) -> None:
         subprocess.run([python, "-IS", "-m", "compileall", "-q", "-j1", str(library)], check=True)
 
 
-def hide_the_rest(folder: Path) -> None:
+def make_opaque(folder: Path) -> None:
     """Make a directory in an overlay's layer hide the same directory in the layers below."""
     os.setxattr(folder, "trusted.overlay.opaque", b"y")
 
@@ -169,10 +169,10 @@ class HostDisk:
         self.everyone = everyone
         for folder in ("upper", "work", "root"):
             Path(disk, folder).mkdir()
-        for path, mode in EMPTY.items():
+        for path, mode in EMPTY_DIRECTORIES.items():
             self.folder(path, mode)
         for entry in sorted(os.listdir("/")):
-            if entry not in TOP:
+            if entry not in TOP_DIRECTORIES:
                 self.hide(entry)
         for name in ("shadow-", "gshadow", "gshadow-", "passwd-", "group-", "subuid", "subgid"):
             if os.path.lexists(f"/etc/{name}"):
@@ -183,7 +183,7 @@ class HostDisk:
         target = self.upper / path
         target.mkdir(parents=True, exist_ok=True)
         os.chmod(target, mode)
-        hide_the_rest(target)
+        make_opaque(target)
 
     def hide(self, path: str) -> None:
         """Hide this machine's file at this path from the host, with an overlayfs whiteout."""

@@ -15,5 +15,5 @@ class LabUsageError(LabError):
     code = 2
 
 
-class Missing(Exception):
+class MissingProgram(Exception):
     """Something that the lab needs is missing and cannot be downloaded; the message names it and the remedy."""

@@ -16,7 +16,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked, on_path
 
 SERIES = ("3.6", "3.7")
@@ -28,11 +28,11 @@ PACKAGES = {
 }
 NO_DEBUGGING = ("-gcflags", "all=-dwarf=false")
 """The linker drops the debugging data, so the compiler need not spend time on them."""
-LONGEST = 1800
+BUILD_TIMEOUT = 1800
 """Maximum seconds for one program; it takes a minute on two cores."""
 
 
-def built(cache: Path, series: str) -> dict[str, Path] | None:
+def find_built(cache: Path, series: str) -> dict[str, Path] | None:
     """Return the programs, if this module's exact versions were built before."""
     home = cache / f"etcd-{series}"
     try:
@@ -42,11 +42,11 @@ def built(cache: Path, series: str) -> dict[str, Path] | None:
     return {name: home / "usr/bin" / name for name in PACKAGES} if is_current else None
 
 
-def compiler(series: str) -> Path:
+def require_compiler(series: str) -> Path:
     """Return the Go compiler. Raises Missing if there is none."""
     go = on_path("go")
     if go is None:
-        raise Missing(
+        raise MissingProgram(
             f"etcd {series} is built from its Go modules, but go is not on PATH: install Go "
             f"(go.mod requires {_required_go_version(series)}), "
             f"or use a directory that has the programs of etcd {series}."
@@ -56,9 +56,9 @@ def compiler(series: str) -> Path:
 
 def ensure(cache: Path, series: str) -> dict[str, Path]:
     """Build the programs if necessary. Raises Missing; the caller holds the cache's lock."""
-    if programs := built(cache, series):
+    if programs := find_built(cache, series):
         return programs
-    go = compiler(series)
+    go = require_compiler(series)
     print(f"runbook lab: building etcd {series} from its Go modules (a few minutes, once)", file=sys.stderr)
     home = cache / f"etcd-{series}"
     with tempfile.TemporaryDirectory(dir=cache, prefix=".build-") as work:
@@ -79,12 +79,14 @@ def _build(go: Path, module: Path, package: str, target: Path) -> None:
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
     argv = [str(go), "build", *NO_DEBUGGING, "-ldflags", "-s -w", "-o", str(target), package]
     try:
-        result = subprocess.run(argv, cwd=module, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
+        result = subprocess.run(
+            argv, cwd=module, env=env, capture_output=True, text=True, timeout=BUILD_TIMEOUT, check=False
+        )
     except subprocess.TimeoutExpired:
-        raise Missing(f"`go build {package}` did not finish within {LONGEST // 60} minutes.") from None
+        raise MissingProgram(f"`go build {package}` did not finish within {BUILD_TIMEOUT // 60} minutes.") from None
     if result.returncode != 0:
         last_lines = " / ".join(result.stderr.strip().splitlines()[-3:])
-        raise Missing(f"`go build {package}` failed: {last_lines}")
+        raise MissingProgram(f"`go build {package}` failed: {last_lines}")
 
 
 def _stamp(series: str) -> dict[str, str]:
@@ -106,7 +108,7 @@ def main() -> int:
     try:
         with locked(cache):
             programs = ensure(cache, series)
-    except Missing as missing:
+    except MissingProgram as missing:
         print(f"runbook lab: {missing}", file=sys.stderr)
         return 1
     for name, path in programs.items():

@@ -29,7 +29,7 @@ NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 Json = dict[str, Any]
 
 
-def first_objects(lab: LabHandle) -> None:
+def write_first_objects(lab: LabHandle) -> None:
     """Write a new cluster's objects through the API: namespaces, the Secret default/known, cluster roles, bindings."""
 
     def write() -> None:
@@ -109,7 +109,7 @@ def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
         entries = list(sample_objects(objects, [node.name for node in lab.kube_nodes])) if objects else []
         keys = [f"/registry/lab.runbook/ballast/{run}-{number:06d}".encode() for number in range(ballast)]
         put_all(lab, entries, keys)
-        with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+        with contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd:
             _, revision = etcd.range(b"/registry/health")
         size = db_size(lab, lab.nodes[0])
         return {"objects": len(entries), "ballast_mb": ballast, "db_bytes": size, "revision": revision}
@@ -125,7 +125,7 @@ def put_all(lab: LabHandle, entries: Sequence[tuple[bytes, bytes]], ballast: Seq
     errors: list[OSError] = []
 
     def writer(host: Host) -> None:
-        with contextlib.closing(etcd_of(lab, host)) as etcd, contextlib.suppress(queue.Empty):
+        with contextlib.closing(connect_etcd(lab, host)) as etcd, contextlib.suppress(queue.Empty):
             while not errors:
                 key, value = work.get_nowait()
                 try:
@@ -143,7 +143,7 @@ def put_all(lab: LabHandle, entries: Sequence[tuple[bytes, bytes]], ballast: Seq
         raise LabError(f"lab {lab.name}: etcd rejected the data: {errors[0]}")
 
 
-def etcd_of(lab: LabHandle, host: Host, timeout: float = 30.0) -> Etcd:
+def connect_etcd(lab: LabHandle, host: Host, timeout: float = 30.0) -> Etcd:
     """Connect to one member; the caller must close the connection."""
     return Etcd(Client(host.url(2379), etcd_context(lab), timeout))
 
@@ -151,7 +151,7 @@ def etcd_of(lab: LabHandle, host: Host, timeout: float = 30.0) -> Etcd:
 def db_size(lab: LabHandle, host: Host) -> int:
     """Return the size of the member's database file in bytes; raises LabError if the member does not answer."""
     try:
-        with contextlib.closing(etcd_of(lab, host, 5.0)) as etcd:
+        with contextlib.closing(connect_etcd(lab, host, 5.0)) as etcd:
             return int(etcd.call("/v3/maintenance/status", {})["dbSize"])
     except OSError as error:
         raise LabError(f"{host.name}: etcd does not answer: {error}") from error

@@ -15,12 +15,12 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from runbook.base import lab_network
-from runbook.base.background import awaited, beside
+from runbook.base.background import await_result, run_in_thread
 from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
-from runbook.lab.layout import Host, Layout, chosen_name, make_hosts, on_link
+from runbook.lab.layout import Host, Layout, address_on_link, chosen_name, make_hosts
 from runbook.lab.privileges import require_root_on_linux
-from runbook.lab.process import alive, kill_file, script
+from runbook.lab.process import kill_by_pid_file, running_pid, start_guest_script
 
 T = TypeVar("T")
 OPERATOR = "operator"
@@ -121,18 +121,18 @@ class LabHandle:
     @property
     def is_up(self) -> bool:
         """Whether its holder is running."""
-        return alive(self.layout.holder) is not None
+        return running_pid(self.layout.holder) is not None
 
     def holder(self) -> int:
         """Return the holder's pid; raises LabUsageError if the lab is not up."""
-        pid = alive(self.layout.holder)
+        pid = running_pid(self.layout.holder)
         if pid is None:
             raise LabUsageError(f"lab {self.name} is not running; to start it: `runbook lab --name {self.name} up`")
         return pid
 
     def host_pid(self, name: str) -> int | None:
         """Return the pid of the host's first process; None while the host is down."""
-        return alive(self.layout.host_pid(self.host(name).name))
+        return running_pid(self.layout.host_pid(self.host(name).name))
 
     # --- commands -----------------------------------------------------------------------------------------------
 
@@ -231,7 +231,7 @@ class LabHandle:
             self.enter_operator()
             return function()
 
-        return awaited(beside(work))
+        return await_result(run_in_thread(work))
 
     # --- power and cables ---------------------------------------------------------------------------------------
 
@@ -241,7 +241,7 @@ class LabHandle:
         self.holder()
         self._net(f"link set {self.host(host).link} down", check=False)
         path = self.layout.host_pid(name)
-        kill_file(path)
+        kill_by_pid_file(path)
         self._net(f"link del {self.host(host).link}", check=False)
         path.unlink(missing_ok=True)
 
@@ -256,7 +256,8 @@ class LabHandle:
     def boot_all(self, hosts: Sequence[Host]) -> None:
         """Boot several hosts in parallel."""
         processes = [
-            (host, script("boot", json.dumps(self._boot_spec(host)), stderr=subprocess.PIPE)) for host in hosts
+            (host, start_guest_script("boot", json.dumps(self._boot_spec(host)), stderr=subprocess.PIPE))
+            for host in hosts
         ]
         for host, process in processes:
             _, error = process.communicate()
@@ -269,7 +270,7 @@ class LabHandle:
             "name": host.name,
             "link": host.link,
             "ip": host.ip,
-            "on_link": on_link(host.ip),
+            "on_link": address_on_link(host.ip),
             "plugged": not self.layout.unplugged(host.name).exists(),
             "layer": self.spec.get("layers", {}).get(host.name, ""),
             "disk": self.layout.disk(host.name),
@@ -312,7 +313,7 @@ class LabHandle:
 
     def remove(self) -> None:
         """Like `down`, for a caller that already holds the lock."""
-        kill_file(self.layout.holder)
+        kill_by_pid_file(self.layout.holder)
         if self.dir.exists():
             shutil.rmtree(self.dir)
 

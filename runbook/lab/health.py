@@ -47,7 +47,7 @@ def wait_healthy(lab: LabHandle, timeout: float) -> None:
                 client.close()
 
     def until_ready(clients: dict[Host, Client]) -> None:
-        while missing := not_ready(lab, clients):
+        while missing := describe_not_ready(lab, clients):
             if time.monotonic() > deadline:
                 raise LabError(
                     f"lab {lab.name} is not healthy after {timeout:g} s: {'; '.join(missing)}. To see the containers: "
@@ -59,7 +59,7 @@ def wait_healthy(lab: LabHandle, timeout: float) -> None:
     lab.in_operator(wait)
 
 
-def not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
+def describe_not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
     """Return a description of everything that is not ready yet; [] if all is well."""
     problems = []
     nodes: dict[str, str] = {}
@@ -116,11 +116,11 @@ def host_status(lab: LabHandle, host: Host) -> dict[str, Any]:
     reachable = entry["running"] and entry["plugged"]
     ports = {"ssh": 22} if host.worker else {"ssh": 22, "etcd": 2379, "api": 6443}
     for name, port in ports.items():
-        entry[name] = reachable and answers(host.ip, port)
+        entry[name] = reachable and is_port_open(host.ip, port)
     return entry
 
 
-def answers(ip: str, port: int) -> bool:
+def is_port_open(ip: str, port: int) -> bool:
     """Whether the port accepts a connection within a second."""
     try:
         socket.create_connection((ip, port), 1.0).close()

@@ -10,10 +10,10 @@ from typing import Any, Self
 
 from runbook.lab import fill as content
 from runbook.lab import health, toolchain
-from runbook.lab.build import bridge, check, furnish, hold, settle
-from runbook.lab.errors import LabError, LabUsageError, Missing
+from runbook.lab.build import bridge_commands, require_valid_parameters, settle, start_holder, write_lab_files
+from runbook.lab.errors import LabError, LabUsageError, MissingProgram
 from runbook.lab.handle import LabHandle
-from runbook.lab.layout import counts, make_hosts
+from runbook.lab.layout import host_counts, make_hosts
 from runbook.lab.privileges import require_root_on_linux
 
 
@@ -52,12 +52,12 @@ class Lab(LabHandle):
         in `usr`, which the hosts take in turn; "" for none.
         """
         lab = cls(name)
-        check(nodes, workers, wal_dir, user, disk, api_hosts)
+        require_valid_parameters(nodes, workers, wal_dir, user, disk, api_hosts)
         hosts = make_hosts(nodes, workers, names, api_hosts, ipv6=ipv6)
         require_root_on_linux()  # before anything is downloaded or built
         try:
             tools = toolchain.ensure(etcd)
-        except Missing as missing:
+        except MissingProgram as missing:
             raise LabError(str(missing)) from missing
         with lab.locked() as lock:
             if lab.is_up:
@@ -69,10 +69,10 @@ class Lab(LabHandle):
                 lab.dir.mkdir(mode=0o700)
                 for folder in (lab.dir / "hosts", lab.layout.pki):
                     folder.mkdir()
-                hold(lab, lock, disk, hosts)
+                start_holder(lab, lock, disk, hosts)
                 spec: dict[str, object] = {
                     "name": lab.name,
-                    **counts(hosts),
+                    **host_counts(hosts),
                     "names": [host.name for host in hosts if host.port],
                     "wal_dir": wal_dir,
                     "units": units,
@@ -84,8 +84,8 @@ class Lab(LabHandle):
                 }
                 spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
                 spec |= {"etcdctl": str(tools.programs["etcdctl"])}
-                furnish(lab, tools, hosts, spec, shared or {})
-                lab._net(bridge(ipv6=ipv6))
+                write_lab_files(lab, tools, hosts, spec, shared or {})
+                lab._net(bridge_commands(ipv6=ipv6))
                 lab.boot_all(hosts)
             except BaseException:
                 lab.remove()

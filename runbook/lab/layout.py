@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.ip_versions import loopback_for, with_port
-from runbook.base.lab_network import HOLDER, KNOWN_HOSTS, ROOT
+from runbook.base.lab_network import HOLDER_FILE, KNOWN_HOSTS, ROOT
 
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
@@ -49,7 +49,7 @@ class Host:
         return f"https://{with_port(loopback_for(self.ip), 2379)}"
 
 
-def on_link(ip: str) -> str:
+def address_on_link(ip: str) -> str:
     """Return the words for `ip addr add`. Without `nodad`, no server could bind a new IPv6 address at once."""
     return f"{ip}/64 nodad" if ":" in ip else f"{ip}/24"
 
@@ -70,7 +70,7 @@ def make_hosts(
     return tuple(replace(host, name=name, alias=name, port=host.name) for host, name in zip(hosts, names, strict=True))
 
 
-def counts(hosts: Sequence[Host]) -> dict[str, int]:
+def host_counts(hosts: Sequence[Host]) -> dict[str, int]:
     """Return the numbers from which `make_hosts` makes these hosts, by their keys in a lab's parameters."""
     workers = sum(host.worker for host in hosts)
     api_hosts = sum(not host.etcd for host in hosts)
@@ -106,7 +106,7 @@ class Layout:
     @property
     def holder(self) -> Path:
         """Pid and start time of the holder."""
-        return self.dir / HOLDER
+        return self.dir / HOLDER_FILE
 
     @property
     def spec(self) -> Path:

@@ -14,7 +14,7 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest import kernel
 
 
-def alive(path: Path) -> int | None:
+def running_pid(path: Path) -> int | None:
     """Return the pid in a pid file, if that very process is running."""
     try:
         pid, start = path.read_text().split()
@@ -23,9 +23,9 @@ def alive(path: Path) -> int | None:
     return int(pid) if kernel.started_at(int(pid)) == start else None
 
 
-def kill_file(path: Path, wait: float = 20.0) -> None:
+def kill_by_pid_file(path: Path, wait: float = 20.0) -> None:
     """Kill the process in a pid file, and with it its pid namespace; return when all its processes are gone."""
-    pid = alive(path)
+    pid = running_pid(path)
     if pid is None:
         return
     start = path.read_text().split()[1]
@@ -37,7 +37,7 @@ def kill_file(path: Path, wait: float = 20.0) -> None:
         time.sleep(0.002)
 
 
-def script(
+def start_guest_script(
     module: str, *argv: str, stderr: int | IO[bytes] | None = None, pass_fds: Sequence[int] = ()
 ) -> subprocess.Popen[bytes]:
     """Run one of the package's scripts in a bare interpreter that does not share this process's memory."""

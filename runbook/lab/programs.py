@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 
 SBIN = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 
@@ -28,7 +28,7 @@ def on_path(name: str) -> Path | None:
     return Path(path) if path else None
 
 
-def says(argv: list[str], env: dict[str, str] | None = None) -> str:
+def output_of(argv: list[str], env: dict[str, str] | None = None) -> str:
     """Return a program's output on both streams; "" if it cannot run."""
     try:
         result = subprocess.run(
@@ -46,7 +46,7 @@ def locked(cache: Path) -> Iterator[None]:
         cache.mkdir(parents=True, exist_ok=True)
         fd = os.open(cache / ".lock", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
     except OSError as error:
-        raise Missing(
+        raise MissingProgram(
             f"the cache directory {cache} cannot be written ({error.strerror}): set RUNBOOK_CACHE_DIR."
         ) from error
     try:

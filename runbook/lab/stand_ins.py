@@ -21,7 +21,7 @@ GUEST_MODULES = (
     "kernel", "wire", "runtime", "init", "kubelet", "node", "podwatch", "kubeapi", "kubeobjects", "jsonhttp", "etcdkv",
     "apiserver", "apiwatch", "bodies", "controllers", "crictl", "services", "systemctl",
 )  # fmt: skip
-SUITS = "import sys, ssl, json, ctypes; sys.exit(sys.version_info < (3, 9))"
+PYTHON_CHECK = "import sys, ssl, json, ctypes; sys.exit(sys.version_info < (3, 9))"
 """A Python that ends this program with 0 can run the stand-ins."""
 
 

@@ -19,10 +19,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab import etcdbuild
-from runbook.lab.errors import Missing
-from runbook.lab.programs import cache_dir, locked, on_path, says
+from runbook.lab.errors import MissingProgram
+from runbook.lab.programs import cache_dir, locked, on_path, output_of
 
-CHOICE = "RUNBOOK_LAB_ETCD"
+ETCD_VARIABLE = "RUNBOOK_LAB_ETCD"
 ETCD = ("etcd", "etcdctl", "etcdutl")
 ETCD_PACKAGES = ("etcd-server", "etcd-client")
 ETCD_SUITE = "trixie"  # Debian 13: the first with etcdutl and --bump-revision (3.5.16); its binaries are static
@@ -54,7 +54,7 @@ class Toolchain:
 
     def etcd_version(self) -> str:
         """Return etcd's version, such as 3.5.16; "" if the program does not print one."""
-        match = re.search(r"etcd Version: (\d+\.\d+\.\d+)", says([str(self.programs["etcd"]), "--version"]))
+        match = re.search(r"etcd Version: (\d+\.\d+\.\d+)", output_of([str(self.programs["etcd"]), "--version"]))
         return match[1] if match else ""
 
     def extra_env(self) -> dict[str, str]:
@@ -71,14 +71,16 @@ def is_good_etcd(programs: dict[str, Path]) -> bool:
     """Whether these programs run and support a restore: `--bump-revision` came in etcd 3.5.10."""
     if set(programs) != set(ETCD):
         return False
-    restores = "--bump-revision" in says([str(programs["etcdutl"]), "snapshot", "restore", "--help"])
-    version = says([str(programs["etcdctl"]), "version"])
-    return restores and "etcdctl version" in version and "etcd Version" in says([str(programs["etcd"]), "--version"])
+    restores = "--bump-revision" in output_of([str(programs["etcdutl"]), "snapshot", "restore", "--help"])
+    version = output_of([str(programs["etcdctl"]), "version"])
+    return (
+        restores and "etcdctl version" in version and "etcd Version" in output_of([str(programs["etcd"]), "--version"])
+    )
 
 
 def is_good_kubectl(program: Path | None) -> bool:
     """Whether it runs."""
-    return program is not None and "Client Version" in says([str(program), "version", "--client"])
+    return program is not None and "Client Version" in output_of([str(program), "version", "--client"])
 
 
 def ensure(etcd: str = "") -> Toolchain:
@@ -88,13 +90,13 @@ def ensure(etcd: str = "") -> Toolchain:
     decides in the same way; if that is not set, use PATH or the distribution's packages (3.5).
     """
     if sys.platform != "linux":
-        raise Missing(f"the lab needs Linux (namespaces, overlay file system); this is {sys.platform}.")
+        raise MissingProgram(f"the lab needs Linux (namespaces, overlay file system); this is {sys.platform}.")
     cache = cache_dir()
-    wanted = etcd or os.environ.get(CHOICE, "")
+    wanted = etcd or os.environ.get(ETCD_VARIABLE, "")
     build = wanted in etcdbuild.SERIES
     with locked(cache):
-        if build and not etcdbuild.built(cache, wanted):
-            etcdbuild.compiler(wanted)
+        if build and not etcdbuild.find_built(cache, wanted):
+            etcdbuild.require_compiler(wanted)
         programs = {} if build else _find_etcd(cache, wanted)
         kubectl = kubectl_on_path()
         programs["kubectl"] = kubectl if kubectl and is_good_kubectl(kubectl) else _ensure_kubectl(cache)
@@ -127,13 +129,13 @@ def _find_etcd(cache: Path, wanted: str) -> dict[str, Path]:
         lacking = [name for name, path in programs.items() if not os.access(path, os.X_OK)]
         if lacking:
             known = f"{', '.join(etcdbuild.SERIES)}, or a directory with the programs {', '.join(ETCD)}"
-            raise Missing(f"{wanted} has no {' and no '.join(lacking)}: choose {known}.")
+            raise MissingProgram(f"{wanted} has no {' and no '.join(lacking)}: choose {known}.")
         return programs
     programs = {name: program for name in ETCD if (program := on_path(name))}
     return programs if is_good_etcd(programs) else _ensure_etcd(cache)
 
 
-def unpacked(cache: Path, name: str, packages: list[str], *, purpose: str) -> Path:
+def ensure_unpacked(cache: Path, name: str, packages: list[str], *, purpose: str) -> Path:
     """Return the tree below `cache` with these packages of the machine's own release, and their missing dependencies.
 
     The caller holds the cache's lock. Raises Missing.
@@ -150,7 +152,7 @@ def _ensure_etcd(cache: Path) -> dict[str, Path]:
     if not _is_stamped(home, list(ETCD_PACKAGES)):
         _fetch(cache, home, list(ETCD_PACKAGES), newer=True, purpose="etcd 3.5.10 or newer, with etcdctl and etcdutl,")
     if not is_good_etcd(programs):
-        raise Missing(
+        raise MissingProgram(
             f"the etcd programs in {home} do not run or are too old: remove that directory and try again, "
             "or put etcd, etcdctl and etcdutl 3.5.10 or newer on PATH."
         )
@@ -170,7 +172,7 @@ def _ensure_kubectl(cache: Path) -> Path:
         _fetch(cache, home, list(KUBECTL_PACKAGES), newer=True, purpose="kubectl")
     program = home / "usr/bin/kubectl"
     if not is_good_kubectl(program):
-        raise Missing(
+        raise MissingProgram(
             f"the kubectl in {home} does not run: remove that directory and try again, or put kubectl on PATH."
         )
     return program
@@ -187,7 +189,7 @@ def _ensure_layer(cache: Path, missing: set[str]) -> Path | None:
         _fetch(cache, home, wanted, newer=False, purpose=" and ".join(sorted(missing)), programs=sorted(missing))
     for name in sorted(missing):
         if _find_in_layer(home, name) is None:
-            raise Missing(f"{name} is not in the packages {', '.join(wanted)}: install {HOST_PROGRAMS[name]}.")
+            raise MissingProgram(f"{name} is not in the packages {', '.join(wanted)}: install {HOST_PROGRAMS[name]}.")
     return home
 
 
@@ -216,7 +218,7 @@ def _fetch(
     """Download and unpack next to `home`, then rename, so that an incomplete tree is never visible."""
     for tool in ("apt-get", "apt-config", "dpkg-deb"):
         if on_path(tool) is None:
-            raise Missing(
+            raise MissingProgram(
                 f"{purpose} is not on PATH, and cannot be downloaded without {tool} (this is not Debian): "
                 f"install {purpose} yourself."
             )
@@ -257,7 +259,9 @@ def _run(argv: list[str], purpose: str, env: dict[str, str] | None = None, cwd: 
     if result.returncode != 0:
         errors = [line for line in result.stderr.strip().splitlines() if line.startswith("E:")]
         last = " / ".join(errors) or result.stderr[-300:]
-        raise Missing(f"{purpose} is missing, and `{' '.join(argv[:3])} …` failed to download it: {last.strip()}")
+        raise MissingProgram(
+            f"{purpose} is missing, and `{' '.join(argv[:3])} …` failed to download it: {last.strip()}"
+        )
     return result.stdout
 
 
@@ -301,7 +305,7 @@ class Apt:
             if kind == "Packages" and suite.split("-")[0] in (codename, "stable"):
                 seen[f"deb {_signed_by(suite)}{uri} {suite} {component}"] = None
         if not seen:
-            raise Missing(
+            raise MissingProgram(
                 f"{self.purpose} is missing, and this machine's apt has no source for its own release {codename}."
             )
         return list(seen)
@@ -314,7 +318,7 @@ class Apt:
                 *_, uri, source_suite, _component = line.split()
                 if source_suite in (release.get("VERSION_CODENAME"), "stable"):
                     return f"deb {_signed_by(suite)}{uri} {suite} main"
-        raise Missing(
+        raise MissingProgram(
             f"{self.purpose} is not on PATH, and this machine's apt has no Debian mirror to download it from: "
             f"put {self.purpose.rstrip(',')} on PATH."
         )
@@ -359,7 +363,7 @@ def main() -> int:
     """Provide all programs and print their paths; exit 1 with one sentence if that is not possible."""
     try:
         tools = ensure()
-    except Missing as missing:
+    except MissingProgram as missing:
         print(f"runbook lab: {missing}", file=sys.stderr)
         return 1
     for name, path in sorted(tools.programs.items()):

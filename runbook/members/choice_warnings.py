@@ -8,41 +8,50 @@ from datetime import UTC, datetime
 
 from runbook.base import formats
 from runbook.base.text import plural
-from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, described
+from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, describe_mismatch
 from runbook.members.followed import segment
-from runbook.members.followed.restoring import LATER, Base, continues_by_metadata, not_continuing, not_good, not_read
+from runbook.members.followed.restoring import (
+    LATER_RELEASE,
+    BaseSnapshot,
+    continues_by_metadata,
+    describe_unread,
+    warn_of_faulty,
+    warn_of_skipped_log,
+)
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.copies.in_store import missing_disks, strange_owner
-from runbook.sources.selection import Found
+from runbook.sources.copies.in_store import warn_of_missing_disks, warn_of_strange_owner
+from runbook.sources.selection import SelectedSnapshot
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
-from runbook.stores.cluster_names import names_of
+from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sidecar import Sidecar
 
 
-def about(store: Store, reference: SnapshotReference, selected: Found) -> Iterator[ChoiceWarning]:
+def find_choice_warnings(
+    store: Store, reference: SnapshotReference, selected: SelectedSnapshot
+) -> Iterator[ChoiceWarning]:
     """Yield the warnings about what ``reference`` has selected. Raises StoreTrouble."""
-    chosen, listed = selected.sidecar, selected.among
+    chosen, listed = selected.sidecar, selected.listing
     if future_warning := reference.warn_if_future(datetime.now(UTC)):
         yield future_warning
     if chosen and chosen.suspect:
-        saw = f"{chosen.name} is suspect: it is a snapshot of {described(chosen.suspect)}"
+        saw = f"{chosen.name} is suspect: it is a snapshot of {describe_mismatch(chosen.suspect)}"
         yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")
-    if selected.chosen:
-        yield from selected.chosen.warnings()
-    if selected.overtaken and listed and selected.chosen and (best := selected.chosen.ranking.chosen):
+    if selected.choice:
+        yield from selected.choice.warnings()
+    if selected.overtaken and listed and selected.choice and (best := selected.choice.ranking.chosen):
         last_write = rfc3339(best.last_write) or selected.overtaken.at
         yield from _warn_of_newer_data(
             store, listed, replace(selected.overtaken, at=last_write, revision=best.revision), reference.moment
         )
     if not chosen or not listed:
         return
-    yield from selected.beside
-    yield from missing_disks(store)
-    yield from strange_owner(store, chosen.name)
-    for name in sorted(names_of(listed.items, chosen.cluster)):
+    yield from selected.warnings
+    yield from warn_of_missing_disks(store)
+    yield from warn_of_strange_owner(store, chosen.name)
+    for name in sorted(all_names_of(listed.items, chosen.cluster)):
         yield from _warn_of_newer_data(store, listed, replace(chosen, cluster=name), reference.moment)
 
 
@@ -50,26 +59,30 @@ def _warn_of_newer_data(
     store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None
 ) -> Iterator[ChoiceWarning]:
     if suspects := [
-        suspect for suspect in listed.suspects(chosen.cluster, chosen.taken) if not moment or suspect.taken <= moment
+        suspect
+        for suspect in listed.suspects(chosen.cluster, chosen.taken_at)
+        if not moment or suspect.taken_at <= moment
     ]:
-        yield passed_over(suspects)
-    if unread := listed.unread(chosen.cluster, chosen.taken, moment):
-        yield ChoiceWarning(LATER, not_read(unread), formats.UPGRADE)
-    if faulty := listed.faulty(chosen.cluster, chosen.taken, moment):
-        yield not_good(faulty)
+        yield warn_of_newer_suspects(suspects)
+    if unread := listed.from_later_release(chosen.cluster, chosen.taken_at, moment):
+        yield ChoiceWarning(LATER_RELEASE, describe_unread(unread), formats.UPGRADE)
+    if faulty := listed.faulty(chosen.cluster, chosen.taken_at, moment):
+        yield warn_of_faulty(faulty)
     if not moment:
         yield from _warn_of_newer_log(store, listed, chosen)
 
 
 def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
-    item = listed.followed(chosen.cluster)
-    if not (item and item.good and item.sidecar):
+    item = listed.newest_with_log(chosen.cluster)
+    if not (item and item.is_good and item.sidecar):
         return
-    log = Base(store, item.sidecar, listed.segments(item.name))
+    log = BaseSnapshot(store, item.sidecar, listed.segments(item.name))
     try:
         end = log.end_reaching(chosen)
     except segment.LaterSegment as error:
-        yield ChoiceWarning(LATER, f"the store's shipped log may have newer writes, but it {error}", formats.UPGRADE)
+        yield ChoiceWarning(
+            LATER_RELEASE, f"the store's shipped log may have newer writes, but it {error}", formats.UPGRADE
+        )
         return
     except StoreTrouble as error:
         yield ChoiceWarning("newer-log", f"the store's shipped log may have newer writes: {error.what}", error.do)
@@ -77,17 +90,17 @@ def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iter
     if not end or end.revision == chosen.revision:
         return
     if not continues_by_metadata(log, chosen):
-        yield not_continuing(log, end, chosen)
+        yield warn_of_skipped_log(log, end, chosen)
     else:
         saw = f"the store has a shipped log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
         saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
         yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
 
 
-def passed_over(suspects: Sequence[Sidecar]) -> ChoiceWarning:
+def warn_of_newer_suspects(suspects: Sequence[Sidecar]) -> ChoiceWarning:
     """Return the warning about suspect snapshots, newest first, that are newer than the newest good one."""
     newest = suspects[0]
     saw = f"?latest ignores {plural(len(suspects), 'newer suspect snapshot')}: {newest.name} is of "
     do = "if the cluster was replaced on purpose, take a snapshot with --new-cluster"
     are_empty = all(sidecar.suspect in (EMPTY, NOT_KUBERNETES) for sidecar in suspects)
-    return ChoiceWarning("newer-suspect", saw + described(newest.suspect), do, is_about_empty_data=are_empty)
+    return ChoiceWarning("newer-suspect", saw + describe_mismatch(newest.suspect), do, is_about_empty_data=are_empty)

@@ -7,11 +7,11 @@ from typing import IO
 from runbook.base.untrusted import Untrusted
 from runbook.cluster import kubernetes
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.etcd_files.objects.index import Index, Wanted
-from runbook.members.recovery.rebuild import opened
+from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.members.recovery.rebuild import open_database
 
 
-def nodes_in(file: IO[bytes], prefix: str = ETCD_PREFIX) -> tuple[kubernetes.KubeNode, ...]:
+def read_nodes(file: IO[bytes], prefix: str = ETCD_PREFIX) -> tuple[kubernetes.KubeNode, ...]:
     """Raises Refused and NotBolt."""
-    index = Index("the database", opened(file), Wanted(prefix=f"{prefix}/minions/".encode()), ())
-    return tuple(kubernetes.node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))
+    index = Index("the database", open_database(file), WantedKeys(prefix=f"{prefix}/minions/".encode()), ())
+    return tuple(kubernetes.parse_node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

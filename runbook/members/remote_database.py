@@ -8,37 +8,37 @@ from typing import Any
 from runbook.base.shell import Script, load
 from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.position import Position, position_of
-from runbook.members.remote_reader import AS_TEXT, Unanswered, Unreadable, checked, command, piece
+from runbook.members.remote_reader import AS_TEXT, Unanswered, Unreadable, command, decode_piece, require_output
 from runbook.model.step import Command, Result
 
 PIECE = Script("remote_database.PIECE", AS_TEXT + load(__file__, "read_database"))
 """Arguments: the file, number of the first byte (from 1), number of bytes. Read-only. The first line is the
 file's size in bytes."""
 PAGES = load(__file__, "position_pages", "remote_database.PAGES")
-LENGTH = 128 * 1024
+PIECE_BYTES = 128 * 1024
 """Bytes per piece. The first piece has all possible positions of the second meta page."""
-MOST_PIECES = 64
+MAX_PIECES = 64
 Ask = Callable[[Command], Result | None]
 
 
-def remote_database(ask: Ask, path: str) -> bolt.Database:
+def open_remote_database(ask: Ask, path: str) -> bolt.Database:
     """Open a database file on a host. This and all its methods raise NotBolt and Unreadable."""
     pieces = _Pieces(ask, path)
     pieces.piece(0)
     return bolt.Database(pieces.read, pieces.size)
 
 
-def position_at_once(ask: Ask, path: str) -> Position | None:
+def ask_position(ask: Ask, path: str) -> Position | None:
     """Return a database's position with one question; None if anything is unusual. Raises Unanswered."""
     try:
-        return position_in(map(str.split, checked(ask(command(PAGES, path)), "the database").splitlines()))
+        return parse_position(map(str.split, require_output(ask(command(PAGES, path)), "the database").splitlines()))
     except Unanswered:
         raise
     except Unreadable:
         return None
 
 
-def position_in(rows: Iterable[Sequence[Any]]) -> Position | None:
+def parse_position(rows: Iterable[Sequence[Any]]) -> Position | None:
     """Parse a row with a database's size, and rows with offset and hex of its pages. None if that is not enough."""
 
     def read(offset: int, length: int) -> bytes:
@@ -65,16 +65,18 @@ class _Pieces:
 
     def read(self, offset: int, length: int) -> bytes:
         """Return ``length`` bytes from ``offset``. Raises Unreadable."""
-        first, last = offset // LENGTH, max(offset, offset + length - 1) // LENGTH
+        first, last = offset // PIECE_BYTES, max(offset, offset + length - 1) // PIECE_BYTES
         data = b"".join(self.piece(number) for number in range(first, last + 1))
-        return data[offset - first * LENGTH :][:length]
+        return data[offset - first * PIECE_BYTES :][:length]
 
     def piece(self, number: int) -> bytes:
         """Return the piece of this number, from 0. Raises Unreadable."""
         if number not in self.known:
-            if len(self.known) >= MOST_PIECES:
+            if len(self.known) >= MAX_PIECES:
                 raise Unreadable("not an etcd database: too many of its pages refer to other pages")
-            (self.size, self.known[number]) = parsed_piece(self.ask(piece_command(self.path, number * LENGTH, LENGTH)))
+            (self.size, self.known[number]) = parse_piece(
+                self.ask(piece_command(self.path, number * PIECE_BYTES, PIECE_BYTES))
+            )
         return self.known[number]
 
 
@@ -83,9 +85,11 @@ def piece_command(path: str, offset: int, length: int) -> Command:
     return command(PIECE, path, str(offset + 1), str(length))
 
 
-def parsed_piece(result: Result | None, max_bytes: int = LENGTH, subject: str = "the database") -> tuple[int, bytes]:
+def parse_piece(
+    result: Result | None, max_bytes: int = PIECE_BYTES, subject: str = "the database"
+) -> tuple[int, bytes]:
     """Return the size of the file, and the piece. Raises Unreadable."""
-    size, _, text = checked(result, subject).partition("\n")
+    size, _, text = require_output(result, subject).partition("\n")
     if not size.isdecimal() or len(size) > 15:
         raise Unreadable(f"the host did not report the size of {subject}")
-    return int(size), piece(text, subject, max_bytes)
+    return int(size), decode_piece(text, subject, max_bytes)

@@ -12,7 +12,7 @@ import re
 import zlib
 
 from runbook.base.shell import Script, load
-from runbook.base.untrusted import CUT
+from runbook.base.untrusted import CUT_MARK
 from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
 
@@ -22,16 +22,16 @@ AS_TEXT = load(__file__, "as_text", "remote_reader.AS_TEXT")
 PIECE = Script("remote_reader.PIECE", AS_TEXT + load(__file__, "read_wal"))
 """Arguments: WAL directory, file, number of the first byte (from 1), number of bytes. Read-only. Exit code 2: the file
 is gone."""
-STRIDE = 1024 * 1024
-NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
-TIME = 60.0
+PIECE_BYTES = 1024 * 1024
+WAL_FILE_NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
+TIMEOUT = 60.0
 NO_DIRECTORY = 3
 """The exit code of :data:`LIST` for a missing directory."""
 
 
 def command(script: str, *words: str) -> Command:
     """Return the read-only command for :data:`LIST` or :data:`PIECE`."""
-    return Command(("sh", "-c", script, "runbook", *words), TIME, changes=False)
+    return Command(("sh", "-c", script, "runbook", *words), TIMEOUT, changes=False)
 
 
 def first_index(path: str) -> int:
@@ -47,29 +47,29 @@ class Unanswered(Unreadable):
     """The host did not answer, or not in time."""
 
 
-def checked(result: Result | None, subject: str) -> str:
+def require_output(result: Result | None, subject: str) -> str:
     """Return the output of a command. Raises Unreadable if it failed; the message quotes only errors, never output."""
     if result is None or result.unknown:
         raise Unanswered((result.err.strip() if result else "") or "the host did not answer")
     if not result.ok:
         kind = Unanswered if result.code == TIMED_OUT else Unreadable
         raise kind(f"{subject}: {Result(result.code, err=result.err).tail() or f'exit code {result.code}'}")
-    if CUT in result.out[-200:]:
+    if CUT_MARK in result.out[-200:]:
         raise Unreadable(f"{subject}: the host's answer was too long")
     return result.out
 
 
-def sizes(result: Result, directory: str) -> dict[str, int]:
+def parse_sizes(result: Result, directory: str) -> dict[str, int]:
     """Parse the answer to :data:`LIST`: bytes by file name. Raises Unreadable."""
     size_by_name = {}
-    for line in checked(result, directory).splitlines():
+    for line in require_output(result, directory).splitlines():
         size, _, name = line.partition(" ")
-        if NAME.fullmatch(name) and size.isdecimal() and len(size) < 16:
+        if WAL_FILE_NAME.fullmatch(name) and size.isdecimal() and len(size) < 16:
             size_by_name[name] = int(size)
     return size_by_name
 
 
-def piece(text: str, subject: str, max_bytes: int = STRIDE) -> bytes:
+def decode_piece(text: str, subject: str, max_bytes: int = PIECE_BYTES) -> bytes:
     """Decode a piece of a file, at most ``max_bytes`` bytes. Raises Unreadable."""
     try:
         data = base64.b64decode(text.removeprefix("gzip:"), validate=True)

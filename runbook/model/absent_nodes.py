@@ -26,8 +26,8 @@ def require_all_fresh_hosts(names: Sequence[str]) -> None:
         raise UsageError(
             f"--without {names[0]}: a restore on new machines needs all of them",
             reference="node-needed",
-            true="nothing was changed",
-            means="a machine that fails has no data yet, so another one can take its place in a new plan",
+            facts="nothing was changed",
+            meaning="a machine that fails has no data yet, so another one can take its place in a new plan",
             next=(
                 NextStep(
                     Prose("if a run has begun, roll it back with that option; then write a plan for other machines")
@@ -58,8 +58,8 @@ def _require_api_hosts_present(plan: Plan, names: Sequence[str]) -> None:
         raise UsageError(
             f"--without {needed_api_hosts[0]}: that host has an API server, which the run must be able to stop",
             reference="node-needed",
-            true="nothing was changed",
-            means="that API server would use the restored etcd before its data is verified",
+            facts="nothing was changed",
+            meaning="that API server would use the restored etcd before its data is verified",
             next=(
                 NextStep(Prose(f"boot {needed_api_hosts[0]}, then type the same command without that option")),
                 NextStep(Prose("if it is gone for good, and no run has begun: remove it from spec.controlPlane.hosts")),
@@ -74,8 +74,8 @@ def _require_known_members(plan: Plan, names: Sequence[str]) -> None:
         raise UsageError(
             f"--without {unknown_names[0]}: the plan has no node of that name, only {', '.join(member_names)}",
             reference="node-unknown",
-            true="nothing was changed",
-            means="--without takes the name of a node, as in spec.nodes",
+            facts="nothing was changed",
+            meaning="--without takes the name of a node, as in spec.nodes",
             next=(Prose(f"the same command with one of {', '.join(member_names)}"),),
         )
 
@@ -94,8 +94,8 @@ def _require_enough_members(plan: Plan, names: Sequence[str], run_id: str) -> No
         raise UsageError(
             f"--without {', '.join(absent)}: {limit}, not {len(absent)}",
             reference="too-many-absent",
-            true="nothing was changed",
-            means="the other nodes would have no quorum, and the nodes left out could form a second cluster",
+            facts="nothing was changed",
+            meaning="the other nodes would have no quorum, and the nodes left out could form a second cluster",
             next=(
                 NextStep(Prose("boot one of these hosts, then type the same command with fewer --without")),
                 *([way_out] if present_members else []),

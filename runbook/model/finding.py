@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import Any
 
 from runbook.base.redaction import redact
-from runbook.base.untrusted import cut, one_line
+from runbook.base.untrusted import cut_middle, one_line
 from runbook.model.stakes import Stakes
 
 MAX_FINDING_LENGTH = 2000
@@ -147,6 +147,6 @@ class Finding:
     def __post_init__(self) -> None:
         if isinstance(self.do, TriageAdvice):
             object.__setattr__(self, "for_triage", self.do)
-        redacted_saw = redact(cut(self.saw, 2 * MAX_FINDING_LENGTH))
-        object.__setattr__(self, "saw", cut(one_line(redacted_saw), MAX_FINDING_LENGTH))
-        object.__setattr__(self, "do", one_line(cut(self.do, MAX_FINDING_LENGTH)))
+        redacted_saw = redact(cut_middle(self.saw, 2 * MAX_FINDING_LENGTH))
+        object.__setattr__(self, "saw", cut_middle(one_line(redacted_saw), MAX_FINDING_LENGTH))
+        object.__setattr__(self, "do", one_line(cut_middle(self.do, MAX_FINDING_LENGTH)))

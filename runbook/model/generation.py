@@ -46,7 +46,7 @@ class Generation:
     source_host: str = ""
     """The host that makes the snapshot."""
     wal_cut: Mapping[str, Any] = field(default_factory=dict)
-    """The fields of :class:`runbook.etcd_files.wal.source.Source` that the journal keeps."""
+    """The fields of :class:`runbook.etcd_files.wal.source.ReplaySource` that the journal keeps."""
     sha256: str = ""
     """Of the snapshot, in hex. Like ``revision`` and ``bump``, it is empty until the snapshot is made."""
     revision: int = 0
@@ -90,8 +90,8 @@ class Generation:
         verify = (
             plan.verify if self.data_to_restore == RESTORED_DATA else Verify(plan.verify.nodes_ready, plan.verify.pods)
         )
-        cluster = Cluster(self.token, self.bump or plan.restore.cluster.bump_revision)
-        return replace(plan.restore, snapshot=snapshot, cluster=cluster, verify=verify)
+        cluster = Cluster(self.token, self.bump or plan.as_restore.cluster.bump_revision)
+        return replace(plan.as_restore, snapshot=snapshot, cluster=cluster, verify=verify)
 
 
 FIRST_GENERATION = Generation()

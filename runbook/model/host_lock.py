@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from runbook.base import formats
-from runbook.base.text import duration, stamp
-from runbook.base.untrusted import ParseError, Untrusted, cut, from_json
+from runbook.base.text import duration, format_timestamp
+from runbook.base.untrusted import ParseError, Untrusted, cut_middle, from_json
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.transport import HOST_LOCK_PATH
 
@@ -27,7 +27,7 @@ class LockHolder:
     """
 
     run: str
-    holder: str
+    user_at_machine: str
     since: str
     last_sign_of_life: str
     silent_seconds: float | None
@@ -56,7 +56,7 @@ def parse_lock_output(text: str) -> LockHolder | None:
     later_format = ""
     try:
         fields = Untrusted(from_json(lock_json, "lock"), "lock")
-        later_format = formats.HOST_LOCK.later(fields.text(formats.KEY, ""))
+        later_format = formats.HOST_LOCK.describe_if_later(fields.text(formats.KEY, ""))
         run_id, user, since, run_dir = (fields.text(key, "") for key in ("run", "holder", "since", "dir"))
         if not run_id or not all(SAFE_WORD.fullmatch(value) for value in (run_id, user, since) if value):
             raise ParseError("lock: runbook did not write it")
@@ -75,7 +75,7 @@ def foreign_lock_reason(line: str) -> Reason:
         text = f"another run has locked this host: {describe_lock_holder(lock_holder)}"
     else:
         text = f"{HOST_LOCK_PATH} contains {line}"
-    return Reason(HOST_LOCKED, cut(text), {"lock": line})
+    return Reason(HOST_LOCKED, cut_middle(text), {"lock": line})
 
 
 def parse_lock_line(line: str) -> LockHolder | None:
@@ -86,9 +86,9 @@ def parse_lock_line(line: str) -> LockHolder | None:
 
 def describe_lock_holder(lock_holder: LockHolder) -> str:
     """Describe the holder of a host's lock."""
-    since = f", since {stamp(lock_holder.since)}" if lock_holder.since else ""
+    since = f", since {format_timestamp(lock_holder.since)}" if lock_holder.since else ""
     format_note = f"; its lock is {lock_holder.later_format}" if lock_holder.later_format else ""
-    user = lock_holder.holder or "an unknown user"
+    user = lock_holder.user_at_machine or "an unknown user"
     return f"{lock_holder.run}, by {user}{since}{_describe_sign_of_life(lock_holder)}{format_note}"
 
 
@@ -98,4 +98,4 @@ def _describe_sign_of_life(lock_holder: LockHolder) -> str:
     ago = ""
     if lock_holder.silent_seconds is not None:
         ago = f" ({duration(max(0.0, round(lock_holder.silent_seconds)))} ago)"
-    return f", last sign of life {stamp(lock_holder.last_sign_of_life)}{ago}"
+    return f", last sign of life {format_timestamp(lock_holder.last_sign_of_life)}{ago}"

@@ -498,7 +498,7 @@ class Plan:
         return f"controlPlane.hosts[{self.api_only_hosts.index(node)}]"
 
     @property
-    def restore(self) -> RestorePlan:
+    def as_restore(self) -> RestorePlan:
         """This plan, for code that only a restore reaches. Raises TypeError for any other plan."""
         if not isinstance(self, RestorePlan):
             raise TypeError(f"the plan {self.name} restores nothing")
@@ -506,7 +506,7 @@ class Plan:
 
     def with_snapshot(self, snapshot: Snapshot) -> RestorePlan:
         """Return this restore with another snapshot."""
-        return replace(self.restore, snapshot=snapshot)
+        return replace(self.as_restore, snapshot=snapshot)
 
     @property
     def repair(self) -> tuple[Repair, ...]:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from runbook.base.text import duration, group_hosts_by_message
-from runbook.base.untrusted import brief, cut
+from runbook.base.untrusted import brief, cut_middle
 from runbook.model.host_fault import describe_host_fault
 from runbook.model.host_lock import foreign_lock_reason
 from runbook.model.reason import (
@@ -164,7 +164,7 @@ def judge_answer(question: Question, result: Result) -> HostAnswer:
         return HostAnswer(ProbeVerdict.UNKNOWN, (Reason(UNREADABLE, error_text),))
     if not objection:
         return YES
-    reason = objection if isinstance(objection, Reason) else Reason(NOT_DONE, cut(objection))
+    reason = objection if isinstance(objection, Reason) else Reason(NOT_DONE, cut_middle(objection))
     return HostAnswer(ProbeVerdict.NO, (reason,), question.extra_wait(result) if question.extra_wait else 0.0)
 
 

@@ -16,7 +16,7 @@ from typing import ClassVar
 
 from runbook.base.redaction import Secret, redact
 from runbook.base.shell import Script
-from runbook.base.tool_output import readable
+from runbook.base.tool_output import readable_lines
 from runbook.model.earlier_look import EarlierLook
 from runbook.model.generation import FIRST_GENERATION, Generation, generation_directory, generation_tag
 from runbook.model.plan import Node, Plan, Worker
@@ -218,7 +218,7 @@ class Result:
             first_line_start = text[:-REDACTED_TAIL_LENGTH].rpartition("\n")[2]
             text = first_line_start[:SCREENFUL] + text[-REDACTED_TAIL_LENGTH:]
         all_lines = redact(text).splitlines()
-        joined = " / ".join((all_lines if raw else readable(all_lines))[-lines:])
+        joined = " / ".join((all_lines if raw else readable_lines(all_lines))[-lines:])
         return joined if len(joined) <= SCREENFUL else f"[…]{joined[-SCREENFUL:]}"
 
 
@@ -278,18 +278,18 @@ EMPTY_PROBE = Probe()
 class RunInputs:
     """Facts about a run that are not in its plan. In a preview, they are the placeholders below.
 
-    ``sha256`` is the snapshot's, "" for a repair. ``holder`` is who runs it, as ``user@machine``. The tools'
+    ``sha256`` is the snapshot's, "" for a repair. ``user_at_machine`` is who runs it, as ``user@machine``. The tools'
     checksums are those of the files in ``tools.upload``, "" if nothing is uploaded. ``absent`` lists the absent nodes,
-    a minority; ``joining`` is the one that is catching up, usually "".
+    a minority; ``returning_node`` is the one that is catching up, usually "".
     """
 
     run: str = "$RUN"
     sha256: str = "$SHA256"
-    holder: str = "$HOLDER"
+    user_at_machine: str = "$HOLDER"
     etcdctl_sha256: str = ""
     etcdutl_sha256: str = ""
     absent: tuple[str, ...] = ()
-    joining: str = ""
+    returning_node: str = ""
     generation: Generation = FIRST_GENERATION
     crictl_sha256: str = ""
     snapshot_keeper: str = ""
@@ -389,7 +389,7 @@ class Target:
     @property
     def cluster_token(self) -> str:
         """The new cluster's token."""
-        return self.plan.restore.cluster.token.replace("$RUN", self.inputs.run)
+        return self.plan.as_restore.cluster.token.replace("$RUN", self.inputs.run)
 
 
 class Step(ABC):
@@ -411,16 +411,16 @@ class Step(ABC):
     """True for a step of the restore that a plan asks for."""
     in_rollback: ClassVar[bool] = True
     """True for a step of a rollback that restores the old data."""
-    after: str
+    state_when_done: str
     """The state of a host once the step is done there. Once the step is undone, the previous step's text applies again.
 
     ``{new}`` is the data that the steps put in place, ``{kept}`` the data from before. The text describes finished
     actions, never that something serves now: that is only known for the time of the host's last answer.
     ``{aside}`` says that the data from before is kept, or that there was none.
     """
-    after_text_for_single_role: ClassVar[str] = ""
-    """The same for a host that has only etcd or only an API server, if ``after`` speaks of the other too."""
-    after_undo: ClassVar[str] = ""
+    state_when_done_for_single_role: ClassVar[str] = ""
+    """The same for a host that has only etcd or only an API server, if ``state_when_done`` speaks of the other too."""
+    state_when_undone: ClassVar[str] = ""
     """The state of a host once the step is undone there, if that is not the previous step's."""
     repair_index: int = 0
     """For a step of a repair: the index of its entry in ``spec.repair``."""
@@ -433,7 +433,7 @@ class Step(ABC):
     stays_with_guarded_step: ClassVar[bool] = False
     """If ``--give-up`` leaves a step that has ``may_undo``, it leaves this one too: that step depends on it."""
     kept_data_text: ClassVar[str] = ""
-    """What the host still has from before, once the step is done there; "" if ``after`` says it."""
+    """What the host still has from before, once the step is done there; "" if ``state_when_done`` says it."""
     doing_text: ClassVar[str] = ""
     """The action that was started on a host, for a step that is not verified as done; "" if not worth a message."""
     undoing_text: ClassVar[str] = ""
@@ -457,7 +457,7 @@ class Step(ABC):
             return
         if not id:
             raise TypeError(f'step {cls.__name__} has no ID; write class {cls.__name__}(Step, id="{cls.__name__}")')
-        for name in ("phase", "after"):
+        for name in ("phase", "state_when_done"):
             if not hasattr(cls, name):
                 raise TypeError(f"step {cls.__name__} has no `{name}`; set it in the class")
         if cls.undo is not Step.undo and not cls.undo_short:

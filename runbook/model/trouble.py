@@ -9,7 +9,7 @@ from enum import StrEnum
 from runbook.model.reason import CauseAndRemedy
 
 
-class Cause(StrEnum):
+class HostFailureCause(StrEnum):
     """The reference id of the trouble."""
 
     UNREACHABLE = "host-unreachable"
@@ -38,63 +38,63 @@ class Cause(StrEnum):
         return self.value
 
 
-MEANINGS: Mapping[Cause, CauseAndRemedy] = {
-    Cause.QUORUM_LOST: CauseAndRemedy(
+MEANINGS: Mapping[HostFailureCause, CauseAndRemedy] = {
+    HostFailureCause.QUORUM_LOST: CauseAndRemedy(
         "Half of the control-plane hosts or more do not answer, so the others have no quorum.",
         "Boot them. If they are gone for good, type `runbook triage`, which reads the survivors' disks.",
     ),
-    Cause.UNREACHABLE: CauseAndRemedy(
+    HostFailureCause.UNREACHABLE: CauseAndRemedy(
         "The host does not answer.",
         "Boot the host, or check the network. A run can continue without the host: `--without NODE`.",
     ),
-    Cause.SSH_UNAVAILABLE: CauseAndRemedy(
+    HostFailureCause.SSH_UNAVAILABLE: CauseAndRemedy(
         "The host is up, but its SSH server refuses connections or is too busy.",
         "On the host's console, start sshd or read its log. After failed logins from your address, wait for up to "
         "10 minutes, until sshd's `PerSourcePenalties` end.",
     ),
-    Cause.JUMP_HOST: CauseAndRemedy(
+    HostFailureCause.JUMP_HOST: CauseAndRemedy(
         "The jump host does not answer, or cannot reach the host.", "Check the jump host first."
     ),
-    Cause.PROXY: CauseAndRemedy(
+    HostFailureCause.PROXY: CauseAndRemedy(
         "The `ProxyCommand` in your SSH configuration did not connect to the host.",
         "Read the proxy's own words in the message. Log in to it again if your login has expired.",
     ),
-    Cause.NAME_UNKNOWN: CauseAndRemedy(
+    HostFailureCause.NAME_UNKNOWN: CauseAndRemedy(
         "The host's name cannot be resolved.", "Correct the name in the plan, or check DNS."
     ),
-    Cause.KEY_UNKNOWN: CauseAndRemedy(
+    HostFailureCause.KEY_UNKNOWN: CauseAndRemedy(
         "known_hosts has no key for this host.",
         "Compare the offered key with the one on the host's console, then add it to known_hosts.",
     ),
-    Cause.KEY_CHANGED: CauseAndRemedy(
+    HostFailureCause.KEY_CHANGED: CauseAndRemedy(
         "The host's key differs from the one in known_hosts.",
         "Find out why before you replace the key.",
     ),
-    Cause.KEY_REVOKED: CauseAndRemedy("known_hosts marks the host's key as revoked.", "Do not connect."),
-    Cause.KEY_CERTIFIED: CauseAndRemedy(
+    HostFailureCause.KEY_REVOKED: CauseAndRemedy("known_hosts marks the host's key as revoked.", "Do not connect."),
+    HostFailureCause.KEY_CERTIFIED: CauseAndRemedy(
         "known_hosts trusts the host only through a certificate authority, which only the system's `ssh` can check.",
         "Install OpenSSH's client and leave `spec.ssh.transport` at `auto`, or add the host's own key to known_hosts.",
     ),
-    Cause.LOGIN_REFUSED: CauseAndRemedy(
+    HostFailureCause.LOGIN_REFUSED: CauseAndRemedy(
         "The host refuses the login.", "Check `spec.ssh.user` and `spec.ssh.identityFile`."
     ),
-    Cause.SUDO_REFUSED: CauseAndRemedy(
+    HostFailureCause.SUDO_REFUSED: CauseAndRemedy(
         "The user may not run commands as root.",
         "Type the command on a terminal, which asks for the password; or allow sudo without one; or log in as root.",
     ),
-    Cause.SHELL_UNUSABLE: CauseAndRemedy(
+    HostFailureCause.SHELL_UNUSABLE: CauseAndRemedy(
         "The login works, but the host does not run runbook's commands.",
         "Read the host's words in the message. Cloud images often allow only another user than root.",
     ),
-    Cause.SETTINGS: CauseAndRemedy(
+    HostFailureCause.SETTINGS: CauseAndRemedy(
         "A file with SSH settings or keys on this machine cannot be used.",
         "Check the file's path, permissions and content.",
     ),
-    Cause.OTHER_NODE: CauseAndRemedy(
+    HostFailureCause.OTHER_NODE: CauseAndRemedy(
         "A node's address now leads to another node of the run, so nothing is run there in its name.",
         "Write the node's own address into a copy of the plan, and type `runbook resume --plan FILE`.",
     ),
-    Cause.LOST: CauseAndRemedy("The connection was lost.", "Check the network, then repeat the command."),
+    HostFailureCause.LOST: CauseAndRemedy("The connection was lost.", "Check the network, then repeat the command."),
 }
 """What each cause means, and what to do."""
 FINGERPRINTS_COMMAND = "for k in /etc/ssh/ssh_host_*_key.pub; do ssh-keygen -lf $k; done"
@@ -109,7 +109,7 @@ class HostFailure:
     """
 
     text: str
-    cause: Cause = Cause.UNREACHABLE
+    cause: HostFailureCause = HostFailureCause.UNREACHABLE
     check: str = ""
     compare: str = ""
     fix: str = ""
@@ -125,25 +125,25 @@ class HostFailure:
 
 
 _HEADLINES = {
-    Cause.KEY_CHANGED: "a host's key has changed",
-    Cause.KEY_REVOKED: "a host's key is revoked",
-    Cause.KEY_UNKNOWN: "a host's key is not known yet",
-    Cause.KEY_CERTIFIED: "a host's key cannot be checked",
-    Cause.SUDO_REFUSED: "commands cannot run as root",
-    Cause.LOGIN_REFUSED: "the login was refused",
-    Cause.SHELL_UNUSABLE: "the login gives no usable shell",
-    Cause.SETTINGS: "the SSH settings of this machine cannot be used",
-    Cause.SSH_UNAVAILABLE: "the SSH server takes no login",
+    HostFailureCause.KEY_CHANGED: "a host's key has changed",
+    HostFailureCause.KEY_REVOKED: "a host's key is revoked",
+    HostFailureCause.KEY_UNKNOWN: "a host's key is not known yet",
+    HostFailureCause.KEY_CERTIFIED: "a host's key cannot be checked",
+    HostFailureCause.SUDO_REFUSED: "commands cannot run as root",
+    HostFailureCause.LOGIN_REFUSED: "the login was refused",
+    HostFailureCause.SHELL_UNUSABLE: "the login gives no usable shell",
+    HostFailureCause.SETTINGS: "the SSH settings of this machine cannot be used",
+    HostFailureCause.SSH_UNAVAILABLE: "the SSH server takes no login",
 }
 """The causes that do not mean that a host is silent, the most urgent first."""
 
 
 def is_failed_login(trouble: HostFailure) -> bool:
     """Return True if the trouble lies in keys, accounts or SSH's settings, and not in a host that is down."""
-    return trouble.cause in _HEADLINES and trouble.cause is not Cause.SSH_UNAVAILABLE
+    return trouble.cause in _HEADLINES and trouble.cause is not HostFailureCause.SSH_UNAVAILABLE
 
 
-def describe_unread_hosts(troubles: Iterable[HostFailure | None]) -> tuple[str, Cause | None]:
+def describe_unread_hosts(troubles: Iterable[HostFailure | None]) -> tuple[str, HostFailureCause | None]:
     """Return the headline if no host could be read, and its cause; None if all of them were silent."""
     causes = {trouble.cause for trouble in troubles if trouble}
     for cause, explanation in _HEADLINES.items():

@@ -23,12 +23,12 @@ from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.listener import Progress
+from runbook.view.progress.listener import ProgressView
 
 UNDO_FIRST = "To get back objects deleted before this run, undelete them first: that may need the run's files."
 
 
-def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> Outcome:
+def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: ProgressView) -> Outcome:
     """Remove everything that the run left on the hosts.
 
     The run is not locked while the responder is asked, so that an open question does not block a rollback. Raises
@@ -94,7 +94,7 @@ def _format_question(plan: Plan, history: RunHistory) -> str:
     lines = []
     if history.hosts_with_only_copy:
         lines.append(f"The old data on {', '.join(history.hosts_with_only_copy)} may be the only copy of some writes.")
-    if plan.restore.snapshot.is_salvaged and history.status != RunStatus.ROLLED_BACK:
+    if plan.as_restore.snapshot.is_salvaged and history.status != RunStatus.ROLLED_BACK:
         lines.append("The damaged files are the only trace of what the salvage could not read. Copy them first.")
     if not plan.fresh_hosts:
         lines.append(UNDO_FIRST)

@@ -102,7 +102,7 @@ class EtcdOperation(Operation):
         if Effect.STAGES_SNAPSHOT in step.effects:
             run.rebind(approved_plan=with_grown_bump(run.approved_plan, run.history, final=True))
             # The step is repeated as a whole on a host that has the snapshot, but lacks another of its files.
-            plan = run.plan.restore
+            plan = run.plan.as_restore
             if approved_data.is_staged_everywhere(plan, run.inputs, run.history, run.hosts):
                 run.rebind(staged_snapshot=approved_data.with_staged_copy(plan, run.inputs, run.history).snapshot)
 
@@ -188,7 +188,7 @@ class EtcdOperation(Operation):
             return None
         if self.supply and not run.generation.is_rollback:
             run.rebind(approved_plan=self.supply.fetch(run.approved_plan))
-        source = run.plan.restore.snapshot
+        source = run.plan.as_restore.snapshot
         if source.needs_supply:
             return None
         source_first = sorted(run.executor.members, key=lambda target: target.name != source.node)

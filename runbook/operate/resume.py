@@ -39,7 +39,7 @@ from runbook.runs import directory as runs
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.listener import Progress
+from runbook.view.progress.listener import ProgressView
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class ResumeOptions:
     ignored_checks: Sequence[str] = ()
 
 
-def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: Consent) -> Outcome:
+def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consent: Consent) -> Outcome:
     """Continue a run from its journal."""
     require_ignorable(options.ignored_checks, OPTION, NextStep(repeat_command("resume", run.id, options.without)))
     with run.locked() as journal:

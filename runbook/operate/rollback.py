@@ -9,9 +9,9 @@ from functools import partial
 from runbook.base import terminal
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import listed
-from runbook.base.untrusted import shown
+from runbook.base.untrusted import short_repr
 from runbook.checks.preflight import cluster_api
-from runbook.cluster.cluster_api import clusters_in
+from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.engine.engine import Engine
 from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
@@ -34,7 +34,7 @@ from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import shared_copy
-from runbook.view.progress.listener import Progress
+from runbook.view.progress.listener import ProgressView
 
 EMPTY_MACHINES_QUESTION = """End the restored cluster, and empty the new machines?
 There is no other control plane to go back to. Their pods are stopped, and their certificates removed.
@@ -69,7 +69,7 @@ class RollbackOptions:
         return repeat_command("rollback", run_id, self.without, *arguments, *self.generation_options.as_arguments())
 
 
-def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consent: Consent) -> Outcome:
+def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, consent: Consent) -> Outcome:
     """Put the old data, manifests and services back or, after that, the restored data.
 
     The run is not locked while the responder is asked.
@@ -112,7 +112,7 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
             _require_consent_after_revival(engine, options, consent)
             _require_usable_source(engine.history, options, run.id)
             _record_options(journal, plan, options)
-            with shared_copy.meanwhile(engine.plan):
+            with shared_copy.keeping_briefly(engine.plan):
                 source_host = options.generation_options.source_host
                 engine.roll_back(options.data_to_restore, "requested by the user", source_host)
 
@@ -167,8 +167,8 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
 def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions) -> list[str]:
     """Warn of Cluster API's controllers, and of the plan's own commands that this rollback does not run."""
     warnings = [
-        f"{cluster_api.DANGER}; {cluster_api.pausing(cluster, restores=not history.repairs)}"
-        for cluster in clusters_in(history.findings)
+        f"{cluster_api.DANGER}; {cluster_api.advise_pausing(cluster, restores=not history.repairs)}"
+        for cluster in clusters_in_findings(history.findings)
     ]
     if options.data_to_restore == RESTORED_DATA:
         warnings.append(own_steps.describe_not_repeated(history))
@@ -206,5 +206,7 @@ def _require_usable_source(history: RunHistory, options: RollbackOptions, run_id
         return
     without_source = replace(options, generation_options=replace(options.generation_options, source_host=""))
     raise UsageError(
-        f"--from {shown(source)}: {why}", reference="rollback-source", next=(without_source.format_command(run_id),)
+        f"--from {short_repr(source)}: {why}",
+        reference="rollback-source",
+        next=(without_source.format_command(run_id),),
     )

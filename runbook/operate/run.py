@@ -38,12 +38,12 @@ from runbook.view.preview import repair as repair_view
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
     from runbook.operate.planning.prepare import PreparedRun
-    from runbook.view.progress.listener import Progress
+    from runbook.view.progress.listener import ProgressView
 
 
 def start_run(
     prepared: PreparedRun,
-    make_progress: Callable[[], Progress],
+    make_progress: Callable[[], ProgressView],
     confirm: Callable[[str], None] | None = None,
     *,
     yes: bool = True,
@@ -83,7 +83,7 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
 
 
 def _start_repair(
-    prepared: PreparedRun, make_progress: Callable[[], Progress], confirm: Callable[[str], None] | None
+    prepared: PreparedRun, make_progress: Callable[[], ProgressView], confirm: Callable[[str], None] | None
 ) -> Finished | NoRunNeeded:
     """With ``confirm``, the checks run before the question.
 
@@ -104,7 +104,7 @@ def _start_repair(
             notes = deleted_copies.release_copies_without_run(verdict.findings)
             return NoRunNeeded("\n".join([explanation, *notes]))
         if confirm:
-            question = repair_view.question(plan, prepared.inputs, prepared.procedure, verdict.findings)
+            question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, verdict.findings)
             consent.put_question(question, verdict.findings)
             early_findings = verdict.findings
     return _create_and_run(prepared, plan, make_progress(), consent, early_findings, previewed_digest)
@@ -113,7 +113,7 @@ def _start_repair(
 def _create_and_run(
     prepared: PreparedRun,
     plan: Plan,
-    progress: Progress,
+    progress: ProgressView,
     consent: Consent,
     early_findings: Sequence[Finding] | None,
     previewed_digest: str | None = None,
@@ -124,7 +124,7 @@ def _create_and_run(
     out since the preview.
     """
     inputs = prepared.inputs
-    if early_findings and not inputs.is_sha256_known and plan.restore.snapshot.node:
+    if early_findings and not inputs.is_sha256_known and plan.as_restore.snapshot.node:
         # The consent is for the file that was checked.
         inputs = replace(inputs, sha256=snapshot_sha256_from(early_findings) or inputs.sha256)
     connect = host_connector(plan, READ_ONLY_CLAIM)
@@ -134,7 +134,7 @@ def _create_and_run(
     else:
         inputs = fill_in_checksums(plan, inputs, connect)
         digest = previewed_digest or prepared.digest
-    inputs = replace(inputs, run=runs.new_run_id(plan.name), holder=runs.user_at_machine())
+    inputs = replace(inputs, run=runs.new_run_id(plan.name), user_at_machine=runs.user_at_machine())
 
     run = runs.create(inputs.run, plan.text, build_header(prepared, plan, inputs, digest, consent.accepted))
     write_salvage_list(run.path, plan)
@@ -148,8 +148,8 @@ def _create_and_run(
                 engine.run_forward()
             except Refused as refusal:
                 if consent.declined:
-                    consent.declined.true = refusal.true
-                    consent.declined.means = refusal.means
+                    consent.declined.facts = refusal.facts
+                    consent.declined.meaning = refusal.meaning
                     raise consent.declined from None
                 _add_advice(refusal, engine)
                 raise

@@ -49,7 +49,7 @@ def build_header(
         "records_nodes": inputs.records_nodes,
         "preview_digest": preview_digest or "",
         **describe_this_build(prepared.plan, prepared.procedure),
-        "holder": inputs.holder,
+        "holder": inputs.user_at_machine,
         **_host_fields(plan),
         **prepared.step_options.header_fields(plan),
     }

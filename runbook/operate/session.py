@@ -50,7 +50,7 @@ from runbook.runs.journal import Journal, Line
 from runbook.runs.replicas import HostCopies
 from runbook.runs.run_history import IGNORED_CHECKS, RunHistory
 from runbook.view.notify.notifier import Notifier
-from runbook.view.progress.listener import Progress, Start, Watched
+from runbook.view.progress.listener import ProgressView, RunStart, WatchedHosts
 from runbook.view.progress.relay import Relay
 from runbook.view.report import aftercare
 
@@ -70,7 +70,7 @@ class Session:
 
 @contextlib.contextmanager
 def open_engine(
-    session: Session, progress: Progress, choices: ResponderChoices, supply: SnapshotSupply | None = None
+    session: Session, progress: ProgressView, choices: ResponderChoices, supply: SnapshotSupply | None = None
 ) -> Iterator[Engine]:
     """Raise the run's epoch, connect to its hosts, and yield its engine. Whatever fails inside becomes a RunbookError.
 
@@ -93,7 +93,7 @@ def open_engine(
 
         connections = connect(session.inputs)
         with (
-            contextlib.closing(Watched(connections, view.answered)) as hosts,
+            contextlib.closing(WatchedHosts(connections, view.answered)) as hosts,
             silent_hosts.keep_updated(run.path, traffic.silent_hosts),
         ):
             away = replay(journal.lines).non_participants
@@ -110,7 +110,7 @@ def open_engine(
 
 
 @contextlib.contextmanager
-def _report_session(session: Session, procedure: Procedure, progress: Progress) -> Iterator[Relay]:
+def _report_session(session: Session, procedure: Procedure, progress: ProgressView) -> Iterator[Relay]:
     """Begin an epoch, show and post each line of its journal, and say at the end what is true."""
     run = session.run
     journal = session.journal
@@ -127,7 +127,7 @@ def _report_session(session: Session, procedure: Procedure, progress: Progress) 
     with interrupt_on_signals():
         journal.epoch += 1
         journal.listener = publish
-        view.start(Start(plan, procedure, run.id, journal.lines, session.inputs))
+        view.start(RunStart(plan, procedure, run.id, journal.lines, session.inputs))
         with contextlib.suppress(OSError):  # restore even if the debug log cannot be written
             debug_log.open_log(run.path / debug_log.NAME)
         try:
@@ -154,7 +154,7 @@ def _report_session(session: Session, procedure: Procedure, progress: Progress) 
             _add_advice_to_ignore(failure, session, history)
         view.stop(failure, history)
     if failure:
-        failure.told = True
+        failure.is_reported = True
         with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
             _add_aftercare(failure, history, plan)
         raise failure
@@ -175,11 +175,13 @@ def _add_advice_to_ignore(failure: RunbookError, session: Session, history: RunH
 def _add_aftercare(failure: RunbookError, history: RunHistory, plan: Plan) -> None:
     """Add the work that is left for a person after a refusal, or after a restore that is not verified."""
     if history.was_refused:
-        failure.aftercare = aftercare.text(history, plan) if aftercare.to_do(history, plan) else ()
+        failure.aftercare = (
+            aftercare.format_tasks_and_warnings(history, plan) if aftercare.list_manual_tasks(history, plan) else ()
+        )
     elif isinstance(failure, Unverified):
-        failure.aftercare = aftercare.text(history, plan)
-        failure.essentials = aftercare.essentials(history, plan)
-        failure.above = aftercare.above(history, plan)
+        failure.aftercare = aftercare.format_tasks_and_warnings(history, plan)
+        failure.essentials = aftercare.format_loss(history, plan)
+        failure.above = aftercare.count_tasks_and_warnings(history, plan)
 
 
 def _require_login_files(plan: Plan, run: Run, journal: Journal) -> None:
@@ -230,7 +232,7 @@ def _format_parting_line(session: Session) -> str:
         advice = f"the cluster may be down. To go on, type: runbook resume {session.run.id}"
     else:
         advice = f"the {session.command} may be half done. To see what is left, type: runbook status {session.run.id}"
-    return invocation.in_prose(f"Interrupted twice; {advice}")
+    return invocation.adapt_commands_in_prose(f"Interrupted twice; {advice}")
 
 
 def _interrupted_error(run: Run, journal: Journal) -> Interrupted:

@@ -215,7 +215,7 @@ def check_recipient(text: str) -> str | None:
     if not is_age_key and not re.fullmatch(r"ssh-(ed25519|rsa) [A-Za-z0-9+/]+=*( [\x20-\x7e]*)?", text):
         return "is not a public key"
     try:
-        age_keys.recipient(text)
+        age_keys.parse_recipient(text)
     except age_keys.NoKey:
         return f"{'has a wrong checksum' if is_age_key else 'is not a valid SSH key'}: a character is missing or wrong"
     return None

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
@@ -206,7 +206,9 @@ def _validate_plan(
     # One such character causes errors anywhere, so the others are those of the text as it looks.
     problems = [_to_problem(file, Fault(Position(spaces.lines[0], spaces.column), (), spaces.message))]
     try:
-        _validate_document(whitespace.with_plain_spaces(decoded(data)).encode(), file, allowed_kinds, started, snapshot)
+        _validate_document(
+            whitespace.with_plain_spaces(decode_text(data)).encode(), file, allowed_kinds, started, snapshot
+        )
     except PlanErrors as other_errors:
         problems += [problem for problem in other_errors.problems if problem.line not in spaces.lines]
     raise PlanErrors(problems)

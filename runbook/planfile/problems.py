@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import UsageError
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 
 KeyPath = tuple[str | int, ...]
 """A location in a plan: keys and list indexes from the root, ``("spec", "nodes", 1, "host")``."""
@@ -76,7 +76,7 @@ def quote_value(value: str, limit: int = 60) -> str:
 
     Secrets are masked.
     """
-    value = masked(value)
+    value = mask_input(value)
     shortened = value if len(value) <= limit else value[: limit - 1] + "…"
     body = "".join(char if char.isprintable() and char not in '"\\' else _escape(char) for char in shortened)
     return f'"{body}"'

@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.base.suggestions import closest_word
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.problems import KeyPath, quote_value
@@ -255,7 +255,7 @@ def _suggest_fix(node: Tree | None, part: Schema) -> str:
             if node.text.lower() in spellings:
                 return f"; write {literal}, without quotes"
     if "array" in types and node.text:
-        entry = masked(node.text)
+        entry = mask_input(node.text)
         return f"; write [{entry}] for a list with one entry" if len(entry) < 60 and entry.isprintable() else ""
     return ""
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from runbook.base.files import decoded
+from runbook.base.files import decode_text
 from runbook.model.network_address import is_loopback
 from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.planfile.builder import build_webhook
@@ -100,7 +100,7 @@ def _read_file(file: Path) -> str:
         if not file.is_file():
             return ""
         with file.open("rb") as opened:
-            return decoded(opened.read(8 * MAX_SECRET_LENGTH), "replace")
+            return decode_text(opened.read(8 * MAX_SECRET_LENGTH), "replace")
     except OSError:
         return ""
 

@@ -15,7 +15,7 @@ from typing import Any
 
 import yaml
 
-from runbook.base.files import decoded, encoding_of
+from runbook.base.files import decode_text, encoding_of
 from runbook.planfile import whitespace
 from runbook.planfile.problems import KeyPath, quote_value
 
@@ -130,10 +130,10 @@ def _decode(data: bytes) -> str:
             Position(), f"the file is larger than {MAX_BYTES:,} bytes, the limit for a plan; is it the snapshot?"
         )
     try:
-        text = decoded(data)
+        text = decode_text(data)
     except UnicodeDecodeError as error:
         message = f"byte 0x{data[error.start]:02x} is not {encoding_of(data)}; save the plan as UTF-8 text"
-        raise UnreadableYaml(_position_after(decoded(data[: error.start], "replace")), message) from None
+        raise UnreadableYaml(_position_after(decode_text(data[: error.start], "replace")), message) from None
     if unprintable := _UNPRINTABLE.search(text):
         char = f"U+{ord(unprintable.group()):04X}"
         raise UnreadableYaml(

@@ -65,7 +65,7 @@ def read_running_revisions(
     revisions = {}
     for name, (result,) in hosts.ask(commands).items():
         try:
-            statuses = etcd.endpoint_status(result.out) if result.ok else ()
+            statuses = etcd.parse_endpoint_status(result.out) if result.ok else ()
         except untrusted.ParseError:
             statuses = ()
         if statuses and (revision := max(status.revision for status in statuses)) <= MAX_REVISION:
@@ -90,7 +90,7 @@ def read_restored_revision(hosts: Hosts, members: Sequence[Target], generation: 
 
 def _parse_snapshot_revision(result: Result) -> int:
     try:
-        return etcd.snapshot_status(result.out).revision if result.ok else 0
+        return etcd.parse_snapshot_status(result.out).revision if result.ok else 0
     except untrusted.ParseError:
         return 0
 
@@ -111,5 +111,5 @@ def parse_snapshot_stats(result: Result) -> SnapshotStats:
     sha256 = lines[0].split(" ")[0] if result.ok else ""
     if len(lines) != 3 or len(sha256) != 64 or not lines[1].isdecimal() or len(lines[1]) > 18:
         raise untrusted.ParseError(f"the host did not report the snapshot's sha256, size and revision: {result.tail()}")
-    status = etcd.snapshot_status(lines[2])
+    status = etcd.parse_snapshot_status(lines[2])
     return SnapshotStats(sha256, int(lines[1]), status.revision, status.total_key)

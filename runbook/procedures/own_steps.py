@@ -34,7 +34,7 @@ class PlanStep(Step, base=True):
     """
 
     on = Scope.PLAN
-    after = ""  # only its author knows what it does to a host
+    state_when_done = ""  # only its author knows what it does to a host
 
     def __init__(self, listed: ListedStep, only_on: Collection[str] | None = None, *, has_moved: bool = False) -> None:
         """``only_on`` limits the step to these hosts. ``has_moved``: it began on another node, which is absent."""

@@ -51,11 +51,11 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
         raise UsageError(
             f"this version of runbook does not know the procedure {name!r} of the run, only {procedure.name}",
             reference="other-version",
-            true="this command changed nothing on any host",
-            means="another version of runbook started the run",
+            facts="this command changed nothing on any host",
+            meaning="another version of runbook started the run",
             next=("runbook runs",),
         )
-    if repairs and formats.release(header.get("version"))[:2] == (0, 3):
+    if repairs and formats.parse_release(header.get("version"))[:2] == (0, 3):
         from runbook.procedures.etcd.repair import renewal
 
         return renewal.in_legacy_order(procedure)

@@ -14,16 +14,16 @@ import socket
 import stat
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO, Any
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
-from runbook.base.files import contents, replace_file, sync
+from runbook.base.files import read_regular_file, replace_file, sync
 from runbook.base.state_directory import state_path
-from runbook.base.text import stamp
+from runbook.base.text import format_timestamp
 from runbook.model.events import Event
 from runbook.runs import silent_hosts
 from runbook.runs.journal import Journal, Line, now, read
@@ -45,8 +45,8 @@ def _unwritable_directory_error(path: Path, why: str | None) -> RunbookError:
     return RunbookError(
         f"the directory {path} for the journal cannot be created: {why}",
         reference="state-directory-unwritable",
-        true="no step was started, and no host was changed",
-        means="a run without a journal could not be resumed",
+        facts="no step was started, and no host was changed",
+        meaning="a run without a journal could not be resumed",
         next=(
             f"df -h {shlex.quote(str(path.parent))}",
             NextStep(f"ls -ld {shlex.quote(str(path))}", "if the disk is not full: shows what is in the way"),
@@ -74,20 +74,20 @@ class EngineProcess:
     """The process on this machine that works on a run; 0 and "" until it has recorded its details."""
 
     pid: int = 0
-    holder: str = ""
+    user_at_machine: str = ""
     since: str = ""
     silent: dict[str, str] = field(default_factory=dict)
     """Hosts that do not answer this process now, and since when (RFC 3339)."""
 
     def document(self) -> dict[str, Any]:
         """Return the fields for programs."""
-        return asdict(self)
+        return {"pid": self.pid, "holder": self.user_at_machine, "since": self.since, "silent": dict(self.silent)}
 
     def __str__(self) -> str:
         process = "another process on this machine"
         if self.pid:
-            process = f"process {self.pid} of {self.holder} on this machine"
-        return f"{process}, since {stamp(self.since)}" if self.since else process
+            process = f"process {self.pid} of {self.user_at_machine} on this machine"
+        return f"{process}, since {format_timestamp(self.since)}" if self.since else process
 
 
 @dataclass(frozen=True)
@@ -161,7 +161,7 @@ class Run:
     def read_plan_files(self) -> dict[str, bytes]:
         """Return the files, except the journal, that the hosts keep copies of."""
         existing_paths = (path for path in (self.plan_path, self.settings_path) if path.exists())
-        return {path.name: contents(path) for path in existing_paths}
+        return {path.name: read_regular_file(path) for path in existing_paths}
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[Journal]:
@@ -226,8 +226,8 @@ def _run_in_use_error(run_id: str, engine: EngineProcess) -> HostLocked:
     return HostLocked(
         f"run {run_id} is in use by {engine}",
         reference="run-active",
-        true="this command changed nothing",
-        means="only one process may work on a run at a time; the other one continues",
+        facts="this command changed nothing",
+        meaning="only one process may work on a run at a time; the other one continues",
         next=(f"runbook status {run_id}",),
     )
 

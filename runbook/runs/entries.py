@@ -20,7 +20,7 @@ from runbook.runs.journal import Line
 
 @dataclass
 class Entry:
-    """Any line. Each field has the name of its key; ``line`` is the stored form."""
+    """Any line. A field has the name of its key, except those in ``_KEY_OF_FIELD``; ``line`` is the stored form."""
 
     line: Line
     event: str = ""
@@ -41,7 +41,7 @@ class EngineStart(Entry):
     """A process begins to work on the run, or adopts it."""
 
     command: str = ""
-    holder: str = ""
+    user_at_machine: str = ""
     owner: str = ""
     version: str = ""
 
@@ -61,13 +61,13 @@ class StateChange(Entry):
 
 @dataclass
 class StepChange(Entry):
-    """A step has a new state: on all hosts, or only on the one that is ``joining``. ``saw`` has their answers."""
+    """A step has a new state: on all hosts, or only on ``returning_node``. ``saw`` has their answers."""
 
     from_: str = ""
     to: StepState = StepState.PENDING
     trigger: str = ""
     saw: dict[str, str] = field(default_factory=dict)
-    joining: str = ""
+    returning_node: str = ""
     generation: int = 0
     log_positions: dict[str, str] = field(default_factory=dict)
     """Once the API servers are stopped: where each member's log ended then."""
@@ -160,6 +160,7 @@ ENTRY_CLASSES: Mapping[str, type[Entry]] = {
     Event.SERVING: Serving,
     Event.REVIVED: Revival,
 }
+_KEY_OF_FIELD = {"from_": "from", "user_at_machine": "holder", "returning_node": "joining"}
 EntryType = TypeVar("EntryType", bound=Entry)
 
 
@@ -176,7 +177,7 @@ def entries_of(lines: Iterable[Line], kind: type[EntryType]) -> list[EntryType]:
 def _parse_entry(kind: type[EntryType], line: Line) -> EntryType:
     entry = kind({})
     for name, default in vars(entry).items():
-        value = line.get(name.removesuffix("_"))
+        value = line.get(_KEY_OF_FIELD.get(name, name))
         if isinstance(default, StepState):  # the journal's schema has checked it
             value = StepState(line[name])
         if isinstance(value, type(default)):

@@ -149,12 +149,12 @@ def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
     """
     raw = _read_bytes(path)
     header = first_line(raw)
-    if later_format := formats.JOURNAL.later(header.get(formats.KEY)):
+    if later_format := formats.JOURNAL.describe_if_later(header.get(formats.KEY)):
         raise LaterJournal(
             f"the journal of {path.parent.name} is {later_format}",
             reference="other-version",
-            true="this command changed nothing",
-            means="the journal is not damaged, but only that release or a later one can read it",
+            facts="this command changed nothing",
+            meaning="the journal is not damaged, but only that release or a later one can read it",
             next=program_source.install_steps(header) or (formats.UPGRADE,),
         )
     unsigned = first_release.wrote_header(header)
@@ -175,13 +175,13 @@ def first_line(raw: bytes) -> Line:
 def _read_bytes(path: Path) -> bytes:
     """Return the file's bytes. Raises JournalDamaged, also for a pipe or a device, without waiting for it."""
     try:
-        return files.contents(path, MAX_BYTES)
+        return files.read_regular_file(path, MAX_BYTES)
     except OSError as error:
         raise JournalDamaged(
             f"the journal {path} cannot be read: {error.strerror}",
             reference="journal-damaged",
-            true="this command changed nothing; the hosts are as the previous runbook command left them",
-            means="without its journal, the state of the run is unknown",
+            facts="this command changed nothing; the hosts are as the previous runbook command left them",
+            meaning="without its journal, the state of the run is unknown",
             next=(
                 NextStep(f"ls -l {shlex.quote(str(path))}", "shows why the file cannot be read"),
                 NextStep("runbook adopt --host HOST", "if the file is lost: takes the journal from a host of the run"),
@@ -195,7 +195,7 @@ def scan(raw: bytes, *, signatures: bool = False, unsigned: bool = False) -> Sca
     A torn last line is not a fault: its action never started. ``signatures``: also check that each line is signed with
     the key that the journal names for it. ``unsigned``: the journal is of 0.1.0; never for a copy from a host.
     """
-    if later_format := formats.JOURNAL.later(first_line(raw).get(formats.KEY)):
+    if later_format := formats.JOURNAL.describe_if_later(first_line(raw).get(formats.KEY)):
         return ScanResult([], 0, f"the journal is {later_format}")
     if _estimate_value_count(raw) > MAX_VALUES:
         return ScanResult([], 0, "the file is too large for a journal")
@@ -297,8 +297,8 @@ def damage_error(path: Path, number: int, fault: str, *, unsigned: bool = False)
     return JournalDamaged(
         f"{path}:{number}: the journal is damaged: {fault}; replace it from a backup of this machine",
         reference="journal-damaged",
-        true="this command changed nothing; the hosts are as the previous runbook command left them",
-        means="this file does not show which steps followed the last valid line",
+        facts="this command changed nothing; the hosts are as the previous runbook command left them",
+        meaning="this file does not show which steps followed the last valid line",
         next=first_release.with_first_release([adopt]) if unsigned else (adopt,),
     )
 
@@ -365,8 +365,8 @@ class Journal:
             raise Halted(
                 f"{self.path.parent / signing.KEY_FILE}: the key that signs this journal is missing or was replaced",
                 reference="journal-key-missing",
-                true="this command changed nothing; the hosts are as the previous runbook command left them",
-                means="the hosts accept only journal entries that are signed with the right key",
+                facts="this command changed nothing; the hosts are as the previous runbook command left them",
+                meaning="the hosts accept only journal entries that are signed with the right key",
                 next=(NextStep(adopt_command, "HOST: any host of the run; creates a new key"),),
             )
         return self._key
@@ -434,8 +434,8 @@ class Journal:
         return Halted(
             f"{self.path}: the journal is full: with another line, runbook could not read it",
             reference="journal-unwritable",
-            true="the next command was not started, and the journal is whole",
-            means="runbook cannot continue this run",
+            facts="the next command was not started, and the journal is whole",
+            meaning="runbook cannot continue this run",
             next=(NextStep(f"runbook status {self.path.parent.name}", "shows the state of each host"),),
         )
 
@@ -443,8 +443,8 @@ class Journal:
         return Halted(
             f"{self.path}: the journal cannot be written: {error.strerror}; free some space, or repair the disk",
             reference="journal-unwritable",
-            true="the next command was not started",
-            means="runbook stops, because a run without a journal cannot be resumed",
+            facts="the next command was not started",
+            meaning="runbook stops, because a run without a journal cannot be resumed",
             next=(
                 f"df -h {shlex.quote(str(self.path.parent))}",
                 NextStep(f"runbook resume {self.path.parent.name}", "once the disk has free space"),

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from typing import Any
 
-from runbook.base.untrusted import shown
+from runbook.base.untrusted import short_repr
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, is_step_listing
@@ -176,7 +176,7 @@ def find_fault(line: Mapping[str, Any], *, unsigned: bool = False) -> str | None
         return f"an entry lacks the fields {', '.join(missing)}"
     event = line["event"]
     if not isinstance(event, str):
-        return f"an entry has an invalid value in the field event: {shown(event)}"
+        return f"an entry has an invalid value in the field event: {short_repr(event)}"
     required = (UNSIGNED_REQUIRED_FIELDS if unsigned else REQUIRED_FIELDS).get(event, {})
     missing = [key for key in required if key not in line]
     if event == Event.STATE and "back_to" in line:
@@ -186,5 +186,5 @@ def find_fault(line: Mapping[str, Any], *, unsigned: bool = False) -> str | None
     type_checks = {**COMMON_FIELDS, **(OPTIONAL_FIELDS if event in CHECKED_EVENTS else {}), **required}
     for key, is_valid in type_checks.items():
         if key in line and not is_valid(line[key]):
-            return f"an entry has an invalid value in the field {key}: {shown(line[key])}"
+            return f"an entry has an invalid value in the field {key}: {short_repr(line[key])}"
     return None

@@ -131,7 +131,7 @@ def _wrong_digest_error(typed_digest: str, reason: str, next_step: str) -> Usage
     return UsageError(
         f"--approve-local {typed_digest}: {reason}",
         reference="local-checks-differ",
-        true="nothing was changed, and no check was run on this machine",
-        means="a digest is valid only for the checks that it was shown with; read them again, and use the new digest",
+        facts="nothing was changed, and no check was run on this machine",
+        meaning="a digest is valid only for the checks that it was shown with; read them again, and use the new digest",
         next=(next_step,),
     )

@@ -70,7 +70,7 @@ def _identify_one_file() -> dict[str, str]:
     """Return the checksum of the one-file program, and its name in a release: installed, it may have another."""
     if not (path := one_file.path()):
         return {}
-    name = one_file.NAMES[os.uname().machine] if one_file.standalone() else "runbook.pyz"
+    name = one_file.NAMES[os.uname().machine] if one_file.is_standalone() else "runbook.pyz"
     with path.open("rb") as file:
         return {"file": name, "sha256": hashlib.file_digest(file, "sha256").hexdigest()}
 
@@ -117,7 +117,7 @@ def describe(build: Mapping[str, Any]) -> str:
     """Describe the program that a journal names with the fields ``version`` and ``installed``."""
     installed = _installed_origin(build)
     version = build.get("version")
-    version_text = str(version) if formats.release(version) else "of an unknown version"
+    version_text = str(version) if formats.parse_release(version) else "of an unknown version"
     if "commit" in installed:
         return f"{version_text} (commit {installed['commit'][:12]})"
     if {"file", "sha256"} <= installed.keys():

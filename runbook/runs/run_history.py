@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.model.counted_loss import LossCount
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
@@ -169,7 +169,7 @@ class RunHistory:
 
     def last_change(self, step: str, generation: int | None = None) -> StepChange:
         """Return the step's newest change on all participating hosts; a pending one if there is none."""
-        changes = [change for change in self.entries(StepChange) if change.step == step and not change.joining]
+        changes = [change for change in self.entries(StepChange) if change.step == step and not change.returning_node]
         if generation is not None:
             changes = [change for change in changes if change.generation == generation]
         return changes[-1] if changes else StepChange({})
@@ -185,7 +185,7 @@ class RunHistory:
             elif isinstance(entry, StepChange | EngineStart):
                 earlier |= newest
                 newest = {}
-            if isinstance(entry, StepChange) and entry.to == StepState.ACTING and not entry.joining:
+            if isinstance(entry, StepChange) and entry.to == StepState.ACTING and not entry.returning_node:
                 earlier = {(step, check): group for (step, check), group in earlier.items() if step != entry.step}
         return [result for group in (earlier | newest).values() for result in group]
 
@@ -286,7 +286,7 @@ class RunHistory:
 
     def _total_seconds(self, outages: Sequence[Outage], now: datetime | None) -> float:
         open_end = self.known_until if self.superseded_at or now is None else now
-        lengths = (between(outage.start, outage.end or open_end) for outage in outages)
+        lengths = (seconds_between(outage.start, outage.end or open_end) for outage in outages)
         return round(sum(lengths), 3)
 
     @property

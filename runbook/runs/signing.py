@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from runbook.base.files import contents, replace_file
+from runbook.base.files import read_regular_file, replace_file
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -64,7 +64,7 @@ class SigningKey:
     def load(cls, directory: Path) -> SigningKey | None:
         """Return the key from this directory; None if it is missing or not readable."""
         try:
-            return cls(bytes.fromhex(contents(directory / KEY_FILE).decode("ascii")))
+            return cls(bytes.fromhex(read_regular_file(directory / KEY_FILE).decode("ascii")))
         except (OSError, ValueError):
             return None
 

@@ -50,7 +50,7 @@ def _write_until_stopped(directory: Path, read_silence: SilenceReader, stop: thr
     written_hosts: set[str] = set()
     with contextlib.suppress(OSError):
         file.unlink(missing_ok=True)  # of a command that was killed
-    while not stop.wait(WAITS.silence_look):
+    while not stop.wait(WAITS.silence_poll):
         now = datetime.now(UTC)
         hosts = {
             host: (now - timedelta(seconds=silent_seconds)).isoformat(timespec="seconds")

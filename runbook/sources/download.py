@@ -13,31 +13,31 @@ from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import Found, find
-from runbook.stores.base import Entry, Store, StoreTrouble
+from runbook.sources.selection import SelectedSnapshot, find
+from runbook.stores.base import Store, StoreEntry, StoreTrouble
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 
 UNAVAILABLE = (RunbookError, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
-"""What :func:`downloaded` raises."""
+"""What :func:`open_stored` raises."""
 
 
-def backup_of(store: Store, selected: Found) -> Backup:
+def backup_of(store: Store, selected: SelectedSnapshot) -> Backup:
     """Return the file that a selection has found."""
-    entry = selected.entry or Entry(selected.name, selected.size, selected.taken or datetime.now(UTC))
+    entry = selected.entry or StoreEntry(selected.name, selected.size, selected.taken or datetime.now(UTC))
     return Backup(store, entry, selected.sidecar)
 
 
-def downloaded(url: str) -> IO[bytes]:
+def open_stored(url: str) -> IO[bytes]:
     """Open a store's snapshot as an unnamed file. Without a plan, credentials and keys are the environment's."""
-    if file := held_copy.reopened(url):
+    if file := held_copy.reopen(url):
         return file
-    opened = open_snapshot(backup_of(*located(url)), Use.READ, download=Download(age_keys.of_environment()))
-    held_copy.also_known_as(opened.url, url)
+    opened = open_snapshot(backup_of(*locate(url)), Use.READ, download=Download(age_keys.identities_from_environment()))
+    held_copy.add_alias(opened.url, url)
     return opened.path.open("rb")
 
 
-def located(url: str, cluster: str = "", *, needs_bundle: bool = False) -> tuple[Store, Found]:
+def locate(url: str, cluster: str = "", *, needs_bundle: bool = False) -> tuple[Store, SelectedSnapshot]:
     """Return the store of a URL, with the environment's credentials, and the snapshot that the URL means now."""
     reference = parse_reference(url)
     store = open_store(StoreLocation(reference.store_url), None)

@@ -6,44 +6,44 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from runbook.base.text import listed, some
+from runbook.base.text import list_first_few, listed
 from runbook.model.plan import RestorePlan
 
 _MAX_NAMED = 3
 _DOUBT = "perhaps of another cluster"
 
 
-def of_plan(plan: RestorePlan) -> list[dict[str, Any]]:
+def list_for_plan(plan: RestorePlan) -> list[dict[str, Any]]:
     """Return the copies, except one that has since been made the plan's source."""
     return [asdict(copy) for copy in plan.newer_copies if copy.source != plan.snapshot.source]
 
 
-def place(source: str, *, other_cluster: bool) -> str:
+def name_copy(source: str, *, other_cluster: bool) -> str:
     """Name one copy."""
     return f"{source} ({_DOUBT})" if other_cluster else source
 
 
-def advice(copies: Sequence[Mapping[str, Any]]) -> str:
+def advise(copies: Sequence[Mapping[str, Any]]) -> str:
     """Say how to keep their writes."""
     if any(map(_is_doubtful, copies)):
         return "if you need them, and that copy is of this cluster, restore it instead"
     return "if you need them, restore that copy instead"
 
 
-def places(copies: Sequence[Mapping[str, Any]], limit: int = 1) -> str:
+def name_copies(copies: Sequence[Mapping[str, Any]], limit: int = 1) -> str:
     """Name the best copies, and count the others."""
-    names = [place(copy["source"], other_cluster=_is_doubtful(copy)) for copy in copies]
-    return some(names, limit, total=len(copies))
+    names = [name_copy(copy["source"], other_cluster=_is_doubtful(copy)) for copy in copies]
+    return list_first_few(names, limit, total=len(copies))
 
 
-def writes_in(copies: Sequence[Mapping[str, Any]]) -> str:
+def describe_writes(copies: Sequence[Mapping[str, Any]]) -> str:
     """Return the part of the loss that no count has; "" without a copy."""
-    return f"the newer writes in {places(copies, _MAX_NAMED)}" if copies else ""
+    return f"the newer writes in {name_copies(copies, _MAX_NAMED)}" if copies else ""
 
 
-def described(copies: Sequence[Mapping[str, Any]]) -> str:
+def describe(copies: Sequence[Mapping[str, Any]]) -> str:
     """Name the first copies with their figures."""
-    return some(list(map(_with_figures, copies)), _MAX_NAMED, total=len(copies))
+    return list_first_few(list(map(_with_figures, copies)), _MAX_NAMED, total=len(copies))
 
 
 def _with_figures(copy: Mapping[str, Any]) -> str:

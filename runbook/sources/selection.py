@@ -14,18 +14,18 @@ from datetime import UTC, datetime
 from functools import partial
 
 from runbook.base import formats
-from runbook.base.text import duration, some, utc
+from runbook.base.text import duration, list_first_few, utc
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, SnapshotReference
 from runbook.sources.copies import before_a_time, in_store, lineage
-from runbook.sources.copies.copy import Copy, of_sidecar
-from runbook.sources.copies.in_store import Choice, Shelf
-from runbook.sources.copies.reading import Read, Reading
+from runbook.sources.copies.copy import Copy, copy_from_sidecar
+from runbook.sources.copies.in_store import StoreChoice, StoreFiles
+from runbook.sources.copies.reading import BackupReader, ReadBackup
 from runbook.sources.foreign import names
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores import catalogue, cluster_names
-from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
+from runbook.stores.base import NotThere, Store, StoreEntry, StoreTrouble
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 
 _MOUNT = "mount the disk, and try again"
@@ -38,7 +38,7 @@ class NoneFits(StoreTrouble):
 
 
 @dataclass(frozen=True)
-class Found:
+class SelectedSnapshot:
     """A snapshot in a store: ``size`` in bytes as stored. ``sidecar`` is None for another tool's file.
 
     ``taken`` is when the snapshot was taken; for another tool's file, its last write, or else its date.
@@ -48,13 +48,13 @@ class Found:
     sidecar: Sidecar | None = None
     size: int = 0
     taken: datetime | None = None
-    among: catalogue.Catalogue | None = field(default=None, compare=False, repr=False)
+    listing: catalogue.Catalogue | None = field(default=None, compare=False, repr=False)
     """The store's content, if the snapshot was not requested by name."""
-    entry: Entry | None = field(default=None, compare=False, repr=False)
+    entry: StoreEntry | None = field(default=None, compare=False, repr=False)
     """Another tool's file as the store lists it."""
-    chosen: Choice | None = field(default=None, compare=False, repr=False)
+    choice: StoreChoice | None = field(default=None, compare=False, repr=False)
     """How another tool's file was chosen, if it was not requested by name."""
-    beside: tuple[ChoiceWarning, ...] = field(default=(), compare=False, repr=False)
+    warnings: tuple[ChoiceWarning, ...] = field(default=(), compare=False, repr=False)
     """What the comparison with the store's other copies has shown, if a snapshot of runbook was chosen."""
     overtaken: Sidecar | None = field(default=None, compare=False, repr=False)
     """The newest snapshot of runbook, if another tool's file is later."""
@@ -67,7 +67,7 @@ class Found:
     @property
     def stamp(self) -> str:
         """The size and the time of another tool's file, which change if it is overwritten; "" with a sidecar."""
-        return f"{self.entry.size} {int(self.entry.at.timestamp())}" if self.entry else ""
+        return f"{self.entry.size} {int(self.entry.modified_at.timestamp())}" if self.entry else ""
 
     @property
     def plain_size(self) -> int:
@@ -75,7 +75,7 @@ class Found:
         return self.sidecar.size if self.sidecar else self.size
 
 
-def sidecar_of(store: Store, name: str) -> Sidecar:
+def read_sidecar(store: Store, name: str) -> Sidecar:
     """Return a snapshot's sidecar. Raises NotThere, or NoneFits if it is invalid or another snapshot's."""
     try:
         sidecar = Sidecar.from_json(store.read_small(name + SUFFIX, MAX_BYTES))
@@ -101,23 +101,23 @@ def find(
     own_only: bool = False,
     needs_bundle: bool = False,
     listed: catalogue.Catalogue | None = None,
-    wanted: Wanted | None = None,
-) -> Found:
+    wanted: WantedCluster | None = None,
+) -> SelectedSnapshot:
     """Return the requested snapshot, as of ``now``. Of runbook's snapshots, only the sidecars are read.
 
     If several clusters share the store, only the snapshots of ``cluster`` count. With ``own_only``, no other tool's
     backup is read. With ``needs_bundle``, none is chosen over a snapshot of runbook.
-    ``listed`` is the store's content, if the caller has read it. ``wanted`` is as in ``Shelf``.
+    ``listed`` is the store's content, if the caller has read it. ``wanted`` is as in ``StoreFiles``.
 
     Raises:
         NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
         StoreTrouble: the store did not answer, or gave an invalid answer.
     """
     if reference.name:
-        return _named(store, reference.name)
-    with store.one_listing():
+        return _select_by_name(store, reference.name)
+    with store.cached_listing():
         listed = listed or catalogue.read_newest(store, now, reference.moment)
-        store_files = None if own_only else Shelf.of(store, wanted)
+        store_files = None if own_only else StoreFiles.from_store(store, wanted)
         return _choose(store, reference, now, cluster, listed, store_files, needs_bundle=needs_bundle)
 
 
@@ -127,12 +127,12 @@ def _choose(
     now: datetime,
     cluster: str,
     listed: catalogue.Catalogue,
-    store_files: Shelf | None,
+    store_files: StoreFiles | None,
     *,
     needs_bundle: bool,
-) -> Found:
+) -> SelectedSnapshot:
     if store_files and only_others_count(store_files, listed):
-        best, choice = newest_good(store_files, reference.moment, listed=listed)
+        best, choice = choose_foreign_backup(store_files, reference.moment, listed=listed)
         return _select_foreign(best.backup.entry, choice)
     if (
         store_files
@@ -142,51 +142,51 @@ def _choose(
         return earlier
     if store_files and not (listed.items or listed.orphans):
         _require_all_searched(store_files)
-    good = usable(store, listed, reference.moment, now, cluster)
+    good = find_usable(store, listed, reference.moment, now, cluster)
     newest = good[0]
-    refuse_gap(store, listed, newest, reference.moment)
-    selected = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+    require_no_gap(store, listed, newest, reference.moment)
+    selected = SelectedSnapshot(newest.name, newest, newest.stored.size, newest.taken_at, listed)
     if not store_files:
         return selected
-    choice = beside_own(store_files, good, needs_bundle=needs_bundle, until=reference.moment)
+    choice = rank_with_own(store_files, good, needs_bundle=needs_bundle, until=reference.moment)
     if choice.chosen:
-        return replace(_select_foreign(choice.chosen.backup.entry, choice), among=listed, overtaken=newest)
-    return replace(selected, beside=choice.warnings())
+        return replace(_select_foreign(choice.chosen.backup.entry, choice), listing=listed, overtaken=newest)
+    return replace(selected, warnings=choice.warnings())
 
 
 def _find_before_all_own(
-    store_files: Shelf, listed: catalogue.Catalogue, until: datetime, cluster: str
-) -> Found | None:
+    store_files: StoreFiles, listed: catalogue.Catalogue, until: datetime, cluster: str
+) -> SelectedSnapshot | None:
     """Return another tool's backup from before a time, if all snapshots of runbook are later."""
-    items = cluster_names.of_cluster(listed.items, cluster) or ()
-    good = [item.sidecar for item in items if item.good and item.sidecar]
+    items = cluster_names.snapshots_of_cluster(listed.items, cluster) or ()
+    good = [item.sidecar for item in items if item.is_good and item.sidecar]
     if (
         not (store_files.backups and good)
-        or any(sidecar.taken <= until for sidecar in good)
+        or any(sidecar.taken_at <= until for sidecar in good)
         or listed.unreadable("", None, until)
     ):
         return None
-    first = min(good, key=lambda sidecar: sidecar.order)
-    best, choice = newest_good(store_files, until, objection=partial(of_another_cluster, first))
+    first = min(good, key=lambda sidecar: sidecar.sort_key)
+    best, choice = choose_foreign_backup(store_files, until, objection=partial(describe_other_cluster, first))
     return _select_foreign(best.backup.entry, choice)
 
 
-def of_another_cluster(sidecar: Sidecar, content: Content) -> str:
+def describe_other_cluster(sidecar: Sidecar, content: Content) -> str:
     """Return why a backup is not of the cluster of a snapshot of runbook; "" if nothing shows that."""
     uid = sidecar.identity.uid if sidecar.identity else ""
     return f"it is of another cluster than {sidecar.name}" if uid and content.identity.uid != uid else ""
 
 
-def only_others_count(store_files: Shelf, listed: catalogue.Catalogue) -> bool:
+def only_others_count(store_files: StoreFiles, listed: catalogue.Catalogue) -> bool:
     """Return True if a store has other tools' backups, and no snapshot of runbook that is or may be good."""
     return bool(store_files.backups) and not any(
-        item.good or item.trouble or item.later or item.ahead for item in listed.items
+        item.is_good or item.trouble or item.is_from_later_release or item.is_future_dated for item in listed.items
     )
 
 
-def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
+def find_history_ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
-    copies = [of_sidecar(sidecar.name, sidecar) for sidecar in good]
+    copies = [copy_from_sidecar(sidecar.name, sidecar) for sidecar in good]
     end_names = {good[0].name}
     for later, earlier in itertools.pairwise(copies):
         if not lineage.continues_its_log(later, earlier):
@@ -194,66 +194,71 @@ def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     return [sidecar for sidecar in good if sidecar.name in end_names]
 
 
-def beside_own(
-    store_files: Shelf,
+def rank_with_own(
+    store_files: StoreFiles,
     good: Sequence[Sidecar],
     log: Copy | None = None,
     *,
     needs_bundle: bool = False,
     until: datetime | None = None,
-) -> Choice:
+) -> StoreChoice:
     """Rank a store's other copies up to a time with runbook's newest snapshot, or with the end of its ``log``."""
-    newest, *older = (of_sidecar(f"{store_files.store.url}/{sidecar.name}", sidecar) for sidecar in ends(good))
+    newest, *older = (
+        copy_from_sidecar(f"{store_files.store.url}/{sidecar.name}", sidecar) for sidecar in find_history_ends(good)
+    )
     newest = log or newest
     older = [copy for copy in older if lineage.have_one_uid(copy, newest)]
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
     known = [newest, *(replace(copy, withheld=why) for copy in older if copy.revision > newest.revision)]
 
     def objection(content: Content) -> str:
-        return of_another_cluster(good[0], content) or _describe_too_new(until, None, content)
+        return describe_other_cluster(good[0], content) or _describe_too_new(until, None, content)
 
     def doubt(content: Content) -> str:
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
-    reading = Reading(objection, doubt=doubt, wanted=store_files.wanted)
+    reading = BackupReader(objection, doubt=doubt, wanted=store_files.wanted)
     store_files = store_files.up_to(until)
     store_files.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
-    choice = Choice(reading, reading.ranked(known))
+    choice = StoreChoice(reading, reading.rank(known))
     if choice.chosen:
-        return replace(choice, of_the_place=_warn_of_store(store_files, choice.chosen, until))
-    return replace(choice, of_the_place=_warn_of_unseen(store_files))
+        return replace(choice, store_warnings=_warn_of_store(store_files, choice.chosen, until))
+    return replace(choice, store_warnings=_warn_of_unseen(store_files))
 
 
-def _find_unsearched(store_files: Shelf) -> list[str]:
+def _find_unsearched(store_files: StoreFiles) -> list[str]:
     """A folder with snapshots of runbook is a store of its own."""
-    return [*store_files.unsearched(), *(f"{folder}/" for folder in store_files.own if folder)]
+    return [*store_files.find_unsearched(), *(f"{folder}/" for folder in store_files.runbook_folders if folder)]
 
 
-def _warn_of_unseen(store_files: Shelf) -> tuple[ChoiceWarning, ...]:
+def _warn_of_unseen(store_files: StoreFiles) -> tuple[ChoiceWarning, ...]:
     return (
-        *in_store.about_unsearched(_find_unsearched(store_files)),
-        *before_a_time.about_unfetched(store_files.unfetched),
+        *in_store.warn_of_unsearched(_find_unsearched(store_files)),
+        *before_a_time.warn_of_unfetched(store_files.unfetched),
     )
 
 
-def _warn_of_store(store_files: Shelf, chosen: Read, until: datetime | None) -> tuple[ChoiceWarning, ...]:
+def _warn_of_store(store_files: StoreFiles, chosen: ReadBackup, until: datetime | None) -> tuple[ChoiceWarning, ...]:
     store = store_files.store
     return (
         *_warn_of_unseen(store_files),
-        *in_store.missing_disks(store),
-        *in_store.strange_owner(store, chosen.backup.entry.name),
-        *before_a_time.about_the_date(chosen, until),
+        *in_store.warn_of_missing_disks(store),
+        *in_store.warn_of_strange_owner(store, chosen.backup.entry.name),
+        *before_a_time.warn_of_later_date(chosen, until),
     )
 
 
-def _require_all_searched(store_files: Shelf) -> None:
+def _require_all_searched(store_files: StoreFiles) -> None:
     """Raise NoneFits if a store that looks empty may have backups that were not seen."""
     store = store_files.store
     if disks := store.missing_disks():
         raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", _MOUNT)
     if places := _find_unsearched(store_files):
-        what = f"{store.url} has no snapshot, but these folders or links were not searched: {some(places, _MAX_LISTED)}"
+        what = (
+            f"{store.url} has no snapshot, but these folders or links were not searched: "
+            f"{list_first_few(places, _MAX_LISTED)}"
+        )
         raise NoneFits(what, in_store.NAME_ONE)
 
 
@@ -264,16 +269,16 @@ def _describe_too_new(until: datetime | None, revision: int | None, content: Con
     return f"it has writes after revision {revision}" if revision and content.revision > revision else ""
 
 
-def newest_good(
-    store_files: Shelf,
+def choose_foreign_backup(
+    store_files: StoreFiles,
     until: datetime | None,
     revision: int | None = None,
     listed: catalogue.Catalogue | None = None,
     objection: Callable[[Content], str] = lambda _: "",
-) -> tuple[Read, Choice]:
+) -> tuple[ReadBackup, StoreChoice]:
     """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
     store = store_files.store
-    reading = Reading(
+    reading = BackupReader(
         lambda content: _describe_too_new(until, revision, content) or objection(content), wanted=store_files.wanted
     )
     try:
@@ -281,90 +286,95 @@ def newest_good(
         store_files.read(reading)
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
-    choice = Choice(reading, reading.ranked())
-    faulty = some([f"{item.name} ({item.why or 'not verified'})" for item in listed.items]) if listed else ""
+    choice = StoreChoice(reading, reading.rank())
+    faulty = list_first_few([f"{item.name} ({item.why or 'not verified'})" for item in listed.items]) if listed else ""
     if not (best := choice.chosen):
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
-        saw = in_store.faults(reading.skipped(choice.ranking) or reading.read)
+        saw = in_store.describe_faults(reading.find_skipped(choice.ranking) or reading.read)
         hidden = (warning.saw for warning in _warn_of_unseen(store_files))
         parts = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
         raise NoneFits("; ".join(filter(None, parts)), "look for backups in another place")
     rivals = [copy.source for copy in choice.ranking.newer if not lineage.have_one_uid(copy, best.copy)]
-    if rivals and best.backup not in store_files.at_home:
-        what = f"the folders of {store.url} have backups of several clusters: {some([best.copy.source, *rivals])}"
+    if rivals and best.backup not in store_files.top_level_backups:
+        what = (
+            f"the folders of {store.url} have backups of several clusters: "
+            f"{list_first_few([best.copy.source, *rivals])}"
+        )
         raise NoneFits(what, "name this cluster's folder")
     warnings = _warn_of_store(store_files, best, until)
     if faulty:
-        do = f"look at `{store.typed('list')}`: newer data may still be usable"
+        do = f"look at `{store.command_line('list')}`: newer data may still be usable"
         warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)
-    return best, replace(choice, of_the_place=warnings)
+    return best, replace(choice, store_warnings=warnings)
 
 
-def _select_foreign(entry: Entry, choice: Choice | None = None) -> Found:
+def _select_foreign(entry: StoreEntry, choice: StoreChoice | None = None) -> SelectedSnapshot:
     written = choice.chosen.copy.last_write if choice and choice.chosen else 0
-    taken = datetime.fromtimestamp(written, UTC) if written else names.taken(entry)
-    return Found(entry.name, None, entry.size, taken, entry=entry, chosen=choice)
+    taken = datetime.fromtimestamp(written, UTC) if written else names.time_taken(entry)
+    return SelectedSnapshot(entry.name, None, entry.size, taken, entry=entry, choice=choice)
 
 
-def usable(
+def find_usable(
     store: Store, listed: catalogue.Catalogue, until: datetime | None, now: datetime, cluster: str
 ) -> list[Sidecar]:
     """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
-    items = cluster_names.of_cluster(listed.items, cluster)
+    items = cluster_names.snapshots_of_cluster(listed.items, cluster)
     if items is None:
-        raise NoneFits(f"{store.url} has {cluster_names.several(listed.items)}", cluster_names.CHOOSE)
+        raise NoneFits(f"{store.url} has {cluster_names.describe_clusters(listed.items)}", cluster_names.HOW_TO_CHOOSE)
     good = [
-        item.sidecar for item in items if item.good and item.sidecar and (until is None or item.sidecar.taken <= until)
+        item.sidecar
+        for item in items
+        if item.is_good and item.sidecar and (until is None or item.sidecar.taken_at <= until)
     ]
     if not good and (hidden := [item for item in listed.unreadable("", None, until) if item in items]):
         raise _unreadable_error(hidden[0], "")
     if not good:
         raise _none_verified_error(store, listed, items, until, now, cluster)
-    ahead = [item.name for item in items if item.ahead and not item.misdated]
+    ahead = [item.name for item in items if item.is_future_dated and not item.is_misdated]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
         raise NoneFits(
             what, "compare `date -u` on this machine and where snapshots are taken, or choose a snapshot by name"
         )
-    return sorted(good, key=lambda sidecar: sidecar.order, reverse=True)
+    return sorted(good, key=lambda sidecar: sidecar.sort_key, reverse=True)
 
 
 def _none_verified_error(
     store: Store,
     listed: catalogue.Catalogue,
-    items: Sequence[catalogue.Item],
+    items: Sequence[catalogue.CatalogueItem],
     until: datetime | None,
     now: datetime,
     cluster: str,
 ) -> NoneFits:
     before = f" taken up to {utc(until)}" if until else ""
     what = f"{store.url} has no verified snapshot{before}; {_describe_existing(items, now)}"
-    do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
-    if listed.unread(cluster, None, until):
+    do = f"choose a snapshot by name, or verify one: {store.command_line('verify', 'NAME')}"
+    if listed.from_later_release(cluster, None, until):
         do = formats.UPGRADE
     if disks := store.missing_disks():
         what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
     return NoneFits(what, do)
 
 
-def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
+def require_no_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
     """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
-    aliases = sorted(cluster_names.names_of(listed.items, chosen.cluster))
-    if hidden := [item for name in aliases for item in listed.unreadable(name, chosen.taken, until)]:
+    aliases = sorted(cluster_names.all_names_of(listed.items, chosen.cluster))
+    if hidden := [item for name in aliases for item in listed.unreadable(name, chosen.taken_at, until)]:
         raise _unreadable_error(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
 
 
-def _unreadable_error(item: catalogue.Item, otherwise: str) -> StoreTrouble:
+def _unreadable_error(item: catalogue.CatalogueItem, otherwise: str) -> StoreTrouble:
     cause = item.trouble or StoreTrouble(item.why, "")
     return StoreTrouble(
         f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
     )
 
 
-def _named(store: Store, name: str) -> Found:
+def _select_by_name(store: Store, name: str) -> SelectedSnapshot:
     try:
-        sidecar = sidecar_of(store, name)
-        return Found(name, sidecar, sidecar.stored.size, sidecar.taken)
+        sidecar = read_sidecar(store, name)
+        return SelectedSnapshot(name, sidecar, sidecar.stored.size, sidecar.taken_at)
     except NotThere:
         entries = {entry.name: entry for entry in store.entries()}
     if name not in entries:
@@ -382,30 +392,34 @@ def _named(store: Store, name: str) -> Found:
 def _no_such_name_error(store: Store, name: str, existing: Sequence[str]) -> NoneFits:
     snapshots = [other for other in existing if other.endswith((".db", ".age", *PACKED_SUFFIXES))]
     near = snapshots or [other for other in existing if "." not in other]
-    offer = f"there are {some(sorted(near, reverse=True), _MAX_LISTED)}" if near else "it has no snapshot at all"
-    do = f"list its snapshots: {store.typed('list')}"
+    offer = (
+        f"there are {list_first_few(sorted(near, reverse=True), _MAX_LISTED)}" if near else "it has no snapshot at all"
+    )
+    do = f"list its snapshots: {store.command_line('list')}"
     if "." not in name:
         do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
     return NoneFits(f"{store.url} has no {name}; {offer}", do)
 
 
-def _describe_existing(items: Sequence[catalogue.Item], now: datetime) -> str:
+def _describe_existing(items: Sequence[catalogue.CatalogueItem], now: datetime) -> str:
     """List the existing snapshots, for the message that none fits."""
     if not items:
         return "it has no snapshot made by runbook, so check its prefix"
-    return f"there are {some([f'{item.name} ({described(item, now)})' for item in items], _MAX_LISTED)}"
+    return (
+        f"there are {list_first_few([f'{item.name} ({describe_snapshot(item, now)})' for item in items], _MAX_LISTED)}"
+    )
 
 
-def described(item: catalogue.Item, now: datetime) -> str:
+def describe_snapshot(item: catalogue.CatalogueItem, now: datetime) -> str:
     """Return the age and state of a snapshot, or the problem with it."""
     words: Iterable[str] = (item.why,)
     if item.sidecar and not item.why:
         verified = "verified" if item.sidecar.verified else "not verified"
-        words = (aged(item.sidecar.taken, now), verified, f"of {item.sidecar.cluster}")
+        words = (describe_age(item.sidecar.taken_at, now), verified, f"of {item.sidecar.cluster}")
     return ", ".join(words)
 
 
-def aged(taken: datetime, now: datetime) -> str:
+def describe_age(taken: datetime, now: datetime) -> str:
     """Return how long ago a snapshot was taken, as text."""
     seconds = (now - taken).total_seconds()
     if seconds < 0:

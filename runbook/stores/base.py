@@ -24,16 +24,16 @@ NO_DIRECTORY = "no-directory"
 """The reason of a StoreTrouble if the store's directory does not exist."""
 FULL = "full"
 """The reason of a StoreTrouble if the store has no room, or its quota is used up."""
-DEPTH = 8
+SEARCH_DEPTH = 8
 """How many folders deep a search goes."""
-MOST_LISTED = 100_000
+MAX_LISTED_FILES = 100_000
 """After so many files, a search enters no further folder."""
-NUMBERED = re.compile(r"\d\d")
+TWO_DIGITS = re.compile(r"\d\d")
 """In the name of a folder that may be a date, or a part of one."""
 _LONGEST_MESSAGE = 240
 
 
-def below(name: str) -> str:
+def require_inside_store(name: str) -> str:
     """Return the name of a file to read. Raises ValueError if it could leave the store."""
     if not {"", ".", ".."}.isdisjoint(name.split("/")):
         raise ValueError(f"{name!r} is not a valid file name in a store")
@@ -53,12 +53,12 @@ class StoreTrouble(Exception):
         self.reason = reason
 
     @property
-    def transient(self) -> bool:
+    def is_transient(self) -> bool:
         """True if the store did not answer or was busy, so that the same request may succeed later."""
         return self.reason in ("unreachable", "server-error", "cut-short", "replaced")
 
     @property
-    def of_one_file(self) -> bool:
+    def concerns_one_file(self) -> bool:
         """True if the store works, and refuses this file."""
         return self.reason in ("archived", "denied", "kms-key")
 
@@ -72,12 +72,12 @@ class AlreadyThere(StoreTrouble):
 
 
 @dataclass(frozen=True)
-class Entry:
+class StoreEntry:
     """A file in a store: its ``size`` in bytes, and when it was last written according to the store."""
 
     name: str
     size: int
-    at: datetime
+    modified_at: datetime
     tag: str = field(default="", compare=False, repr=False)
     """Changes with the content; "" if the store lists no such thing."""
 
@@ -94,29 +94,29 @@ class Store(ABC):
     """Where the store's directory is, as a message names it; "" for an object store."""
     unlisted: tuple[str, ...] = ()
     """The folders that the last :meth:`tree` has left out: too deep, too many, or not readable."""
-    at_once: ClassVar[int] = 1
+    parallel_requests: ClassVar[int] = 1
     """How many small files may be read or removed in parallel."""
 
     @abstractmethod
-    def trial(self) -> None:
+    def require_writable(self) -> None:
         """Check that the store can be written to, so that no other work is wasted. Nothing is left behind.
 
         Does nothing for a store where the check would cost more than it saves.
         """
 
     @abstractmethod
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         """Return all files, including those of other tools."""
 
     @contextlib.contextmanager
-    def one_listing(self) -> Iterator[None]:
+    def cached_listing(self) -> Iterator[None]:
         """Let the store answer all questions about its list from one look, for a block that only reads."""
         yield
 
-    def be_patient(self) -> None:  # noqa: B027 - only an object store repeats requests
+    def extend_retries(self) -> None:  # noqa: B027 - only an object store repeats requests
         """Repeat every failed request for as long as a transfer's: a backup's next chance is hours away."""
 
-    def tree(self) -> list[Entry]:
+    def tree(self) -> list[StoreEntry]:
         """Like :meth:`entries`, with the files in its folders. :meth:`read` takes their paths."""
         return self.entries()
 
@@ -128,19 +128,19 @@ class Store(ABC):
         """Return the paths of the symbolic links behind which :meth:`tree` misses files."""
         return []
 
-    def strange_owner(self, name: str) -> str:
+    def untrusted_owner(self, name: str) -> str:
         """Return the user ID of a file's owner, unless that account is privileged or owns the store; else ""."""
         return ""
 
     def missing_disks(self) -> list[str]:
         """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
-        return [mounts.hidden_backups(mount, self.machine) for mount in self._unmounted(mounts.AROUND)]
+        return [mounts.warn_of_hidden_backups(mount, self.machine) for mount in self._find_unmounted(mounts.AROUND)]
 
     def covering_disks(self, then: str = "store a new snapshot") -> list[str]:
         """Return a warning for each disk that is not mounted, and would hide the files that are written now."""
-        return [mounts.hidden_later(mount, self.machine, then) for mount in self._unmounted(mounts.ABOVE)]
+        return [mounts.warn_of_hiding_later(mount, self.machine, then) for mount in self._find_unmounted(mounts.ABOVE)]
 
-    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+    def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
         """Return the disks that a script of :mod:`mounts` names for the store's directory."""
         return ()
 
@@ -149,10 +149,10 @@ class Store(ABC):
         """Yield the file in pieces. Raises NotThere."""
 
     @abstractmethod
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
         """Write a complete file or nothing; errors from ``pieces`` are passed on.
 
-        Raises AlreadyThere if the name is taken, unless ``over`` allows overwriting.
+        Raises AlreadyThere if the name is taken, unless ``overwrite`` allows overwriting.
         """
 
     @abstractmethod
@@ -167,7 +167,7 @@ class Store(ABC):
         """Copy a whole file, if this store can compress it on the way. Return False if it cannot."""
         return False
 
-    def typed(self, verb: str, name: str = "", plan: str = "") -> str:
+    def command_line(self, verb: str, name: str = "", plan: str = "") -> str:
         """Return a command to type for this store, or for its snapshot of that name."""
         return store_command(verb, StoreLocation(self.url, self.endpoint, self.region), name, plan or self.plan)
 

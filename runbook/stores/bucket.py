@@ -10,7 +10,7 @@ from typing import Any
 from obstore.exceptions import BaseError
 from obstore.store import AzureStore, GCSStore, ObjectStore, S3Store
 
-from runbook.base.redaction.typed import masked
+from runbook.base.redaction.typed import mask_input
 from runbook.model.backup_plan import StoreLocation
 from runbook.planfile.locations import check_endpoint_url
 from runbook.stores.base import StoreTrouble
@@ -18,7 +18,7 @@ from runbook.stores.providers import aws, azure, google
 
 PROVIDERS = {"s3": aws, "gs": google, "az": azure}
 _CLIENTS: dict[str, Any] = {"s3": S3Store, "gs": GCSStore, "az": AzureStore}
-CONNECT = timedelta(seconds=5)
+CONNECT_TIMEOUT = timedelta(seconds=5)
 """Timeout for a connection."""
 _NO_LIMIT = timedelta(days=1)
 """Timeout for a whole response, which may be a snapshot. The limit that matters is the time without data."""
@@ -31,7 +31,7 @@ class Bucket:
     def __init__(self, location: StoreLocation) -> None:
         """Raises StoreTrouble for invalid settings."""
         self._url = location.url
-        self._scheme, self._name, self._prefix = parts(location.url)
+        self._scheme, self._name, self._prefix = split_url(location.url)
         self._access = PROVIDERS[self._scheme].access(location, os.environ)
         self._options = dict(self._access.options)
         self._clients: dict[tuple[float, float], ObjectStore] = {}
@@ -59,7 +59,11 @@ class Bucket:
 
     def _create_client(self, patience: timedelta, silence: timedelta) -> ObjectStore:
         options = dict(self._options)
-        client_options: dict[str, Any] = {"connect_timeout": CONNECT, "read_timeout": silence, "timeout": _NO_LIMIT}
+        client_options: dict[str, Any] = {
+            "connect_timeout": CONNECT_TIMEOUT,
+            "read_timeout": silence,
+            "timeout": _NO_LIMIT,
+        }
         client_options["allow_http"] = options.get("endpoint", options.get("base_url", "")).startswith("http://")
         if self._access.certificate:
             client_options["root_certificate"] = self._access.certificate
@@ -88,10 +92,10 @@ class Bucket:
         return credentials
 
 
-def as_configured(location: StoreLocation) -> StoreLocation:
+def with_shell_settings(location: StoreLocation) -> StoreLocation:
     """Add this shell's endpoint and region, for a plan: a service or a colleague would ask the provider's own store."""
     try:
-        scheme, _, _ = parts(location.url)
+        scheme, _, _ = split_url(location.url)
         options = PROVIDERS[scheme].access(location, os.environ).options
     except StoreTrouble:  # no bucket, or settings whose first use says what is wrong
         return location
@@ -104,11 +108,11 @@ def as_configured(location: StoreLocation) -> StoreLocation:
     )
 
 
-def parts(url: str) -> tuple[str, str, str]:
+def split_url(url: str) -> tuple[str, str, str]:
     """Return scheme, bucket and prefix, the last without slashes at its ends. Raises StoreTrouble."""
     scheme, separator, rest = url.partition("://")
     name, _, prefix = rest.partition("/")
     if not separator or scheme not in PROVIDERS or not name or set(rest) & set("@?#\\"):
         known = ", ".join(f"{scheme}://BUCKET/PREFIX" for scheme in PROVIDERS)
-        raise StoreTrouble(f"{masked(url)[:80]!r} is not the URL of an object store", f"use {known}")
+        raise StoreTrouble(f"{mask_input(url)[:80]!r} is not the URL of an object store", f"use {known}")
     return scheme, name, prefix.strip("/")

@@ -72,7 +72,7 @@ class _Diagnosis:
     do: str = _CHECK_BUCKET
 
 
-def is_missing(error_text: str) -> bool:
+def is_object_missing(error_text: str) -> bool:
     """Return True if only the object is missing, not its bucket or the account."""
     code = _CODE.search(error_text)
     if code:
@@ -84,7 +84,7 @@ def _is_bucket_missing(error_text: str) -> bool:
     return any(code in error_text for code in _NO_BUCKET) or "specified container does not exist" in error_text
 
 
-def is_taken(error_text: str) -> bool:
+def is_name_taken(error_text: str) -> bool:
     """Return True if a write was refused because of another writer. A store has many other reasons for status 409."""
     response = _parse_response(error_text)
     return (
@@ -107,7 +107,7 @@ def _parse_response(error_text: str) -> _Response:
     return _Response(code[1] if code else "", status[1] if status else "", html.unescape(text).strip(" :\n"))
 
 
-def trouble(url: str, action: str, error_text: str, *, removing: bool = False) -> StoreTrouble:
+def translate_error(url: str, action: str, error_text: str, *, removing: bool = False) -> StoreTrouble:
     """Return the error "cannot ``action`` ``url``" with reason and fix, derived from the library's message."""
     provider = PROVIDERS[url.partition(":")[0]]
     error_text = error_text.partition("Debug source")[0]

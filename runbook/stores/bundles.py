@@ -14,14 +14,14 @@ from typing import Any
 import pyrage
 
 from runbook.base import formats, tars
-from runbook.base.age_keys import recipient
+from runbook.base.age_keys import parse_recipient
 from runbook.base.untrusted import Untrusted, load
 from runbook.model.bundle import FILE_MODES, Bundle, File
 from runbook.planfile.locations import check_host_path
 from runbook.stores import catalogue
 from runbook.stores.base import NotThere, Store, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle, is_signed
+from runbook.stores.sidecar import BUNDLE_SUFFIX, Sidecar, StoredBundle, is_signed
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""
@@ -37,11 +37,11 @@ class NoBundle(StoreTrouble):
 
 def write(store: Store, snapshot: str, bundle: Bundle, recipients: Sequence[str]) -> StoredBundle:
     """Encrypt and store the bundle of that snapshot. Raises StoreTrouble, and NoKey for an invalid recipient."""
-    stored = pyrage.encrypt(_archive(bundle), [recipient(text) for text in recipients])
+    stored = pyrage.encrypt(_build_archive(bundle), [parse_recipient(text) for text in recipients])
     if len(stored) > MAX_BYTES:
         raise StoreTrouble(f"the bundle has more than {MAX_BYTES} bytes", "move large files out of the pods' volumes")
-    store.write(snapshot + BUNDLE, [stored])
-    return StoredBundle(snapshot + BUNDLE, len(stored), hashlib.sha256(stored).hexdigest(), bundle.complete)
+    store.write(snapshot + BUNDLE_SUFFIX, [stored])
+    return StoredBundle(snapshot + BUNDLE_SUFFIX, len(stored), hashlib.sha256(stored).hexdigest(), bundle.complete)
 
 
 def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundle:
@@ -62,7 +62,7 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
         raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
 
 
-def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
+def find_nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
     """Return the snapshot's own bundle, or else that of the cluster's good snapshot that is nearest in time.
 
     An incomplete one of another snapshot comes last. The files rarely change, and the caller checks that they fit.
@@ -82,11 +82,11 @@ def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[
     candidates: list[tuple[tuple[bool, timedelta], StoredBundle]] = []
     for item in catalogue.read(store, datetime.now(UTC)).items:
         other = item.sidecar
-        if not (item.good and other and other.bundle and other.cluster == sidecar.cluster):
+        if not (item.is_good and other and other.bundle and other.cluster == sidecar.cluster):
             continue
         if signed_by and not is_signed(other, signed_by):
             continue
-        rank = (other.bundle.is_incomplete, abs(other.taken - sidecar.taken))
+        rank = (other.bundle.is_incomplete, abs(other.taken_at - sidecar.taken_at))
         candidates.append((rank, other.bundle))
     if not candidates:
         return None
@@ -94,7 +94,9 @@ def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[
     return bundle
 
 
-def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()) -> list[Sidecar]:
+def snapshots_along_log(
+    store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()
+) -> list[Sidecar]:
     """Return the snapshots whose bundles may fit a revision of a base's log, which ends at the time ``end``.
 
     The last one before that revision comes first, and then the earlier ones back to the base. The next one after it
@@ -103,9 +105,9 @@ def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by:
     until = datetime.fromtimestamp(end, UTC) + timedelta(days=1)
     before: list[Sidecar] = []
     after: list[Sidecar] = []
-    for item in catalogue.read_period(store, datetime.now(UTC), base.cluster, base.taken, until).items:
+    for item in catalogue.read_period(store, datetime.now(UTC), base.cluster, base.taken_at, until).items:
         snapshot = item.sidecar
-        if not (item.good and snapshot and snapshot.bundle) or (signed_by and not is_signed(snapshot, signed_by)):
+        if not (item.is_good and snapshot and snapshot.bundle) or (signed_by and not is_signed(snapshot, signed_by)):
             continue
         if snapshot.cluster_id != base.cluster_id or snapshot.is_of_another_cluster(base):
             continue
@@ -116,7 +118,7 @@ def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by:
     return before + after
 
 
-def _archive(bundle: Bundle) -> bytes:
+def _build_archive(bundle: Bundle) -> bytes:
     metadata = {
         formats.KEY: str(formats.BUNDLE),
         "host": bundle.host,
@@ -151,10 +153,10 @@ def _parse_archive(name: str, data: bytes) -> Bundle:
             if content and not entry.issparse()
         }
         metadata = load(entries[_METADATA_FILE].content)
-        if later := formats.BUNDLE.later(metadata[formats.KEY]):
+        if later := formats.BUNDLE.describe_if_later(metadata[formats.KEY]):
             raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
         return _build_bundle(name, metadata, entries)
-    except (*tars.DAMAGE, KeyError, TypeError) as error:
+    except (*tars.DAMAGE_ERRORS, KeyError, TypeError) as error:
         raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
 
 
@@ -167,7 +169,7 @@ def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, 
         raise ValueError(f"{bad_file.path} has the mode {bad_file.mode:o}")
     cluster, kubelet = (entries[key].content.decode() for key in (_CLUSTER_CONFIG_FILE, _KUBELET_CONFIG_FILE))
     optional = Untrusted(metadata, _METADATA_FILE)
-    flags = Untrusted(metadata, _METADATA_FILE).maybe("kubelet_flags")
+    flags = Untrusted(metadata, _METADATA_FILE).optional_child("kubelet_flags")
     # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
     etcd_ca_directories = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
     return Bundle(

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 
-from runbook.base.background import beside
-from runbook.cluster.identity import described
-from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
+from runbook.base.background import run_in_thread
+from runbook.cluster.identity import describe_mismatch
+from runbook.stores.base import NotThere, Store, StoreEntry, StoreTrouble
 from runbook.stores.hold import is_hold
 from runbook.stores.sidecar import (
-    BUNDLE,
+    BUNDLE_SUFFIX,
     MAX_BYTES,
     SUFFIX,
     LaterSidecar,
@@ -21,16 +21,16 @@ from runbook.stores.sidecar import (
     base_of,
     cluster_of,
     is_name,
-    named_time,
+    time_in_name,
 )
 from runbook.stores.sidecar_cache import SidecarCache
 
-EVIDENCE = ".drill."
+EVIDENCE_MARK = ".drill."
 """In the name of each file that a drill writes."""
-AHEAD = timedelta(minutes=5)
+CLOCK_TOLERANCE = timedelta(minutes=5)
 """Tolerated clock difference: a snapshot may be dated this far in the future."""
 
-RECENT = 16
+RECENT_COUNT = 16
 """How many of a cluster's newest snapshots :func:`read_newest` always reads."""
 
 _MAX_FAILURES = 3
@@ -39,24 +39,25 @@ _NEVER = datetime.min.replace(tzinfo=UTC)
 
 
 @dataclass(frozen=True)
-class Item:
+class CatalogueItem:
     """A file in a store that is, or may be, a snapshot.
 
-    ``why`` describes the problem with it, "" if there is no problem. ``ahead``: the problem is a date in the future.
-    ``suspect``: the only problem is that the snapshot is of an empty or foreign cluster. ``later``: this program cannot
-    read the sidecar, because a later release wrote it.
+    ``why`` describes the problem with it, "" if there is no problem. ``is_future_dated``: the problem is a date in the
+    future. ``is_suspect``: the only problem is that the snapshot is of an empty or foreign cluster.
+    ``is_from_later_release``: this program cannot read the sidecar, because a later release wrote it.
     """
 
-    entry: Entry
+    entry: StoreEntry
     sidecar: Sidecar | None = None
     why: str = ""
     trouble: StoreTrouble | None = field(default=None, kw_only=True, compare=False)
     """Why the store did not deliver the sidecar."""
-    ahead: bool = False
-    suspect: bool = False
-    later: bool = False
-    misdated: bool = False
-    """It is ``ahead``, but a good snapshot has later writes. So its own date is wrong, and not this machine's."""
+    is_future_dated: bool = False
+    is_suspect: bool = False
+    is_from_later_release: bool = False
+    is_misdated: bool = False
+    """It is ``is_future_dated``, but a good snapshot has later writes. So its own date is wrong, and not this
+    machine's."""
 
     @property
     def name(self) -> str:
@@ -64,7 +65,7 @@ class Item:
         return self.entry.name
 
     @property
-    def good(self) -> bool:
+    def is_good(self) -> bool:
         """True if store and sidecar show no problem, and the snapshot was once read in full and verified."""
         return not self.why and self.sidecar is not None and bool(self.sidecar.verified)
 
@@ -73,23 +74,25 @@ class Item:
 class Catalogue:
     """The contents of a store. ``orphans`` are sidecars without a snapshot, ``foreign`` are files of other tools."""
 
-    items: tuple[Item, ...]
+    items: tuple[CatalogueItem, ...]
     orphans: tuple[Sidecar, ...] = ()
     foreign: tuple[str, ...] = ()
-    logs: Mapping[str, Sequence[Entry]] = field(default_factory=dict)
+    logs: Mapping[str, Sequence[StoreEntry]] = field(default_factory=dict)
     """The segments of each followed log, oldest first, by the name of its base snapshot."""
     bundled: frozenset[str] = frozenset()
     """The names of the snapshots and orphans whose bundles are there."""
 
     @cached_property
-    def _not_good(self) -> list[Item]:
-        return [item for item in self.items if not item.good]
+    def _not_good(self) -> list[CatalogueItem]:
+        return [item for item in self.items if not item.is_good]
 
     def segments(self, base: str) -> list[str]:
         """Return the names of a snapshot's segments, oldest first."""
         return [entry.name for entry in self.logs.get(base, ())]
 
-    def unreadable(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
+    def unreadable(
+        self, cluster: str, since: datetime | None = None, until: datetime | None = None
+    ) -> list[CatalogueItem]:
         """Return the snapshots of ``cluster`` ("": of any) whose sidecar the store did not deliver, newest first.
 
         Only the names show the cluster, and whether a snapshot is in the period.
@@ -98,12 +101,14 @@ class Catalogue:
         items.sort(key=lambda item: _time_in_name(item.name), reverse=True)
         return [item for item in items if _is_in_period(_time_in_name(item.name), since, until)]
 
-    def followed(self, cluster: str) -> Item | None:
+    def newest_with_log(self, cluster: str) -> CatalogueItem | None:
         """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
         bases = [
-            (item.sidecar, item) for item in self.items if item.sidecar and item.name in self.logs and not item.ahead
+            (item.sidecar, item)
+            for item in self.items
+            if item.sidecar and item.name in self.logs and not item.is_future_dated
         ]
-        bases.sort(key=lambda pair: pair[0].order, reverse=True)
+        bases.sort(key=lambda pair: pair[0].sort_key, reverse=True)
         return next((item for sidecar, item in bases if sidecar.cluster == cluster), None)
 
     def suspects(self, cluster: str, since: datetime | None) -> list[Sidecar]:
@@ -111,26 +116,30 @@ class Catalogue:
         sidecars = (
             item.sidecar
             for item in self.items
-            if item.suspect and item.sidecar and cluster in ("", item.sidecar.cluster)
+            if item.is_suspect and item.sidecar and cluster in ("", item.sidecar.cluster)
         )
-        return [sidecar for sidecar in sidecars if since is None or sidecar.taken >= since]
+        return [sidecar for sidecar in sidecars if since is None or sidecar.taken_at >= since]
 
-    def unread(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
+    def from_later_release(
+        self, cluster: str, since: datetime | None = None, until: datetime | None = None
+    ) -> list[CatalogueItem]:
         """Return a later release's snapshots of ``cluster`` ("": of any) in a period, newest first, by their names."""
-        items = [item for item in self._not_good if item.later and cluster in ("", cluster_of(item.name))]
-        dated = [(named_time(item.name), item) for item in items]
+        items = [
+            item for item in self._not_good if item.is_from_later_release and cluster in ("", cluster_of(item.name))
+        ]
+        dated = [(time_in_name(item.name), item) for item in items]
         return [item for at, item in dated if at is None or _is_in_period(at, since, until)]
 
-    def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[Item]:
+    def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[CatalogueItem]:
         """Return the incomplete, damaged or unverified snapshots of ``cluster`` in a period, newest first."""
         items = (item for item in self._not_good if _is_at_fault(item) and cluster_of(item.name) == cluster)
         dated = [(_time_in_name(item.name), item) for item in items]
         dated.sort(key=lambda pair: pair[0], reverse=True)
         return [item for at, item in dated if after < at <= (until or at)]
 
-    def newest(self, cluster: str = "") -> Item | None:
+    def newest(self, cluster: str = "") -> CatalogueItem | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
-        good = (item for item in self.items if item.good and item.sidecar and cluster in ("", item.sidecar.cluster))
+        good = (item for item in self.items if item.is_good and item.sidecar and cluster in ("", item.sidecar.cluster))
         return next(good, None)
 
 
@@ -154,7 +163,7 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
     It has ``at_least`` so many of each cluster's newest snapshots.
     """
     reader = _Reader(store, now)
-    by_cluster: dict[str, list[Entry]] = {}
+    by_cluster: dict[str, list[StoreEntry]] = {}
     for entry in reader.snapshots:
         by_cluster.setdefault(cluster_of(entry.name), []).append(entry)
     for series in by_cluster.values():
@@ -164,9 +173,9 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
             _read_end(reader, [entry for entry in series if _time_in_name(entry.name) <= until])
         if len(by_cluster) > 1:  # the CAs show whose a name is, and a pushed file may have none
             reader.read_until(series, lambda sidecar: bool(sidecar.fingerprints))
-        reader.read([max(series, key=lambda entry: entry.at)])  # a clock that was behind gave it an old name
+        reader.read([max(series, key=lambda entry: entry.modified_at)])  # a clock that was behind gave it an old name
         _read_last_restore(reader, series)
-    return reader.catalogue(reader.lone_sidecars()[:RECENT])
+    return reader.catalogue(reader.lone_sidecars()[:RECENT_COUNT])
 
 
 def read_period(store: Store, now: datetime, cluster: str, since: datetime, until: datetime) -> Catalogue:
@@ -177,23 +186,23 @@ def read_period(store: Store, now: datetime, cluster: str, since: datetime, unti
     return reader.catalogue(())
 
 
-def _read_end(reader: _Reader, series: Sequence[Entry]) -> None:
+def _read_end(reader: _Reader, series: Sequence[StoreEntry]) -> None:
     """Read back to a good snapshot, and to two good bases: a moment just after a base may be in the previous log."""
-    reader.read(series[:RECENT])
+    reader.read(series[:RECENT_COUNT])
     reader.read_until(series)
     bases = [entry for entry in series if entry.name in reader.logs]
     if newest := reader.read_until(bases):
         reader.read_until([entry for entry in bases if entry.name < newest.name])
 
 
-def _read_last_restore(reader: _Reader, series: Sequence[Entry]) -> None:
+def _read_last_restore(reader: _Reader, series: Sequence[StoreEntry]) -> None:
     """Find the end of the previous history by bisection. It may have writes that the newest snapshot lacks."""
     present = reader.read_until(series)
     waiting = list(series)
     position = len(waiting) - 1  # the oldest first: most stores have one history
     while present and waiting:
         (item,) = reader.read([waiting[position]])
-        if not (item.good and item.sidecar):
+        if not (item.is_good and item.sidecar):
             del waiting[position]
         elif item.sidecar.revision <= present.revision and item.sidecar.cluster_id in ("", present.cluster_id):
             waiting = waiting[position + 1 :]
@@ -206,13 +215,15 @@ def _is_in_period(at: datetime, since: datetime | None, until: datetime | None) 
     return (since or at) <= at <= (until or at)
 
 
-def _is_at_fault(item: Item) -> bool:
+def _is_at_fault(item: CatalogueItem) -> bool:
     """Return True unless something else than the snapshot explains why it is not good."""
-    return item.misdated or not (item.suspect or item.ahead or item.later or item.trouble)
+    return item.is_misdated or not (
+        item.is_suspect or item.is_future_dated or item.is_from_later_release or item.trouble
+    )
 
 
 def _time_in_name(name: str) -> datetime:
-    return named_time(name) or _NEVER
+    return time_in_name(name) or _NEVER
 
 
 class _Reader:
@@ -223,41 +234,41 @@ class _Reader:
         self._now = now
         self._cache = cache
         self._files = {entry.name: entry for entry in store.entries()}
-        self._items: dict[str, Item] = {}
+        self._items: dict[str, CatalogueItem] = {}
         self._failures: list[StoreTrouble] = []
         self._clusters_with_good: set[str] = set()
         self.snapshots = [entry for entry in self._files.values() if is_name(entry.name)]
         self.snapshots.sort(key=lambda entry: (_time_in_name(entry.name), entry.name), reverse=True)
-        self.logs: dict[str, list[Entry]] = {}
+        self.logs: dict[str, list[StoreEntry]] = {}
         for name in sorted(self._files):
             if base := base_of(name):
                 self.logs.setdefault(base, []).append(self._files[name])
 
-    def read(self, entries: Sequence[Entry]) -> list[Item]:
+    def read(self, entries: Sequence[StoreEntry]) -> list[CatalogueItem]:
         """Read these snapshots' sidecars, in order, so that no old file keeps a newer snapshot from being found."""
         waiting = [entry for entry in entries if entry.name not in self._items]
-        reads: list[Callable[[], Item]] = []
+        reads: list[Callable[[], CatalogueItem]] = []
         for number, entry in enumerate(waiting):
             if len(self._failures) >= _MAX_FAILURES:
                 self._note_failure(entry, self._failures[-1])
                 continue
-            reads += map(self._ask, waiting[len(reads) : number + self._store.at_once])
+            reads += map(self._start_reading, waiting[len(reads) : number + self._store.parallel_requests])
             try:
                 self._items[entry.name] = reads[number]()
             except StoreTrouble as error:
                 self._note_failure(entry, error)
                 continue
             self._failures.clear()
-            if self._items[entry.name].good:
+            if self._items[entry.name].is_good:
                 self._clusters_with_good.add(cluster_of(entry.name))
         return [self._items[entry.name] for entry in entries]
 
-    def read_until(self, entries: Sequence[Entry], fits: Callable[[Sidecar], bool] = bool) -> Sidecar | None:
+    def read_until(self, entries: Sequence[StoreEntry], fits: Callable[[Sidecar], bool] = bool) -> Sidecar | None:
         """Return the first good snapshot that fits. Each batch is about as large as all earlier ones."""
         start = 0
         while batch := entries[start : 2 * start + 1]:
             for item in self.read(batch):
-                if item.good and item.sidecar and fits(item.sidecar):
+                if item.is_good and item.sidecar and fits(item.sidecar):
                     return item.sidecar
             start += len(batch)
         return None
@@ -275,73 +286,81 @@ class _Reader:
         """Return what was read, with these sidecars as orphans."""
         orphans = [sidecar for name in sorted(lone_sidecars) if (sidecar := _read_orphan(self._store, name))]
         names = [entry.name for entry in self.snapshots] + [orphan.name for orphan in orphans]
-        bundled = frozenset(name for name in names if name + BUNDLE in self._files)
+        bundled = frozenset(name for name in names if name + BUNDLE_SUFFIX in self._files)
         known = set()
         for name in names:
-            known.update([name, name + SUFFIX, name + BUNDLE])
+            known.update([name, name + SUFFIX, name + BUNDLE_SUFFIX])
         for log in self.logs.values():
             known.update(entry.name for entry in log)
-        foreign = [name for name in self._files if not (name in known or EVIDENCE in name or is_hold(name))]
+        foreign = [name for name in self._files if not (name in known or EVIDENCE_MARK in name or is_hold(name))]
         items = _with_misdated(_sort_by_state(list(self._items.values())))
         return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled)
 
-    def _ask(self, entry: Entry) -> Callable[[], Item]:
+    def _start_reading(self, entry: StoreEntry) -> Callable[[], CatalogueItem]:
         """Start a read, and return the function that waits for it."""
         file = self._files.get(entry.name + SUFFIX)
         work = partial(_read_item, self._store, self._cache, entry, file, self._now)
-        if self._store.at_once == 1 or not file or (self._cache and self._cache.get(file)):
+        if self._store.parallel_requests == 1 or not file or (self._cache and self._cache.get(file)):
             return work
-        return beside(work).result
+        return run_in_thread(work).result
 
-    def _note_failure(self, entry: Entry, error: StoreTrouble) -> None:
-        if not error.of_one_file:
+    def _note_failure(self, entry: StoreEntry, error: StoreTrouble) -> None:
+        if not error.concerns_one_file:
             if cluster_of(entry.name) not in self._clusters_with_good:
                 raise error
             self._failures.append(error)
         why = error.what if len(self._failures) <= _MAX_FAILURES else "the store failed on several newer ones"
-        self._items[entry.name] = Item(entry, None, f"unreadable metadata file: {why}", trouble=error)
+        self._items[entry.name] = CatalogueItem(entry, None, f"unreadable metadata file: {why}", trouble=error)
 
 
-def _with_misdated(items: Sequence[Item]) -> list[Item]:
+def _with_misdated(items: Sequence[CatalogueItem]) -> list[CatalogueItem]:
     """Mark the snapshots from the future that their cluster's newest good one overtakes. The good ones come first."""
     newest: dict[str, Sidecar] = {}
     marked = list(items)
     for position, item in enumerate(items):
         if not item.sidecar:
             continue
-        if item.good:
+        if item.is_good:
             newest.setdefault(item.sidecar.cluster, item.sidecar)
-        elif item.ahead and (good := newest.get(item.sidecar.cluster)) and good.overtakes(item.sidecar):
+        elif item.is_future_dated and (good := newest.get(item.sidecar.cluster)) and good.overtakes(item.sidecar):
             why = f"dated in the future ({item.sidecar.at}), although {good.name} has a higher revision"
-            marked[position] = replace(item, why=why, misdated=True)
+            marked[position] = replace(item, why=why, is_misdated=True)
     return marked
 
 
-def _read_item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | None, now: datetime) -> Item:
+def _read_item(
+    store: Store, cache: SidecarCache | None, entry: StoreEntry, file: StoreEntry | None, now: datetime
+) -> CatalogueItem:
     """``file`` is the sidecar as the store lists it, None if there is none."""
-    without_sidecar = Item(entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed")
+    without_sidecar = CatalogueItem(
+        entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed"
+    )
     if file is None:
         return without_sidecar
     if file.size > MAX_BYTES:
-        return Item(entry, None, f"the metadata file has {file.size} bytes, so runbook did not write it")
+        return CatalogueItem(entry, None, f"the metadata file has {file.size} bytes, so runbook did not write it")
     try:
         sidecar = cache.read(file) if cache else Sidecar.from_json(store.read_small(file.name, MAX_BYTES))
     except NotThere:
         return without_sidecar  # removed in the meantime
     except LaterSidecar as error:
-        return Item(entry, None, str(error), later=True)
+        return CatalogueItem(entry, None, str(error), is_from_later_release=True)
     except NoSidecar as error:
-        return Item(entry, None, f"invalid metadata file: {error}")
+        return CatalogueItem(entry, None, f"invalid metadata file: {error}")
     if fault := _describe_fault(entry, sidecar):
-        return Item(entry, sidecar, fault)
+        return CatalogueItem(entry, sidecar, fault)
     if sidecar.suspect:
-        return Item(entry, sidecar, f"suspect: a snapshot of {described(sidecar.suspect)}", suspect=True)
-    if sidecar.taken > now + AHEAD:
-        return Item(entry, sidecar, f"dated in the future ({sidecar.at}): a clock is wrong", ahead=True)
-    return Item(entry, sidecar)
+        return CatalogueItem(
+            entry, sidecar, f"suspect: a snapshot of {describe_mismatch(sidecar.suspect)}", is_suspect=True
+        )
+    if sidecar.taken_at > now + CLOCK_TOLERANCE:
+        return CatalogueItem(
+            entry, sidecar, f"dated in the future ({sidecar.at}): a clock is wrong", is_future_dated=True
+        )
+    return CatalogueItem(entry, sidecar)
 
 
-def _describe_fault(entry: Entry, sidecar: Sidecar) -> str:
+def _describe_fault(entry: StoreEntry, sidecar: Sidecar) -> str:
     if sidecar.name != entry.name:
         return f"the metadata file belongs to another snapshot, {sidecar.name}"
     if sidecar.damaged:
@@ -360,9 +379,9 @@ def _read_orphan(store: Store, name: str) -> Sidecar | None:
     return sidecar if sidecar.name + SUFFIX == name else None
 
 
-def _sort_by_state(items: Sequence[Item]) -> list[Item]:
+def _sort_by_state(items: Sequence[CatalogueItem]) -> list[CatalogueItem]:
     """Sort by state (good, not verified, faulty), the newest first within each."""
     newest = sorted(
-        items, key=lambda item: item.sidecar.order if item.sidecar else (_NEVER, 0, item.name), reverse=True
+        items, key=lambda item: item.sidecar.sort_key if item.sidecar else (_NEVER, 0, item.name), reverse=True
     )
-    return sorted(newest, key=lambda item: (bool(item.why), not item.good))
+    return sorted(newest, key=lambda item: (bool(item.why), not item.is_good))

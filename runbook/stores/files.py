@@ -22,17 +22,17 @@ from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
-    DEPTH,
     FULL,
-    MOST_LISTED,
+    MAX_LISTED_FILES,
     NO_DIRECTORY,
-    NUMBERED,
+    SEARCH_DEPTH,
+    TWO_DIGITS,
     AlreadyThere,
-    Entry,
     NotThere,
     Store,
+    StoreEntry,
     StoreTrouble,
-    below,
+    require_inside_store,
 )
 
 _PIECE_BYTES = 1 << 20
@@ -40,7 +40,7 @@ _PARTIAL_FILE = re.compile(r"\.(?P<name>.+)\.[0-9a-f]{8}\.part")
 """A file that is being written. Its writer holds a lock on it, so if the file can be locked, the writer is dead."""
 
 
-class Files(Store):
+class LocalStore(Store):
     """The files in one directory."""
 
     machine = "this machine"
@@ -50,9 +50,9 @@ class Files(Store):
         self.path = path
         self.url = f"file://{quote(str(path))}"
 
-    def trial(self) -> None:
+    def require_writable(self) -> None:
         """Do all that a write does, under names that no list shows. For root, a check of permissions is not enough."""
-        self._tidy()
+        self._remove_leftovers()
         with self._translating_errors("write into"):
             part, fd = self._create_temporary("trial")
         linked = part.with_name(f".trial.{secrets.token_hex(4)}.part")
@@ -68,7 +68,7 @@ class Files(Store):
                     name.unlink()
             os.close(fd)
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         """Return regular files only, without those that are still being written."""
         entries = []
         with self._translating_errors("list"), os.scandir(self.path) as directory:
@@ -76,10 +76,12 @@ class Files(Store):
                 with contextlib.suppress(FileNotFoundError):  # removed in the meantime
                     status = entry.stat(follow_symlinks=False)
                     if stat.S_ISREG(status.st_mode) and not _PARTIAL_FILE.fullmatch(entry.name):
-                        entries.append(Entry(entry.name, status.st_size, datetime.fromtimestamp(status.st_mtime, UTC)))
+                        entries.append(
+                            StoreEntry(entry.name, status.st_size, datetime.fromtimestamp(status.st_mtime, UTC))
+                        )
         return sorted(entries, key=lambda entry: entry.name)
 
-    def tree(self) -> list[Entry]:
+    def tree(self) -> list[StoreEntry]:
         """See :class:`Store`. A dated folder that cannot be listed is an error: it may have the newest backup."""
         return [
             replace(entry, name=f"{prefix}{entry.name}") for prefix, files in self._walk().items() for entry in files
@@ -98,31 +100,31 @@ class Files(Store):
             unfollowed += [f"{prefix}{link.name}" for link in links if Path(os.path.realpath(link)) not in searched]
         return unfollowed
 
-    def strange_owner(self, name: str) -> str:
+    def untrusted_owner(self, name: str) -> str:
         """See :class:`Store`. This machine may be a member's host."""
         with self._translating_errors(f"read the owner of {name} in"):
-            owner = (self.path / below(name)).stat().st_uid
+            owner = (self.path / require_inside_store(name)).stat().st_uid
             trusted = {0, os.geteuid(), self.path.stat().st_uid}
         with contextlib.suppress(OSError):
             trusted.add(Path(Paths().data_dir).stat().st_uid)
         return "" if owner in trusted or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
-    def _walk(self, *, strictly: bool = True) -> dict[str, list[Entry]]:
+    def _walk(self, *, strictly: bool = True) -> dict[str, list[StoreEntry]]:
         """Return the files of this directory and of its folders, each after their prefix."""
         by_prefix = {}
         unlisted = []
         count = 0
         waiting = [""]
         for prefix in waiting:
-            folder = Files(self.path / prefix) if prefix else self
-            if prefix.count("/") >= DEPTH or count > MOST_LISTED:
+            folder = LocalStore(self.path / prefix) if prefix else self
+            if prefix.count("/") >= SEARCH_DEPTH or count > MAX_LISTED_FILES:
                 unlisted.append(prefix)
                 continue
             try:
                 by_prefix[prefix] = folder.entries()
                 waiting += [f"{prefix}{name}/" for name in sorted(folder.folders()) if not name.startswith(".")]
             except StoreTrouble:
-                if strictly and all(map(NUMBERED.search, prefix.split("/")[:-1])):
+                if strictly and all(map(TWO_DIGITS.search, prefix.split("/")[:-1])):
                     raise
                 unlisted.append(prefix)
             count += 1 + len(by_prefix.get(prefix, ()))
@@ -138,17 +140,19 @@ class Files(Store):
         """Read a file from beginning to end. Links are not followed."""
         with self._translating_errors(f"read {name} in"):
             try:
-                fd = os.open(self.path / below(name), os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
+                fd = os.open(self.path / require_inside_store(name), os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
             except FileNotFoundError:
-                raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
+                raise NotThere(
+                    f"{self.url} has no {name}", f"list its snapshots: {self.command_line('list')}"
+                ) from None
             with os.fdopen(fd, "rb", buffering=0) as file:
                 while piece := file.read(_PIECE_BYTES):
                     yield piece
 
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
         """Write and sync a temporary file, then give it its name. The next write removes leftovers of a crash."""
-        self._place(name)
-        self._tidy()
+        self._path_of(name)
+        self._remove_leftovers()
         with self._translating_errors(f"write {name} into"):
             part, fd = self._create_temporary(name)
         try:
@@ -157,7 +161,7 @@ class Files(Store):
                     write_all(fd, piece)
             with self._translating_errors(f"write {name} into"):
                 flush_to_disk(fd)
-                self._name(part, name, overwrite=over)
+                self._give_name(part, name, overwrite=overwrite)
         finally:
             with contextlib.suppress(OSError):
                 part.unlink()
@@ -167,11 +171,11 @@ class Files(Store):
         """Remove a file and sync the directory, so that the file does not reappear."""
         with self._translating_errors(f"remove {name} from"):
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(self._place(name))
+                os.unlink(self._path_of(name))
             sync(self.path)
 
-    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
-        return mounts.unmounted_here(script, str(self.path))
+    def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
+        return mounts.find_unmounted_locally(script, str(self.path))
 
     def _create_temporary(self, name: str) -> tuple[Path, int]:
         """Create a temporary file and lock it. Start again if another writer removed the file before it was locked."""
@@ -187,13 +191,13 @@ class Files(Store):
                 raise
             os.close(fd)
 
-    def _place(self, name: str) -> Path:
+    def _path_of(self, name: str) -> Path:
         if "/" in name or name in ("", ".", ".."):
             raise ValueError(f"{name!r} is not a valid file name in a store")
         return self.path / name
 
-    def _name(self, part: Path, name: str, *, overwrite: bool) -> None:
-        destination = self._place(name)
+    def _give_name(self, part: Path, name: str, *, overwrite: bool) -> None:
+        destination = self._path_of(name)
         if overwrite:
             os.replace(part, destination)
         else:
@@ -218,7 +222,7 @@ class Files(Store):
                 f"use a directory on ext4, xfs or NFS; to see the file system: df -T {self.path}",
             ) from error
 
-    def _tidy(self) -> None:
+    def _remove_leftovers(self) -> None:
         """Remove the temporary files of killed writers."""
         with self._translating_errors("list"), os.scandir(self.path) as directory:
             leftovers = [entry.name for entry in directory if _PARTIAL_FILE.fullmatch(entry.name)]
@@ -241,7 +245,7 @@ class Files(Store):
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 reason = FULL
             failure = f"cannot {action} {self.url}: {error.strerror or error}"
-            if reason == NO_DIRECTORY and (disks := self._unmounted(mounts.ABOVE)):
+            if reason == NO_DIRECTORY and (disks := self._find_unmounted(mounts.ABOVE)):
                 raise StoreTrouble("; ".join((failure, *map(str, disks))), "mount the disk", reason) from error
             raise StoreTrouble(failure, self._advice_for(error), reason) from error
 

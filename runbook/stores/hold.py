@@ -1,4 +1,4 @@
-"""The file ``CLUSTER.hold.json``, which forbids every command to prune that cluster's snapshots and logs.
+"""The file ``CLUSTER_NAME_PATTERN.hold.json``, which forbids every command to prune that cluster's snapshots and logs.
 
 While the members have different data, any old snapshot may be the last one with all of it. If the store does not take
 the file, a marker in the state directory binds at least the commands that share that directory.
@@ -18,7 +18,7 @@ from runbook.base import formats, untrusted
 from runbook.base.state_directory import state_path
 from runbook.base.text import clipped, printable, utc
 from runbook.stores.base import FULL, NotThere, Store, StoreTrouble
-from runbook.stores.sidecar import CLUSTER, MAX_BYTES
+from runbook.stores.sidecar import CLUSTER_NAME_PATTERN, MAX_BYTES
 
 _SUFFIX = ".hold.json"
 _UNTIL = "until `runbook snapshot save` finds that all members agree"
@@ -26,10 +26,10 @@ _UNTIL = "until `runbook snapshot save` finds that all members agree"
 
 def is_hold(name: str) -> bool:
     """Return True for the name of any cluster's hold."""
-    return name.endswith(_SUFFIX) and bool(re.fullmatch(CLUSTER, name.removesuffix(_SUFFIX)))
+    return name.endswith(_SUFFIX) and bool(re.fullmatch(CLUSTER_NAME_PATTERN, name.removesuffix(_SUFFIX)))
 
 
-def read(store: Store, cluster: str) -> str:
+def describe(store: Store, cluster: str) -> str:
     """Describe the hold, or return "" if there is none. A file that makes no sense holds too. Raises StoreTrouble."""
     if is_marked_here(store, cluster):
         return f"this machine has the hold {_marker_path(store, cluster)}, {_UNTIL}"
@@ -51,7 +51,7 @@ def _describe_stored(store: Store, cluster: str) -> str:
         document = None
     if not isinstance(document, dict):
         document = {}
-    if later := formats.HOLD.later(document.get(formats.KEY)):
+    if later := formats.HOLD.describe_if_later(document.get(formats.KEY)):
         return f"the store has the hold {name}, which is {later}"
     if document.get("held") is False:
         return ""
@@ -67,7 +67,7 @@ def place(store: Store, cluster: str, reason: str, at: datetime) -> None:
     except StoreTrouble as error:
         if error.reason == FULL:
             with contextlib.suppress(StoreTrouble):
-                store.write(cluster + _SUFFIX, [], over=True)  # an empty file needs no block
+                store.write(cluster + _SUFFIX, [], overwrite=True)  # an empty file needs no block
                 return
         marker = _marker_path(store, cluster)
         with contextlib.suppress(OSError):
@@ -95,4 +95,4 @@ def _marker_path(store: Store, cluster: str) -> Path:
 
 def _write(store: Store, cluster: str, values: dict[str, object]) -> None:
     text = json.dumps({formats.KEY: str(formats.HOLD), **values}) + "\n"
-    store.write(cluster + _SUFFIX, [text.encode()], over=True)
+    store.write(cluster + _SUFFIX, [text.encode()], overwrite=True)

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from typing import IO
 
 from runbook.base.shell import Script, load
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
 from runbook.cluster import mounts, writers
 from runbook.hosts import remote_command, remote_script
@@ -27,15 +27,25 @@ from runbook.hosts.session import ExitedEarly, Frame, HostLost, Session
 from runbook.hosts.upload import NodeFile, SourceError
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
-from runbook.stores.base import DEPTH, FULL, NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.stores.base import (
+    FULL,
+    NO_DIRECTORY,
+    SEARCH_DEPTH,
+    AlreadyThere,
+    NotThere,
+    Store,
+    StoreEntry,
+    StoreTrouble,
+    require_inside_store,
+)
 from runbook.stores.copying import host_files
 
-SECONDS = 60.0
+COMMAND_TIMEOUT = 60.0
 """Timeout for a command, including the one that gives a file its name."""
-SLOWEST = 20e6
+MIN_DISK_SPEED = 20e6
 """The minimum speed of a host's disk, in bytes per second, for writing a file and for reading it to hash it."""
 CHUNK = 1 << 20
-GONE, TAKEN = 3, 4
+EXIT_NO_DIRECTORY, EXIT_NAME_TAKEN = 3, 4
 """Exit codes of the scripts: the directory does not exist; the name is taken."""
 
 ENTRIES = load(__file__, "list_store", "host.ENTRIES")
@@ -53,10 +63,10 @@ TRIAL = load(__file__, "try_writing", "host.TRIAL")
 REMOVE = load(__file__, "remove_file", "host.REMOVE")
 
 
-class HostFiles(Store):
+class HostStore(Store):
     """The files in one directory of one node."""
 
-    at_once = 1
+    parallel_requests = 1
 
     def __init__(self, plan: Plan, node: str, directory: str) -> None:
         """``node`` is one of the plan's, ``directory`` an absolute path on it."""
@@ -71,58 +81,60 @@ class HostFiles(Store):
         self._link = Link(Address.from_ssh(plan_node.name, plan_node.host, plan_node.ssh))
         self._mutex = threading.Lock()
 
-    def trial(self) -> None:
+    def require_writable(self) -> None:
         """Do all that a write does, under names that no list shows."""
-        self._ask("write into", TRIAL, new_nonce())
+        self._run_or_raise("write into", TRIAL, new_nonce())
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         """Return regular files only, without those that are still being written."""
         return self._list(ENTRIES)
 
-    def tree(self) -> list[Entry]:
+    def tree(self) -> list[StoreEntry]:
         """See :class:`Store`. Links are followed."""
-        entries = self._list(TREE, str(DEPTH))
+        entries = self._list(TREE, str(SEARCH_DEPTH))
         folders = [entry.name for entry in entries if entry.name.endswith("/")]
-        self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= DEPTH)
+        self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= SEARCH_DEPTH)
         return [entry for entry in entries if not entry.name.endswith("/")]
 
     def folders(self) -> list[str]:
         """See :class:`Store`. A link to a folder elsewhere counts as one."""
-        return self._ask("list", FOLDERS).out.splitlines()
+        return self._run_or_raise("list", FOLDERS).out.splitlines()
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
-        return self._ask("list", BROKEN_LINKS, str(DEPTH)).out.splitlines()
+        return self._run_or_raise("list", BROKEN_LINKS, str(SEARCH_DEPTH)).out.splitlines()
 
-    def strange_owner(self, name: str) -> str:
+    def untrusted_owner(self, name: str) -> str:
         """See :class:`Store`."""
-        return self._ask(f"read the owner of {name} in", STRANGE_OWNER, below(name), self._data_dir).out.strip()
+        return self._run_or_raise(
+            f"read the owner of {name} in", STRANGE_OWNER, require_inside_store(name), self._data_dir
+        ).out.strip()
 
-    def typed(self, verb: str, name: str = "", plan: str = "") -> str:
+    def command_line(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
-        return self._list_command if verb == "list" else super().typed(verb, name, plan)
+        return self._list_command if verb == "list" else super().command_line(verb, name, plan)
 
     def close(self) -> None:
         """End the connection."""
         self._link.drop()
 
-    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+    def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
         with self._mutex:
             return self._ask_for_unmounted(script)
 
-    def _ask_for_unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
-        return mounts.unmounted(self._run_script(script, seconds=mounts.SECONDS))
+    def _ask_for_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
+        return mounts.parse_unmounted(self._run_script(script, seconds=mounts.TIMEOUT))
 
-    def _list(self, script: str, *arguments: str) -> list[Entry]:
-        result = self._ask("list", script, *arguments)
+    def _list(self, script: str, *arguments: str) -> list[StoreEntry]:
+        result = self._run_or_raise("list", script, *arguments)
         entries = []
         for line in result.out.splitlines():
             size, mtime, name = [*line.split(" ", 2), "", ""][:3]
-            octets = whole(size)
+            octets = parse_digits(size)
             if octets is None:  # the second line of a name with a line feed, which is not a snapshot
                 continue
             try:
-                entries.append(Entry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(mtime), UTC)))
+                entries.append(StoreEntry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(mtime), UTC)))
             except (ValueError, OverflowError):
                 continue
         return sorted(entries, key=lambda entry: entry.name)
@@ -130,13 +142,13 @@ class HostFiles(Store):
     def read(self, name: str) -> Iterator[bytes]:
         """Read a file from beginning to end."""
         with self._mutex:
-            file = NodeFile(self._link, f"{self._dir}/{below(name)}")
+            file = NodeFile(self._link, f"{self._dir}/{require_inside_store(name)}")
             try:
-                if file.open() < host_files.LARGE:
+                if file.open() < host_files.LARGE_FILE_BYTES:
                     yield from file.chunks(CHUNK)
                 else:
                     file.close()
-                    yield from host_files.HostFiles(self._link).whole(f"{self._dir}/{below(name)}")
+                    yield from host_files.HostFiles(self._link).read_whole(f"{self._dir}/{require_inside_store(name)}")
             except SourceError as error:
                 if "No such file" in str(error):
                     raise NotThere(
@@ -148,7 +160,7 @@ class HostFiles(Store):
 
     def path_of(self, name: str) -> str:
         """Return a file's path on the host."""
-        return f"{self._dir}/{below(name)}"
+        return f"{self._dir}/{require_inside_store(name)}"
 
     def ask(self, command: Command) -> Result:
         """Put a read-only question to the host."""
@@ -159,34 +171,34 @@ class HostFiles(Store):
         """See :class:`Store`. Raises OSError for this machine's disk."""
         try:
             with self._mutex:
-                host_files.HostFiles(self._link).download(f"{self._dir}/{below(name)}", into)
+                host_files.HostFiles(self._link).download(f"{self._dir}/{require_inside_store(name)}", into)
         except SourceError as error:
             raise StoreTrouble(f"cannot read {name} in {self.url}: {error}", "check that the host is up") from error
         into.flush()
         return True
 
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
         """Write and sync a temporary file, compare its hash, then give it its name."""
         with self._mutex:
             try:
-                nonce, sha256, sent = self._received(_require_plain_name(name), pieces)
+                nonce, sha256, sent = self._send(_require_plain_name(name), pieces)
             except (Unreachable, HostLost, ExitedEarly) as error:
                 self._link.drop()
                 raise self._translate_error(f"write {name} into", str(error)) from error
             result = self._run_script(
-                NAME, name, nonce, sha256, "over" if over else "", seconds=SECONDS + sent / SLOWEST
+                NAME, name, nonce, sha256, "over" if overwrite else "", seconds=COMMAND_TIMEOUT + sent / MIN_DISK_SPEED
             )
-            if result.code == TAKEN:
+            if result.code == EXIT_NAME_TAKEN:
                 do = "nothing was overwritten; remove that file, or try again in a second"
                 raise AlreadyThere(f"{self.url} already has {name}", do)
             if not result.ok:
-                raise self._translate_error(f"write {name} into", result.tail(1), gone=result.code == GONE)
+                raise self._translate_error(f"write {name} into", result.tail(1), gone=result.code == EXIT_NO_DIRECTORY)
 
     def remove(self, name: str) -> None:
         """Remove a file and sync the directory, so that the file does not reappear."""
-        self._ask(f"remove {name} from", REMOVE, _require_plain_name(name))
+        self._run_or_raise(f"remove {name} from", REMOVE, _require_plain_name(name))
 
-    def _received(self, name: str, pieces: Iterable[bytes]) -> tuple[str, str, int]:
+    def _send(self, name: str, pieces: Iterable[bytes]) -> tuple[str, str, int]:
         """Send all pieces. Return the nonce in the temporary file's name, and the hash and size of the data sent."""
         nonce = new_nonce()
         digest = hashlib.sha256()
@@ -204,7 +216,7 @@ class HostFiles(Store):
                     if not self._send_piece(session, piece):
                         break
                 session.close_input()
-                frame = session.next_frame(SECONDS + size / SLOWEST)
+                frame = session.next_frame(COMMAND_TIMEOUT + size / MIN_DISK_SPEED)
         if frame.name != "got" or frame.code != str(size):
             reason = _frame_output(frame) or f"{frame.code} of {size} bytes arrived"
             raise self._translate_error(f"write {name} into", reason, gone=frame.name == "gone")
@@ -212,16 +224,18 @@ class HostFiles(Store):
 
     def _send_piece(self, session: Session, piece: bytes) -> bool:
         step = session.packet_size
-        return all(session.send_data(piece[offset : offset + step], SECONDS) for offset in range(0, len(piece), step))
+        return all(
+            session.send_data(piece[offset : offset + step], COMMAND_TIMEOUT) for offset in range(0, len(piece), step)
+        )
 
-    def _ask(self, action: str, script: str, *arguments: str) -> Result:
+    def _run_or_raise(self, action: str, script: str, *arguments: str) -> Result:
         with self._mutex:
             result = self._run_script(script, *arguments)
             if not result.ok:
-                raise self._translate_error(action, result.tail(1), gone=result.code == GONE)
+                raise self._translate_error(action, result.tail(1), gone=result.code == EXIT_NO_DIRECTORY)
         return result
 
-    def _run_script(self, script: str, *arguments: str, seconds: float = SECONDS) -> Result:
+    def _run_script(self, script: str, *arguments: str, seconds: float = COMMAND_TIMEOUT) -> Result:
         command = Command(
             ("sh", "-c", script, "runbook", self._dir, *arguments), seconds, changes=False, large_output=True
         )

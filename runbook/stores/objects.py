@@ -18,13 +18,21 @@ import obstore
 from obstore.exceptions import BaseError, PreconditionError
 from obstore.store import ObjectStore
 
-from runbook.base.background import Feed, ahead, awaited, beside, ends
+from runbook.base.background import Feed, await_result, ends_within, read_ahead, run_in_thread
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import StoreLocation
-from runbook.stores.base import MOST_LISTED, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.stores.base import (
+    MAX_LISTED_FILES,
+    AlreadyThere,
+    NotThere,
+    Store,
+    StoreEntry,
+    StoreTrouble,
+    require_inside_store,
+)
 from runbook.stores.bucket import Bucket
-from runbook.stores.bucket_errors import is_missing, is_taken, trouble
-from runbook.stores.stall_warning import Silence, Tell, nobody
+from runbook.stores.bucket_errors import is_name_taken, is_object_missing, translate_error
+from runbook.stores.stall_warning import Silence, Tell, tell_nobody
 
 if TYPE_CHECKING:  # the library has these for type checkers only
     from obstore import GetOptions, GetResult, ListResult, ObjectMeta, PutMode, PutResult
@@ -33,11 +41,11 @@ T = TypeVar("T")
 _READ = "read {} in"
 _WRITE = "write {} into"
 _REMOVE = "remove {} from"
-PART = 8 << 20
+PART_BYTES = 8 << 20
 """Bytes per part of an upload. S3 allows 10,000 parts, which hold 80 GB; etcd holds a tenth of that."""
-AT_ONCE = 3
+PARALLEL_PARTS = 3
 """Parts sent in parallel."""
-PIECE = 1 << 20
+PIECE_BYTES = 1 << 20
 """Bytes passed on at a time by a read."""
 _QUEUE_DEPTH = 4
 """Pieces that may wait between the library and the caller."""
@@ -64,7 +72,7 @@ class _UploadSource:
 
     def is_small(self) -> bool:
         """Return True if one request is enough."""
-        return not any(self.size > PART for _ in self)
+        return not any(self.size > PART_BYTES for _ in self)
 
     def can_repeat(self) -> bool:
         """Return True if another iteration begins with the first piece."""
@@ -73,7 +81,7 @@ class _UploadSource:
     def __iter__(self) -> Iterator[bytes]:
         yield from self._kept
         for piece in self._pieces:
-            if self.size > (AT_ONCE + 1) * PART:
+            if self.size > (PARALLEL_PARTS + 1) * PART_BYTES:
                 self._spare -= 1
             self.size += len(piece)
             self.crc = google_crc32c.extend(self.crc, bytes(piece))
@@ -84,12 +92,12 @@ class _UploadSource:
             yield piece
 
 
-class Objects(Store):
+class ObjectStorage(Store):
     """The objects directly below one prefix of a bucket. Objects of deeper prefixes belong to others."""
 
-    at_once = 16
+    parallel_requests = 16
 
-    def __init__(self, location: StoreLocation, tell: Tell = nobody) -> None:
+    def __init__(self, location: StoreLocation, tell: Tell = tell_nobody) -> None:
         """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
 
         ``tell`` is called with a line of text if the store is silent for long.
@@ -105,7 +113,7 @@ class Objects(Store):
         self._listing: ListResult[Sequence[ObjectMeta]] | None = None
         self._set_patience(WAITS.store_first_request)
 
-    def be_patient(self) -> None:
+    def extend_retries(self) -> None:
         """See :class:`Store`."""
         self._set_patience(WAITS.store_transfer)
 
@@ -115,7 +123,7 @@ class Objects(Store):
         self._quick_limit = seconds + silence
 
     @contextlib.contextmanager
-    def one_listing(self) -> Iterator[None]:
+    def cached_listing(self) -> Iterator[None]:
         """See :class:`Store`. Two days of a shipped log fill 35 pages."""
         is_nested = self._keeps_listing
         self._keeps_listing = True
@@ -136,33 +144,33 @@ class Objects(Store):
     def _transfer_client(self) -> ObjectStore:
         return self._bucket.client(WAITS.store_transfer, WAITS.store_silence)
 
-    def trial(self) -> None:
+    def require_writable(self) -> None:
         """Do nothing: the credentials may not allow deletion, and a bucket with versions would keep the object."""
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         """Return the objects, sorted by name, without the "directories" that a provider's console creates."""
         objects = self._list()["objects"]
         entries = [
-            Entry(meta["path"], meta["size"], meta["last_modified"], meta["e_tag"] or "")
+            StoreEntry(meta["path"], meta["size"], meta["last_modified"], meta["e_tag"] or "")
             for meta in objects
             if meta["path"]
         ]
         return sorted(entries, key=lambda entry: entry.name)
 
-    def tree(self) -> list[Entry]:
+    def tree(self) -> list[StoreEntry]:
         """See :class:`Store`. One listing of everything is quicker than one for each folder."""
         top = self._list()
         objects = list(top["objects"])
         self.unlisted = ()
         if top["common_prefixes"]:
             deeper = self._call("list", "", self._transfer_client, _list_in_folders)
-            if len(deeper) == MOST_LISTED:  # a store lists in the order of the names
+            if len(deeper) == MAX_LISTED_FILES:  # a store lists in the order of the names
                 last = deeper[-1]["path"].partition("/")[0]
                 self.unlisted = tuple(folder for folder in top["common_prefixes"] if f"{folder}/" >= f"{last}/")
             objects += deeper
         folders = {meta["path"].rpartition("/")[0] for meta in objects} | {"", *top["common_prefixes"]}
         files = (meta for meta in objects if meta["path"] not in folders)
-        return [Entry(meta["path"], meta["size"], meta["last_modified"]) for meta in files]
+        return [StoreEntry(meta["path"], meta["size"], meta["last_modified"]) for meta in files]
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""
@@ -171,14 +179,16 @@ class Objects(Store):
     def version(self, name: str) -> str:
         """See :class:`Store`. Trouble is left for the download to report."""
         try:
-            meta = self._call(_READ, name, self._quick_client, lambda store: obstore.head(store, below(name)))
+            meta = self._call(
+                _READ, name, self._quick_client, lambda store: obstore.head(store, require_inside_store(name))
+            )
         except StoreTrouble:
             return ""
         return f"{meta['e_tag']} {meta['size']} {meta['last_modified']}" if meta["e_tag"] else ""
 
     def read(self, name: str) -> Iterator[bytes]:
         """Read from beginning to end. Resume after a lost connection, as long as each attempt returns data."""
-        response = self._get(self._quick_client, below(name))
+        response = self._get(self._quick_client, require_inside_store(name))
         size = response.meta["size"]
         tag = response.meta["e_tag"]
         offset = 0
@@ -186,8 +196,8 @@ class Objects(Store):
         while True:
             try:
                 with self._translating_errors(_READ, name):
-                    parts = (bytes(part) for part in response.stream(min_chunk_size=PIECE))
-                    for piece in self._await_pieces(ahead(parts, _QUEUE_DEPTH, self._silence.look)):
+                    parts = (bytes(part) for part in response.stream(min_chunk_size=PIECE_BYTES))
+                    for piece in self._await_pieces(read_ahead(parts, _QUEUE_DEPTH, self._silence.report_if_long)):
                         yield piece
                         offset += len(piece)
                 if offset == size:
@@ -203,7 +213,7 @@ class Objects(Store):
             retried_offset = offset
             response = self._get(self._transfer_client, name, offset, tag)
 
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
         """Write a complete object or nothing, even if interrupted. The stored size is compared with the size sent.
 
         A small file is written by one request that fails if the name is taken. The library cannot do this for a larger
@@ -212,20 +222,20 @@ class Objects(Store):
         remains, complete. This is unlikely, because names have a random part.
         """
         _require_plain_name(name)
-        if not over:
+        if not overwrite:
             self._require_absent(name)
         source = _UploadSource(pieces)
-        send = self._upload_at_once if source.is_small() else self._parts
+        send = self._upload_at_once if source.is_small() else self._upload_in_parts
         try:
-            tag = send(name, source, overwrite=over)
+            tag = send(name, source, overwrite=overwrite)
         except StoreTrouble as error:
             if not (error.reason == "checksum" and source.can_repeat() and self._bucket.add_checksums()):
                 raise
-            tag = send(name, source, overwrite=over)
+            tag = send(name, source, overwrite=overwrite)
         try:
-            self._verify_upload(name, tag, source, overwrite=over)
+            self._verify_upload(name, tag, source, overwrite=overwrite)
         except KeyboardInterrupt:
-            if not over:
+            if not overwrite:
                 self.remove(name)
             raise
 
@@ -253,7 +263,7 @@ class Objects(Store):
         except StoreTrouble as error:
             if error.reason != "archived":
                 raise
-        raise self._taken(name)
+        raise self._name_taken_error(name)
 
     def _has_content(self, name: str, source: _UploadSource) -> bool | None:
         """Read the object, and return whether it is what was sent; None if the store does not tell."""
@@ -266,7 +276,7 @@ class Objects(Store):
             return None
         return (size, crc) == (source.size, source.crc)
 
-    def _taken(self, name: str) -> AlreadyThere:
+    def _name_taken_error(self, name: str) -> AlreadyThere:
         return AlreadyThere(f"{self.url} already has {name}", "nothing was overwritten; remove the object first")
 
     def _upload_at_once(self, name: str, source: _UploadSource, *, overwrite: bool) -> str | None:
@@ -293,11 +303,11 @@ class Objects(Store):
             try:
                 return self._put(name, source, client_without_retries, "create", overwrite=False)
             except StoreTrouble as error:
-                if not (error.transient or error.reason == "no-credentials") or time.monotonic() > until:
+                if not (error.is_transient or error.reason == "no-credentials") or time.monotonic() > until:
                     if repeated and self._has_content(name, source):
                         return None  # an earlier request arrived, and only its answer was lost
                     raise
-            self._silence.look()
+            self._silence.report_if_long()
             time.sleep(pause)
             pause = min(2 * pause, _MAX_PAUSE)
             repeated = True
@@ -306,35 +316,37 @@ class Objects(Store):
         self, name: str, source: _UploadSource, store: ObjectStore, mode: PutMode, *, overwrite: bool
     ) -> str | None:
         data = b"".join(source)
-        sending = beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
+        sending = run_in_thread(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
         with (
             self._translating_errors(_WRITE, name),
             self._undoing_on_failure(name, sending, overwrite=overwrite),
             self._waiting_for_upload(),
         ):
-            return awaited(sending, self._silence.look)["e_tag"]
+            return await_result(sending, self._silence.report_if_long)["e_tag"]
 
-    def _parts(self, name: str, source: _UploadSource, *, overwrite: bool) -> str | None:
+    def _upload_in_parts(self, name: str, source: _UploadSource, *, overwrite: bool) -> str | None:
         """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
         feed = Feed(_QUEUE_DEPTH)
         store = self._transfer_client
         is_all_sent = False
-        sending = beside(
-            lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
+        sending = run_in_thread(
+            lambda: obstore.put(
+                store, name, feed, use_multipart=True, chunk_size=PART_BYTES, max_concurrency=PARALLEL_PARTS
+            )
         )
         with self._undoing_on_failure(name, sending, feed, overwrite=overwrite):
             for piece in source:
                 with self._waiting_for_upload():
-                    taken = feed.give(piece, sending, self._silence.look)
+                    taken = feed.put(piece, sending, self._silence.report_if_long)
                 if not taken:
                     break
             else:
                 if not overwrite:
                     self._require_still_absent(name)
-                is_all_sent = feed.give(None, sending)
+                is_all_sent = feed.put(None, sending)
             try:
                 with self._translating_errors(_WRITE, name), self._waiting_for_upload():
-                    return awaited(sending, self._silence.look)["e_tag"]
+                    return await_result(sending, self._silence.report_if_long)["e_tag"]
             except StoreTrouble:
                 if is_all_sent and self._has_content(name, source):
                     return None  # the upload was completed, and only the answer was lost
@@ -359,7 +371,7 @@ class Objects(Store):
         except BaseException:
             if feed and not sending.done():
                 feed.give_up()
-            if ends(sending, _CLEANUP_TIMEOUT) and not overwrite:
+            if ends_within(sending, _CLEANUP_TIMEOUT) and not overwrite:
                 with contextlib.suppress(Exception):  # the upload failed, as intended, or the object is removed
                     sending.result()
                     self.remove(name)
@@ -380,7 +392,7 @@ class Objects(Store):
                 return  # a later writer has replaced the object
             # Some stores give one object different tags, so only the content shows another writer.
             if meta["size"] != size or self._has_content(name, source) is False:
-                raise self._taken(name)
+                raise self._name_taken_error(name)
         if meta["size"] != size:
             self.remove(name)
             raise StoreTrouble(
@@ -393,7 +405,7 @@ class Objects(Store):
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
         timeout = self._quick_limit if store is self._quick_client else WAITS.store_transfer + WAITS.store_silence
         with self._translating_errors(action, name), self._silence.waiting("not answered", timeout):
-            return awaited(beside(lambda: work(store)), self._silence.look)
+            return await_result(run_in_thread(lambda: work(store)), self._silence.report_if_long)
 
     def _waiting_for_upload(self) -> contextlib.AbstractContextManager[None]:
         """Wait for the store to accept data. If it does not, the upload is aborted, which may take as long again.
@@ -418,19 +430,21 @@ class Objects(Store):
         try:
             yield
         except NotImplementedError:  # AWS_CONDITIONAL_PUT=disabled
-            raise trouble(self.url, action.format(name), "<Code>NotImplemented</Code>") from None
+            raise translate_error(self.url, action.format(name), "<Code>NotImplemented</Code>") from None
         except (BaseError, OSError, ValueError) as error:
             error_text = str(error)
             if failure := self._bucket.login_failure:
                 raise failure from None
-            if action == _WRITE and is_taken(error_text):
-                raise self._taken(name) from None
+            if action == _WRITE and is_name_taken(error_text):
+                raise self._name_taken_error(name) from None
             if action == _READ and isinstance(error, PreconditionError):
                 replaced = f"{name} in {self.url} was replaced while it was being read"
                 raise StoreTrouble(replaced, "try again", "replaced") from None
-            if action != _WRITE and isinstance(error, FileNotFoundError) and is_missing(error_text):
-                raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
-            raise trouble(self.url, action.format(name), error_text, removing=action == _REMOVE) from None
+            if action != _WRITE and isinstance(error, FileNotFoundError) and is_object_missing(error_text):
+                raise NotThere(
+                    f"{self.url} has no {name}", f"list its snapshots: {self.command_line('list')}"
+                ) from None
+            raise translate_error(self.url, action.format(name), error_text, removing=action == _REMOVE) from None
 
 
 def _normalize_tag(tag: str) -> str:
@@ -445,4 +459,4 @@ def _require_plain_name(name: str) -> None:
 
 def _list_in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
     objects = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
-    return list(itertools.islice((meta for meta in objects if "/" in meta["path"]), MOST_LISTED))
+    return list(itertools.islice((meta for meta in objects if "/" in meta["path"]), MAX_LISTED_FILES))

@@ -8,10 +8,10 @@ from runbook.model.plan import Plan, StoreLocation
 from runbook.model.snapshot_url import SCHEMES
 from runbook.stores import schemes
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.stall_warning import Tell, nobody
+from runbook.stores.stall_warning import Tell, tell_nobody
 
 
-def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell = nobody) -> Store:
+def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell = tell_nobody) -> Store:
     """Return the store at ``location``; see :mod:`runbook.stores.schemes`. Raises StoreTrouble.
 
     Connects only if necessary.

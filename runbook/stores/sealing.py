@@ -18,13 +18,13 @@ from typing import IO, Any, cast
 import pyrage
 import zstandard
 
-from runbook.base.age_keys import recipient
-from runbook.etcd_files.format.trailer import Proven
+from runbook.base.age_keys import parse_recipient
+from runbook.etcd_files.format.trailer import VerifyingStream
 from runbook.stores.sidecar import Sidecar
 
-PIECE = 1 << 20
+PIECE_BYTES = 1 << 20
 """Bytes passed on at a time."""
-LEVEL = 1
+ZSTD_LEVEL = 1
 """The level of zstd, of 22. Uploads must be fast, and a higher level saves little on protobuf."""
 _STOP_TIMEOUT = 2.0
 """Seconds for the worker thread to notice that its output is no longer read."""
@@ -40,7 +40,7 @@ class Locked(Unsealable):
     """The right identity was not given, so nothing is known about the stored data."""
 
 
-class Counted:
+class HashedStream:
     """Pass on pieces, and calculate their SHA-256 and their size in bytes."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
@@ -61,16 +61,18 @@ class Counted:
         return self._hash.hexdigest()
 
 
-class Sealed:
+class SealedStream:
     """The pieces as they are stored. At the end, ``plain`` and ``stored`` have the hashes and sizes of both forms."""
 
     def __init__(self, source: Iterable[bytes], recipients: Sequence[str] = (), *, compress: bool = True) -> None:
         """Raises NoKey for an invalid recipient. A source that calculates its own hash is not hashed again."""
-        keys = [recipient(text) for text in recipients]
-        self.plain: Counted | Proven = source if isinstance(source, Proven) else Counted(source)
+        keys = [parse_recipient(text) for text in recipients]
+        self.plain: HashedStream | VerifyingStream = (
+            source if isinstance(source, VerifyingStream) else HashedStream(source)
+        )
         pieces: Iterable[bytes] = _compress(self.plain) if compress else self.plain
         self._worker = _encrypt(pieces, keys) if keys else None
-        self.stored = Counted(self._worker or pieces)
+        self.stored = HashedStream(self._worker or pieces)
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self.stored)
@@ -81,7 +83,7 @@ class Sealed:
             self._worker.close()
 
 
-class Opened:
+class UnsealedStream:
     """The plain pieces of a stored snapshot, verified against its sidecar.
 
     The iteration raises Unsealable, at the latest at its end: the snapshot is verified only once the iteration is
@@ -89,15 +91,15 @@ class Opened:
     """
 
     def __init__(self, stored: Iterable[bytes], sidecar: Sidecar, identities: Sequence[Any] = ()) -> None:
-        """``identities`` come from ``age_keys.identities_of``. Raises Locked if they are needed but empty."""
+        """``identities`` come from ``age_keys.read_identities``. Raises Locked if they are needed but empty."""
         if sidecar.stored.recipients and not identities:
             keys = ", ".join(sidecar.stored.recipients)
             raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")
         self.sidecar = sidecar
-        self.stored = Counted(stored)
+        self.stored = HashedStream(stored)
         self._worker = _decrypt(self.stored, identities) if sidecar.stored.recipients else None
         pieces = self._worker or self.stored
-        self.plain = Counted(_decompressed(pieces) if sidecar.stored.compressed else pieces)
+        self.plain = HashedStream(_decompress(pieces) if sidecar.stored.compressed else pieces)
 
     def __iter__(self) -> Iterator[bytes]:
         for piece in self.plain:
@@ -124,18 +126,18 @@ class Opened:
 
 def _compress(source: Iterable[bytes]) -> Iterator[bytes]:
 
-    chunker = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).chunker(chunk_size=PIECE)
+    chunker = zstandard.ZstdCompressor(level=ZSTD_LEVEL, write_checksum=True).chunker(chunk_size=PIECE_BYTES)
     for piece in source:
         yield from chunker.compress(piece)
     yield from chunker.finish()  # type: ignore[no-untyped-call] # the stub lacks the types
 
 
-def _decompressed(source: Iterable[bytes]) -> Iterator[bytes]:
+def _decompress(source: Iterable[bytes]) -> Iterator[bytes]:
     """Yield pieces of limited size, regardless of the compression ratio."""
     file = cast("IO[bytes]", _Reader(source))  # only the method read is called
-    reader = zstandard.ZstdDecompressor().stream_reader(file, read_size=PIECE)
+    reader = zstandard.ZstdDecompressor().stream_reader(file, read_size=PIECE_BYTES)
     try:
-        while piece := reader.read(PIECE):
+        while piece := reader.read(PIECE_BYTES):
             yield piece
     except zstandard.ZstdError as error:
         raise Unsealable(f"the compressed data is damaged: {error}") from None
@@ -154,7 +156,7 @@ def _decrypt(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[by
         except pyrage.DecryptError as error:
             raise Locked(f"the snapshot cannot be decrypted with the given private key: {error}") from None
         except OSError as error:
-            if reader.failed or writer.left:
+            if reader.source_error or writer.is_reader_gone:
                 raise
             raise Unsealable(f"the encrypted data is damaged or truncated: {error}") from None
 
@@ -166,12 +168,12 @@ class _ReaderGone(Exception):
 
 
 class _Reader:
-    """Pieces as a readable file. ``failed`` keeps an error of the source, because age replaces its text."""
+    """Pieces as a readable file. ``source_error`` keeps an error of the source, because age replaces its text."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
         self._pieces = iter(source)
         self._rest = memoryview(b"")
-        self.failed: BaseException | None = None
+        self.source_error: BaseException | None = None
 
     def read(self, size: int = -1) -> bytes:
         """Return at most ``size`` bytes; b"" at the end."""
@@ -179,7 +181,7 @@ class _Reader:
             try:
                 piece = next(self._pieces, None)
             except BaseException as error:
-                self.failed = error
+                self.source_error = error
                 raise
             if piece is None:
                 return b""
@@ -191,11 +193,11 @@ class _Reader:
 
 
 class _Writer:
-    """A writable file that passes the data to a queue. ``left``: the reader has stopped reading."""
+    """A writable file that passes the data to a queue. ``is_reader_gone``: the reader has stopped reading."""
 
     def __init__(self) -> None:
         self.queue: queue.Queue[bytes | None] = queue.Queue(_QUEUE_DEPTH)
-        self.left = False
+        self.is_reader_gone = False
         self._waiting = list[bytes]()
         self._size = 0
 
@@ -203,7 +205,7 @@ class _Writer:
         """Block while the queue is full. Writes of some 64 KiB are collected, to wake the other thread less often."""
         self._waiting.append(bytes(data))
         self._size += len(data)
-        if self._size >= PIECE:
+        if self._size >= PIECE_BYTES:
             self._queue_waiting()
         return len(data)
 
@@ -220,7 +222,7 @@ class _Writer:
             self._put(piece)
 
     def _put(self, item: bytes | None) -> None:
-        while not self.left:
+        while not self.is_reader_gone:
             try:
                 return self.queue.put(item, timeout=0.2)
             except queue.Full:
@@ -241,7 +243,7 @@ def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[byt
         try:
             work(reader, writer)
         except BaseException as error:
-            errors.append(reader.failed or error)
+            errors.append(reader.source_error or error)
         finally:
             with contextlib.suppress(_ReaderGone):
                 writer.end()
@@ -254,5 +256,5 @@ def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[byt
         if errors:
             raise errors[0]
     finally:
-        writer.left = True
+        writer.is_reader_gone = True
         thread.join(_STOP_TIMEOUT)  # with a timeout, because the source may be a disk that does not respond

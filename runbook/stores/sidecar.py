@@ -24,11 +24,11 @@ KIND = "EtcdSnapshot"
 MAX_BYTES = 1 << 20
 """More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
 SUFFIX = ".json"
-BUNDLE = ".bundle"
+BUNDLE_SUFFIX = ".bundle"
 _ONLY_IF_SET = ("bundle", "base", "log_keep", "new_cluster", "leaderless")
 _STAMP = "%Y%m%dt%H%M%Sz"
-CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
-_NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
+CLUSTER_NAME_PATTERN = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
+_NAME = re.compile(rf"(?P<cluster>{CLUSTER_NAME_PATTERN})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
 
 
 class NoSidecar(ValueError):
@@ -71,7 +71,7 @@ def cluster_of(name: str) -> str:
     return match["cluster"] if match else ""
 
 
-def named_time(name: str) -> datetime | None:
+def time_in_name(name: str) -> datetime | None:
     """Return the time in a snapshot's name; None if it has none."""
     match = _NAME.fullmatch(name)
     try:
@@ -81,7 +81,7 @@ def named_time(name: str) -> datetime | None:
 
 
 @dataclass(frozen=True)
-class Stored:
+class StoredFile:
     """The file in the store: its ``size`` in bytes, its ``sha256`` in hex, compression and encryption.
 
     ``compressed`` is ``zstd`` or "". ``recipients`` are age's public keys, empty if the file is not encrypted.
@@ -125,7 +125,7 @@ class Sidecar:
     at: str
     sha256: str
     size: int
-    stored: Stored
+    stored: StoredFile
     revision: int
     kinds: Mapping[str, int] = field(default_factory=dict)
     etcd: str = ""
@@ -141,7 +141,8 @@ class Sidecar:
     identity: Identity | None = None
     """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
     suspect: str = ""
-    """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
+    """Why it is not of the cluster of the store's good snapshots: see
+    :func:`runbook.cluster.identity.find_mismatch`."""
     bundle: StoredBundle | None = None
     base: bool = False
     """The follower took it. A base of 0.5.0 or older is known only by its log."""
@@ -159,7 +160,7 @@ class Sidecar:
         left_out = ["read", *(key for key in _ONLY_IF_SET if not getattr(self, key))]
         return {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
 
-    def json(self) -> str:
+    def to_json(self) -> str:
         """Return the text of the sidecar, with the unknown keys that it was read with."""
         document = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
         for key in ("stored", "identity", "bundle"):
@@ -168,14 +169,14 @@ class Sidecar:
         return json.dumps(document, indent=2, sort_keys=False) + "\n"
 
     @property
-    def taken(self) -> datetime:
+    def taken_at(self) -> datetime:
         """When the snapshot was taken."""
         return datetime.fromisoformat(self.at)
 
     @property
-    def order(self) -> tuple[datetime, int, str]:
+    def sort_key(self) -> tuple[datetime, int, str]:
         """Sorts older snapshots first. A time has whole seconds, so the revision decides within one."""
-        return self.taken, self.revision, self.name
+        return self.taken_at, self.revision, self.name
 
     def is_of_another_cluster(self, other: Sidecar) -> bool:
         """Return True if their UIDs differ. A cluster that is rebuilt on the same addresses keeps etcd's ID."""
@@ -190,7 +191,7 @@ class Sidecar:
 
     @staticmethod
     def from_json(text: str | bytes) -> Sidecar:
-        """Parse the output of :meth:`json`. Raises NoSidecar, which may be a LaterSidecar."""
+        """Parse the output of :meth:`to_json`. Raises NoSidecar, which may be a LaterSidecar."""
         try:
             value = load(text)
         except ValueError as error:
@@ -199,7 +200,7 @@ class Sidecar:
         try:
             return Sidecar._from_document(document)
         except NoSidecar:
-            if later := formats.SIDECAR.later(document.get("apiVersion")) or formats.later_writer(
+            if later := formats.SIDECAR.describe_if_later(document.get("apiVersion")) or formats.describe_later_writer(
                 document.get("runbook")
             ):
                 raise LaterSidecar(later) from None
@@ -213,13 +214,13 @@ class Sidecar:
         if not isinstance(stored, dict):
             raise NoSidecar("the key stored is missing")
         fields = _parse_known_keys(document, _FIELDS) | {
-            "stored": Stored(**_parse_known_keys(stored, _STORED_FIELDS, "stored."))
+            "stored": StoredFile(**_parse_known_keys(stored, _STORED_FIELDS, "stored."))
         }
         if isinstance(fields.get("identity"), dict):
             fields["identity"] = Identity(**_parse_known_keys(fields["identity"], _IDENTITY_FIELDS, "identity."))
         if isinstance(fields.get("bundle"), dict):
             fields["bundle"] = StoredBundle(**_parse_known_keys(fields["bundle"], _BUNDLE_FIELDS, "bundle."))
-            if fields["bundle"].name != fields["name"] + BUNDLE:
+            if fields["bundle"].name != fields["name"] + BUNDLE_SUFFIX:
                 raise NoSidecar("invalid value: bundle.name is not that of this snapshot's bundle")
         return Sidecar(**fields, read=document)
 
@@ -246,7 +247,7 @@ def _is_time(value: object) -> bool:
 
 
 def _is_cluster_name(value: object) -> bool:
-    return isinstance(value, str) and re.fullmatch(CLUSTER, value) is not None
+    return isinstance(value, str) and re.fullmatch(CLUSTER_NAME_PATTERN, value) is not None
 
 
 def _is_snapshot_name(value: object) -> bool:
@@ -257,12 +258,12 @@ def _is_number_map(value: object) -> bool:
     return isinstance(value, dict) and all(_is_number(count) for count in value.values())
 
 
-def _texts(value: object) -> bool:
+def _is_text_map(value: object) -> bool:
     return isinstance(value, dict) and all(_is_text(text) for text in value.values())
 
 
-Test = Callable[[object], bool]
-_FIELDS: Mapping[str, tuple[Test, bool]] = {
+Validator = Callable[[object], bool]
+_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "name": (_is_snapshot_name, True),
     "cluster": (_is_cluster_name, True),
     "at": (_is_time, True),
@@ -274,7 +275,7 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "kubernetes": (_is_text, False),
     "member": (_is_text, False),
     "cluster_id": (_is_text, False),
-    "fingerprints": (_texts, False),
+    "fingerprints": (_is_text_map, False),
     "verified": (lambda value: value == "" or _is_time(value), False),
     "damaged": (_is_text, False),
     "runbook": (_is_text, False),
@@ -288,19 +289,19 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "bundle": (lambda value: value is None or isinstance(value, dict), False),
 }
 """The test for each key, and whether the key is required."""
-_STORED_FIELDS: Mapping[str, tuple[Test, bool]] = {
+_STORED_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "size": (_is_number, True),
     "sha256": (_is_sha256, True),
     "compressed": (lambda value: value in ("", "zstd"), False),
     "recipients": (lambda value: isinstance(value, list) and all(_is_text(recipient) for recipient in value), False),
 }
-_BUNDLE_FIELDS: Mapping[str, tuple[Test, bool]] = {
+_BUNDLE_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "name": (_is_text, True),
     "size": (_is_number, True),
     "sha256": (_is_sha256, True),
     "complete": (lambda value: value is None or isinstance(value, bool), False),
 }
-_IDENTITY_FIELDS: Mapping[str, tuple[Test, bool]] = {
+_IDENTITY_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "kube_system": (lambda value: isinstance(value, bool), True),
     "kubeadm_config": (lambda value: isinstance(value, bool), True),
     "uid": (_is_text, False),
@@ -309,7 +310,7 @@ _IDENTITY_FIELDS: Mapping[str, tuple[Test, bool]] = {
 
 
 def _parse_known_keys(
-    value: Mapping[str, Any], validators: Mapping[str, tuple[Test, bool]], prefix: str = ""
+    value: Mapping[str, Any], validators: Mapping[str, tuple[Validator, bool]], prefix: str = ""
 ) -> dict[str, Any]:
     """Return the known keys, with lists as tuples. Raises NoSidecar for missing or invalid keys."""
     missing = [prefix + key for key, (_, is_required) in validators.items() if is_required and key not in value]
@@ -326,7 +327,7 @@ def _parse_known_keys(
 
 # Signed sidecars: proof of who took a snapshot, for stores that others can write to.
 NAMESPACE = "runbook-snapshot"
-SIGNED = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sha256", "size")
+SIGNED_FIELDS = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sha256", "size")
 """The fields that identify the snapshot. Others may change: `snapshot verify` updates a sidecar without the key."""
 
 
@@ -335,7 +336,7 @@ def signed_payload(sidecar: Sidecar) -> bytes:
 
     The mark of a suspect snapshot is signed too, so that removing it breaks the signature. So is a bundle's checksum.
     """
-    keys = (*SIGNED, "suspect") if sidecar.suspect else SIGNED
+    keys = (*SIGNED_FIELDS, "suspect") if sidecar.suspect else SIGNED_FIELDS
     bundle = {"bundle": sidecar.bundle.sha256} if sidecar.bundle else {}
     signed_fields = {key: getattr(sidecar, key) for key in keys} | bundle
     return json.dumps(signed_fields, sort_keys=True, separators=(",", ":")).encode()
@@ -350,5 +351,7 @@ def is_signed(sidecar: Sidecar | None, keys: Sequence[str]) -> bool:
     """Return True if one of these SSH public keys signed the sidecar."""
     if sidecar is None:
         return False
-    _, raw = sshsig.parts(sidecar.signature.encode(errors="replace"), NAMESPACE)
-    return any(sshsig.verifies(key, raw, signed_payload(sidecar), NAMESPACE) for key in sshsig.public_keys(keys))
+    _, raw = sshsig.split_signature(sidecar.signature.encode(errors="replace"), NAMESPACE)
+    return any(
+        sshsig.is_valid_signature(key, raw, signed_payload(sidecar), NAMESPACE) for key in sshsig.public_keys(keys)
+    )

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from runbook.base import formats
 from runbook.base.files import replace_file
-from runbook.stores.base import Entry, Store
+from runbook.stores.base import Store, StoreEntry
 from runbook.stores.sidecar import MAX_BYTES, NoSidecar, Sidecar
 
 
@@ -27,7 +27,7 @@ class SidecarCache:
         self._saved = _load(self._file)
         self._used: dict[str, Sidecar] = {}
 
-    def get(self, entry: Entry) -> Sidecar | None:
+    def get(self, entry: StoreEntry) -> Sidecar | None:
         """Return the copy of a listed sidecar, if there is one."""
         key = _key(entry)
         if key not in self._used and isinstance(text := self._saved.get(key), str):
@@ -35,7 +35,7 @@ class SidecarCache:
                 self._used[key] = Sidecar.from_json(text)
         return self._used.get(key)
 
-    def read(self, entry: Entry) -> Sidecar:
+    def read(self, entry: StoreEntry) -> Sidecar:
         """Return a listed sidecar, from the store if need be. Raises StoreTrouble and NoSidecar."""
         sidecar = self.get(entry) or Sidecar.from_json(self._store.read_small(entry.name, MAX_BYTES))
         self._used[_key(entry)] = sidecar
@@ -58,8 +58,8 @@ class SidecarCache:
         self.save()
 
 
-def _key(entry: Entry) -> str:
-    return f"{entry.name} {entry.size} {entry.at.timestamp()} {entry.tag}"
+def _key(entry: StoreEntry) -> str:
+    return f"{entry.name} {entry.size} {entry.modified_at.timestamp()} {entry.tag}"
 
 
 def _load(file: Path) -> dict[str, object]:

@@ -15,18 +15,18 @@ from runbook.base.waits import WAITS
 from runbook.stores.base import AlreadyThere, NotThere
 
 Tell = Callable[[str], None]
-AT_ONCE = 1.0
+SAME_SILENCE_SECONDS = 1.0
 """A new attempt within this many seconds after a failure belongs to the same silence."""
 
 
-def nobody(_: str) -> None:
+def tell_nobody(_: str) -> None:
     """Report nothing: for callers that report the wait themselves, or do not report at all."""
 
 
 class Silence:
     """The time since data last moved to or from one store. Any number of waiting threads cause only one message."""
 
-    def __init__(self, url: str, tell: Tell = nobody) -> None:
+    def __init__(self, url: str, tell: Tell = tell_nobody) -> None:
         """``tell`` is called with the message, one line."""
         self._url = url
         self._tell = tell
@@ -46,7 +46,7 @@ class Silence:
         """
         with self._mutex:
             now = time.monotonic()
-            if self._since is None or now - self._failed_at > AT_ONCE:
+            if self._since is None or now - self._failed_at > SAME_SILENCE_SECONDS:
                 self._since = now
                 self._next_report = WAITS.store_notice
             self._symptom = symptom
@@ -66,7 +66,7 @@ class Silence:
         with self._mutex:
             self._since = None
 
-    def look(self) -> None:
+    def report_if_long(self) -> None:
         """Report the silence if it is long. To be called regularly during the wait."""
         with self._mutex:
             silent_for = time.monotonic() - self._since if self._since is not None else 0.0

@@ -10,16 +10,25 @@ from datetime import UTC, datetime
 from runbook import __version__
 from runbook.base.sshsig import Key
 from runbook.cluster.identity import Identity
-from runbook.etcd_files.format.trailer import Proven
+from runbook.etcd_files.format.trailer import VerifyingStream
 from runbook.model.bundle import Bundle
 from runbook.stores import bundles
 from runbook.stores.base import AlreadyThere, Store, StoreTrouble
-from runbook.stores.sealing import Sealed
-from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, Sidecar, Stored, StoredBundle, new_name, with_signature
+from runbook.stores.sealing import SealedStream
+from runbook.stores.sidecar import (
+    BUNDLE_SUFFIX,
+    MAX_BYTES,
+    SUFFIX,
+    Sidecar,
+    StoredBundle,
+    StoredFile,
+    new_name,
+    with_signature,
+)
 
 
 @dataclass(frozen=True)
-class Facts:
+class SnapshotMetadata:
     """The metadata of a snapshot, as in :class:`runbook.stores.sidecar.Sidecar`."""
 
     cluster: str
@@ -45,54 +54,54 @@ def rfc3339(at: datetime) -> str:
     return at.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def ship(
+def upload_snapshot(
     store: Store,
     plain: Iterable[bytes],
-    metadata: Facts,
+    metadata: SnapshotMetadata,
     recipients: Sequence[str] = (),
     *,
     compress: bool = True,
-    late: Callable[[], Facts] | None = None,
-    sign: Key | None = None,
+    final_metadata: Callable[[], SnapshotMetadata] | None = None,
+    signing_key: Key | None = None,
     bundle: Bundle | None = None,
-    refused: Callable[[str], object] = str,
+    on_bundle_refused: Callable[[str], object] = str,
 ) -> Sidecar:
     """Write a snapshot and its sidecar, and return the sidecar. Nothing incomplete is left in the store.
 
     A snapshot that has arrived stays, whichever request fails afterwards: it may be the last one of its cluster.
-    ``late`` returns the facts after the upload, if it takes that long to collect them. Raises NotASnapshot if the
-    snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``. If the store does not take the
-    ``bundle``, ``refused`` is called with the reason, and the sidecar names none.
+    ``final_metadata`` returns the facts after the upload, if it takes that long to collect them. Raises NotASnapshot if
+    the snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``. If the store does not take the
+    ``bundle``, ``on_bundle_refused`` is called with the reason, and the sidecar names none.
     """
     name = new_name(metadata.cluster, metadata.at, compressed=compress, encrypted=bool(recipients))
-    proven = Proven(plain)
-    sealed = Sealed(proven, recipients, compress=compress)
+    proven = VerifyingStream(plain)
+    sealed = SealedStream(proven, recipients, compress=compress)
     with _removing_on_failure(store, name) as written:
         try:
             store.write(name, sealed)
         finally:
             sealed.close()
         unlisted = _is_unlisted(store, name, sealed.stored.size)
-        metadata = late() if late else metadata
+        metadata = final_metadata() if final_metadata else metadata
         if bundle:
-            written.append(name + BUNDLE)
+            written.append(name + BUNDLE_SUFFIX)
         sidecar = Sidecar(
             name=name,
             at=rfc3339(metadata.at),
             sha256=proven.sha256,
             size=proven.size,
-            stored=Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
+            stored=StoredFile(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
             verified="" if metadata.damaged else rfc3339(datetime.now(UTC)),
             runbook=__version__,
-            bundle=_store_bundle(store, name, bundle, recipients, refused) if bundle else None,
+            bundle=_store_bundle(store, name, bundle, recipients, on_bundle_refused) if bundle else None,
             **{key: value for key, value in vars(metadata).items() if key != "at"},
         )
-        sidecar = with_signature(sidecar, sign) if sign else sidecar
+        sidecar = with_signature(sidecar, signing_key) if signing_key else sidecar
         written.append(name + SUFFIX)
         _write_sidecar(store, sidecar)
     if unlisted:
         what = f"{store.url} accepted {name} and its metadata file, but does not list the snapshot"
-        raise StoreTrouble(what, f"check the store: {store.typed('list')}")
+        raise StoreTrouble(what, f"check the store: {store.command_line('list')}")
     return sidecar
 
 
@@ -122,7 +131,7 @@ def _is_unlisted(store: Store, name: str, size: int) -> bool:
 def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
     """Write the sidecar, in a second attempt if need be. Raises StoreTrouble."""
     name = sidecar.name + SUFFIX
-    text = sidecar.json().encode()
+    text = sidecar.to_json().encode()
     with contextlib.suppress(StoreTrouble):
         store.write(name, [text])
         return

@@ -9,16 +9,16 @@ from urllib.parse import unquote
 
 from runbook.base.shell import load
 from runbook.base.text import printable
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster.host_config import Account, MemberConfig, ServiceConfig, is_true
 from runbook.hosts.commands import read_only_script
 from runbook.model.host_paths import is_within
 from runbook.model.step import Command, Result
-from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
 from runbook.supervisors.observing import needed_files
 
 ACCESS = load(__file__, "access", "observe.ACCESS")
-ANY_QUESTION = read_only_script(ACCESS, "$USER", "$FILES")
+PREVIEW_QUESTION = read_only_script(ACCESS, "$USER", "$FILES")
 """For a preview, which does not know the services' settings."""
 _STREAMS = ("default", "stdout", "stderr", "systemd/journal", "-")
 """The values of ``--log-outputs`` and ``--audit-log-path`` that are no files."""
@@ -28,7 +28,7 @@ _FILE_URL = re.compile(r"(?i:file):(?://(?:localhost)?)?(?P<path>/.*)")
 
 @dataclass(frozen=True)
 class _OpenedPath:
-    purpose: Purpose
+    purpose: PathPurpose
     path: str
 
 
@@ -38,27 +38,27 @@ def _paths_to_test(config: ServiceConfig) -> list[_OpenedPath]:
 
 def _opened_paths(config: ServiceConfig) -> Iterator[_OpenedPath]:
     """Even root needs its working directory, and etcd does not create the directory of its messages."""
-    yield _OpenedPath(Purpose.HOME, config.working_dir)
+    yield _OpenedPath(PathPurpose.HOME, config.working_dir)
     if not is_true(config.flag("enable-log-rotation", "false")):
         yield from _output_paths(config, "log-outputs")
     if not config.account.is_limited:
         return
     yield from _output_paths(config, "audit-log-path")
-    yield _OpenedPath(Purpose.PROGRAM, config.program)
+    yield _OpenedPath(PathPurpose.PROGRAM, config.program)
     for file in needed_files(config):
         if file.is_mounted:
-            yield _OpenedPath(Purpose.INPUT, file.path)
+            yield _OpenedPath(PathPurpose.INPUT, file.path)
     if isinstance(config, MemberConfig):
-        yield _OpenedPath(Purpose.DATA, config.data_dir or "")
-        yield _OpenedPath(Purpose.WAL, config.wal_dir or "")
+        yield _OpenedPath(PathPurpose.DATA, config.data_dir or "")
+        yield _OpenedPath(PathPurpose.WAL, config.wal_dir or "")
 
 
 def _output_paths(config: ServiceConfig, flag: str) -> Iterator[_OpenedPath]:
     for output in config.urls(flag):
         url = _FILE_URL.fullmatch(output)
         path = unquote(url["path"]) if url else output
-        if path not in _STREAMS and not path.startswith("/dev/") and not config.settings[flag].filled:
-            yield _OpenedPath(Purpose.OUTPUT, config.on_host(path) or "")
+        if path not in _STREAMS and not path.startswith("/dev/") and not config.settings[flag].unresolved:
+            yield _OpenedPath(PathPurpose.OUTPUT, config.on_host(path) or "")
 
 
 def _volume_root(config: ServiceConfig, path: str) -> str:
@@ -67,7 +67,7 @@ def _volume_root(config: ServiceConfig, path: str) -> str:
     return max(volumes, key=len, default="/")
 
 
-def question(config: ServiceConfig | None) -> Command | None:
+def access_question(config: ServiceConfig | None) -> Command | None:
     """Return the read-only question; None if nothing can be in the service's way."""
     if not config or not config.readable:
         return None
@@ -83,8 +83,8 @@ def question(config: ServiceConfig | None) -> Command | None:
     return read_only_script(ACCESS, *words)
 
 
-def answered(config: ServiceConfig | None, answer: Result | None) -> Access | None:
-    """Parse the answer to :func:`question`, if that was asked."""
+def parse_access(config: ServiceConfig | None, answer: Result | None) -> Access | None:
+    """Parse the answer to :func:`access_question`, if that was asked."""
     if config is None or answer is None:
         return None
     access = Access(printable(config.account.user), owner=printable(config.account.owner))
@@ -103,11 +103,21 @@ def answered(config: ServiceConfig | None, answer: Result | None) -> Access | No
             case ["no-log"]:
                 access = replace(access, has_log=False)
             case ["ids", uid, gid]:
-                access = replace(access, uid=whole(uid) or 0, gid=whole(gid) or 0)
-            case ["denied", number, lack, uid, gid, mode, path] if number in opened_paths and lack in tuple(Lack):
+                access = replace(access, uid=parse_digits(uid) or 0, gid=parse_digits(gid) or 0)
+            case ["denied", number, lack, uid, gid, mode, path] if number in opened_paths and lack in tuple(
+                MissingPermission
+            ):
                 opened = opened_paths[number]
                 denials.append(
-                    Denial(opened.purpose, opened.path, Lack(lack), path, whole(uid) or 0, whole(gid) or 0, mode)
+                    Denial(
+                        opened.purpose,
+                        opened.path,
+                        MissingPermission(lack),
+                        path,
+                        parse_digits(uid) or 0,
+                        parse_digits(gid) or 0,
+                        mode,
+                    )
                 )
     return replace(access, denials=_lasting_denials(list(dict.fromkeys(denials)), config.account, access.uid))
 
@@ -118,12 +128,14 @@ def _lasting_denials(denials: list[Denial], account: Account, uid: int) -> tuple
     for denial in denials:
         for directory in account.managed:
             is_foreign = denial.path == directory and denial.uid != uid
-            is_missing = denial.lack is Lack.EXIST and denial.path == directory
+            is_missing = denial.lack is MissingPermission.EXIST and denial.path == directory
             if is_foreign or is_missing:
                 corrected.append(directory)
     lasting = []
     for denial in denials:
-        is_created = denial.lack is Lack.EXIST and not account.is_limited and denial.path in account.created
+        is_created = (
+            denial.lack is MissingPermission.EXIST and not account.is_limited and denial.path in account.created
+        )
         if not is_created and not any(is_within(denial.path, directory) for directory in corrected):
             lasting.append(denial)
     return tuple(lasting)

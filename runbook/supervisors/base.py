@@ -79,7 +79,7 @@ class Supervisor(ABC):
     def show_log(self, name: str) -> tuple[str, ...]:
         """Return the command with which a person reads a service's log on the host."""
 
-    def may_observe(self) -> Sequence[Command]:
+    def follow_up_questions(self) -> Sequence[Command]:
         """Return what :meth:`observe` may ask after its first questions, with ``$NAMES`` for unknown values."""
         return ()
 
@@ -143,7 +143,7 @@ class Supervisor(ABC):
         """Return lines for a root shell that replace these files by their copies."""
 
 
-class Editor(Supervisor):
+class EditingSupervisor(Supervisor):
     """A supervisor that can also edit etcd's settings, and take a host in any state: for repairs.
 
     A method that returns a list returns no command if the supervisor needs none.
@@ -205,7 +205,7 @@ class Editor(Supervisor):
         """Stop all its services, so that they stay stopped beyond the run; see ``runbook.supervisors.fence``."""
 
 
-class Mover(Editor):
+class DataMovingSupervisor(EditingSupervisor):
     """One that can also give etcd another data directory: for ``strategy: new-directory``."""
 
     @abstractmethod

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from runbook.cluster.host_config import Setting, is_true
 
-PLANNED = (
+PLANNED_SETTINGS = (
     "name",
     "initial-advertise-peer-urls",
     "advertise-client-urls",
@@ -19,37 +19,44 @@ PLANNED = (
     "trusted-ca-file",
 )
 """Settings that the plan repeats."""
-NEEDED = (*PLANNED, "initial-cluster", "initial-cluster-token", "force-new-cluster", "unsafe-no-fsync", "proxy")
+NEEDED_ETCD_SETTINGS = (
+    *PLANNED_SETTINGS,
+    "initial-cluster",
+    "initial-cluster-token",
+    "force-new-cluster",
+    "unsafe-no-fsync",
+    "proxy",
+)
 """Settings from which the checks draw conclusions."""
-NEEDED_OF_API = ("etcd-servers", "secure-port", "bind-address", "etcd-prefix", "encryption-provider-config")
+NEEDED_API_SETTINGS = ("etcd-servers", "secure-port", "bind-address", "etcd-prefix", "encryption-provider-config")
 """The same of the API server."""
-DISCOVERY = ("discovery", "discovery-srv", "discovery-endpoints", "discovery-token", "discovery-srv-name")
+DISCOVERY_SETTINGS = ("discovery", "discovery-srv", "discovery-endpoints", "discovery-token", "discovery-srv-name")
 
 
-def discovers(settings: Mapping[str, Setting]) -> Iterator[str]:
+def describe_discovery(settings: Mapping[str, Setting]) -> Iterator[str]:
     """Yield the settings with which the members are not in any file."""
-    for name in DISCOVERY:
-        if name in settings and (settings[name].value or settings[name].filled):
-            yield f"{settings[name].by} is set: the list of members comes from a discovery service"
+    for name in DISCOVERY_SETTINGS:
+        if name in settings and (settings[name].value or settings[name].unresolved):
+            yield f"{settings[name].spelling} is set: the list of members comes from a discovery service"
 
 
-def forces_new_cluster(settings: Mapping[str, Setting]) -> Setting | None:
+def find_force_new_cluster(settings: Mapping[str, Setting]) -> Setting | None:
     """Return the flag or variable that turns ``--force-new-cluster`` on, if there is one."""
     force = settings.get("force-new-cluster")
-    return force if force and not force.filled and is_true(force.value) else None
+    return force if force and not force.unresolved and is_true(force.value) else None
 
 
-def destroys(settings: Mapping[str, Setting]) -> Iterator[str]:
+def describe_destructive_settings(settings: Mapping[str, Setting]) -> Iterator[str]:
     """Yield settings that discard or ignore restored data at every start of etcd."""
-    if force := forces_new_cluster(settings):
-        yield f"{force.by} is set: at every start etcd removes all other members and starts a new cluster"
+    if force := find_force_new_cluster(settings):
+        yield f"{force.spelling} is set: at every start etcd removes all other members and starts a new cluster"
     proxy = settings.get("proxy")
     if proxy and proxy.value not in ("", "off"):
-        yield f"{proxy.by} is {proxy.value}: this etcd is a proxy, not a member"
+        yield f"{proxy.spelling} is {proxy.value}: this etcd is a proxy, not a member"
 
 
-def weakens(settings: Mapping[str, Setting]) -> Iterator[str]:
+def describe_risky_settings(settings: Mapping[str, Setting]) -> Iterator[str]:
     """Yield settings that make data loss more likely but do not cause it alone."""
     for name, setting in settings.items():
         if "unsafe" in name and is_true(setting.value):
-            yield f"{setting.by} is set: after a power failure, etcd's data may be lost or damaged"
+            yield f"{setting.spelling} is set: after a power failure, etcd's data may be lost or damaged"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from runbook.cluster.host_config import FALSE, Setting
+from runbook.cluster.host_config import FALSE_VALUES, Setting
 
 TRUE = frozenset({"1", "t", "T", "TRUE", "true", "True"})
 _ETCD_BOOLEANS = """
@@ -90,13 +90,13 @@ def has_flag(version: str, name: str) -> bool:
     return is_listed and not re.fullmatch(_LACKING_BY_SERIES.get(_series(version), _UNTIL_3_4), name)
 
 
-def value_error(name: str, setting: Setting, *, in_file: bool = False) -> str | None:
+def find_value_error(name: str, setting: Setting, *, in_file: bool = False) -> str | None:
     """Return why etcd certainly cannot parse the value. In a file, YAML has more forms of a number."""
-    if setting.filled:
+    if setting.unresolved:
         return None
     value = setting.value
-    quote = f"{setting.by} is {value[:80]!r}"
-    if name in ETCD_BOOLEANS and value not in TRUE | FALSE:
+    quote = f"{setting.spelling} is {value[:80]!r}"
+    if name in ETCD_BOOLEANS and value not in TRUE | FALSE_VALUES:
         return f"{quote}, neither true nor false"
     if "$" in value:
         return None
@@ -109,17 +109,17 @@ def value_error(name: str, setting: Setting, *, in_file: bool = False) -> str | 
     return None
 
 
-def doubts(command_line: Iterable[Setting], version: str) -> Iterator[str]:
+def describe_doubts(command_line: Iterable[Setting], version: str) -> Iterator[str]:
     """Yield why an etcd of this version may refuse these flags."""
     series = _series(version)
     for flag in command_line:
-        name = flag.by.lstrip("-")
+        name = flag.spelling.lstrip("-")
         series_with_flag = [known for known in _LACKING_BY_SERIES if has_flag(known, name)]
         if not series_with_flag:
-            yield f"runbook does not know the flag {flag.by}"
+            yield f"runbook does not know the flag {flag.spelling}"
         elif series in _LACKING_BY_SERIES and series not in series_with_flag:
-            yield f"{flag.by} is a flag of other versions than {series}"
-        elif error := value_error(name, flag):
+            yield f"{flag.spelling} is a flag of other versions than {series}"
+        elif error := find_value_error(name, flag):
             yield error
         elif series not in _LACKING_BY_SERIES and len(series_with_flag) < len(_LACKING_BY_SERIES):
-            yield f"only some versions of etcd have the flag {flag.by}"
+            yield f"only some versions of etcd have the flag {flag.spelling}"

@@ -16,21 +16,21 @@ from runbook.supervisors.observation import Service
 
 TRY_FLAGS = load(__file__, "try_flags")
 FLAGS_OF_PROGRAM = Script("observe.FLAGS_OF_PROGRAM", TRY_FLAGS + load(__file__, "flags_of_program"))
-ANY_QUESTION = read_only_script(FLAGS_OF_PROGRAM, "$ETCD", "$FLAGS")
+PREVIEW_QUESTION = read_only_script(FLAGS_OF_PROGRAM, "$ETCD", "$FLAGS")
 """For a preview, which does not know etcd's settings."""
 
 
 def _can_be_tried(flag: Setting) -> bool:
     """A value that only the supervisor can fill in would be refused as it is written."""
-    return not flag.filled and "\0" not in flag.by + flag.value
+    return not flag.unresolved and "\0" not in flag.spelling + flag.value
 
 
 def arguments(member: MemberConfig) -> list[str]:
     """Return the flags for a question, each as one word with its value."""
-    return [f"{flag.by}={flag.value}" for flag in member.command_line if _can_be_tried(flag)]
+    return [f"{flag.spelling}={flag.value}" for flag in member.command_line if _can_be_tried(flag)]
 
 
-def question(program: str, member: MemberConfig) -> Command:
+def flags_question(program: str, member: MemberConfig) -> Command:
     """Return the question for an etcd that is installed on the host."""
     return read_only_script(FLAGS_OF_PROGRAM, program, *arguments(member))
 
@@ -39,8 +39,8 @@ def _files_to_correct(member: MemberConfig, error: str) -> tuple[str, ...]:
     """A unit may have the flag in a drop-in, or in a file of variables. Go's errors spell it with one dash."""
     names = re.findall(r" -([\w.-]+)(?::|$)", error)
     for flag in member.command_line:
-        if flag.by.lstrip("-") in names:
-            return tuple(map(printable, member.find_files(flag.by)))
+        if flag.spelling.lstrip("-") in names:
+            return tuple(map(printable, member.find_files(flag.spelling)))
     return ()
 
 
@@ -49,7 +49,7 @@ def with_answer(service: Service, member: MemberConfig, answer: Result) -> Servi
     verdict, _, error = answer.out.strip().partition("\n")
     if verdict == "refused" and error:
         last_line = redact(error).splitlines()[-1]
-        return replace(service, flag_error=log_lines.short(last_line), flag_files=_files_to_correct(member, error))
+        return replace(service, flag_error=log_lines.shorten(last_line), flag_files=_files_to_correct(member, error))
     untried_flags = [flag for flag in member.command_line if verdict != "accepted" or not _can_be_tried(flag)]
-    doubts = flag_table.doubts(untried_flags, member.version)
+    doubts = flag_table.describe_doubts(untried_flags, member.version)
     return replace(service, flag_doubts=tuple(printable(redact(doubt)) for doubt in doubts))

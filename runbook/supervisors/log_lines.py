@@ -11,12 +11,12 @@ import re
 from collections.abc import Sequence
 
 from runbook.base.text import printable
-from runbook.base.untrusted import cut, load
+from runbook.base.untrusted import cut_middle, load
 
-LINES = 3
-LENGTH = 240
+MAX_LINES = 3
+MAX_LINE_LENGTH = 240
 """Maximum characters per line."""
-CUT = "\n----\n"
+SEPARATOR = "\n----\n"
 """Separates a status from the log that follows it."""
 
 _FATAL = re.compile(r'"level":"(?:fatal|d?panic)"|^panic: |^fatal error: |^F\d{4} ')
@@ -43,26 +43,26 @@ def is_fatal(line: str) -> bool:
     return _severity_rank(line) == 0 or bool(_FAILED.search(line))
 
 
-def worst(log: Sequence[str]) -> list[str]:
+def worst_lines(log: Sequence[str]) -> list[str]:
     """Return the lines of the most serious kind that the log has, and last words that bypassed the logger."""
     rank = min(map(_severity_rank, log), default=0)
     lines = [line for line in log if _severity_rank(line) == rank]
-    if rank and source(lines[-1]) and _has_bypassed_logger(log[-1]):
+    if rank and source_location(lines[-1]) and _has_bypassed_logger(log[-1]):
         lines.append(log[-1])
     return lines
 
 
 def _has_bypassed_logger(line: str) -> bool:
-    return not source(line) and ": " in line
+    return not source_location(line) and ": " in line
 
 
-def source(line: str) -> str:
+def source_location(line: str) -> str:
     """Return the place in a program's source that has logged a line; "" if the line does not say."""
     match = _SOURCE.search(line[:160])
     return match[0] if match else ""
 
 
-def sentence(line: str) -> str:
+def extract_message(line: str) -> str:
     """Return what a line says, without its time, its place in the source, and the escapes of its quotes."""
     logrus = LOGRUS.match(line)
     message = logrus["said"] if logrus else _KLOG.sub("", _format_entry(line.strip()))
@@ -70,19 +70,19 @@ def sentence(line: str) -> str:
     if error := _ONLY_ERROR.match(message):
         message = error[1]
     message = _BOOKKEEPING.sub("", message)
-    return cut(printable(re.sub(r'\\+"', '"', message)), 1200)
+    return cut_middle(printable(re.sub(r'\\+"', '"', message)), 1200)
 
 
-def telling(log: Sequence[str]) -> list[str]:
+def find_reasons(log: Sequence[str]) -> list[str]:
     """Return the lines with the reason: the last of the worst kind, then of the next; else just the last lines."""
     lines = [line.strip() for line in log if line.strip()]
     fatal, errors, warnings = ([line for line in lines if _severity_rank(line) == rank] for rank in range(3))
     groups = [fatal, errors] if fatal or errors else [warnings or lines]
     reasons: list[str] = []
     for group in groups:
-        shortened = dict.fromkeys(short(_format_entry(line)) for line in group)
+        shortened = dict.fromkeys(shorten(_format_entry(line)) for line in group)
         new_lines = [line for line in shortened if line not in reasons]
-        room = LINES - len(reasons)
+        room = MAX_LINES - len(reasons)
         if room > 0:
             reasons += new_lines[-room:]
     return reasons
@@ -105,7 +105,7 @@ def _format_entry(line: str) -> str:
     return ": ".join(parts) + (f" ({', '.join(details)})" if details else "")
 
 
-def short(line: str) -> str:
+def shorten(line: str) -> str:
     """Return the printable beginning of a line."""
     plain = printable(line)
-    return plain if len(plain) <= LENGTH else f"{plain[:LENGTH]}[…]"
+    return plain if len(plain) <= MAX_LINE_LENGTH else f"{plain[:MAX_LINE_LENGTH]}[…]"

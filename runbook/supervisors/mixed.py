@@ -22,7 +22,7 @@ def in_turn(first: Command, second: Command) -> Command:
     return replace(second, argv=argv, timeout=first.timeout + second.timeout)
 
 
-def of_pods(result: Result) -> Result:
+def without_unit_lines(result: Result) -> Result:
     """Return the answer without the lines of the units."""
     lines = result.out.splitlines(keepends=True)
     return replace(result, out="".join(line for line in lines if not line.startswith(PREFIX)))
@@ -32,14 +32,14 @@ def of_pods(result: Result) -> Result:
 class _Sequel:
     """The sequel of a question to the static pods, for an answer that also has the units."""
 
-    of: Command
+    question: Command
 
     def __call__(self, result: Result) -> Command | None:
-        return self.of.sequel(of_pods(result)) if self.of.sequel else None
+        return self.question.sequel(without_unit_lines(result)) if self.question.sequel else None
 
 
 @dataclass(frozen=True)
-class Mixed(Supervisor):
+class MixedSupervisor(Supervisor):
     """Passes each request to the supervisor of the service. Each of the two knows only its own services."""
 
     etcd: Supervisor
@@ -67,7 +67,7 @@ class Mixed(Supervisor):
 
     def parse_config(self, result: Result) -> HostConfig:
         """The member is the unit's, even if the host also has a pod of etcd."""
-        pods = self.clients.parse_config(of_pods(result))
+        pods = self.clients.parse_config(without_unit_lines(result))
         units = self.etcd.parse_config(result)
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
 
@@ -77,10 +77,10 @@ class Mixed(Supervisor):
         pods = yield from self.clients.observe(config, failing)
         return replace(pods, services=(*units.services, *pods.services))
 
-    def may_observe(self) -> Sequence[Command]:
+    def follow_up_questions(self) -> Sequence[Command]:
         """All questions about the pods come later."""
         first_questions = next(self.clients.observe(HostConfig()))
-        return [*first_questions.values(), *self.clients.may_observe()]
+        return [*first_questions.values(), *self.clients.follow_up_questions()]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """Ask the service's."""

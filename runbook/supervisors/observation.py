@@ -65,7 +65,7 @@ class MissingFile:
     """What the host has at that path: directory, file, empty, other or none."""
 
 
-class Purpose(StrEnum):
+class PathPurpose(StrEnum):
     """What a path is to a service. HOME is its working directory, and OUTPUT a file for its messages."""
 
     PROGRAM = "program"
@@ -76,7 +76,7 @@ class Purpose(StrEnum):
     WAL = "wal"
 
 
-class Lack(StrEnum):
+class MissingPermission(StrEnum):
     """What a service's user cannot do with a path."""
 
     EXIST = "exist"
@@ -96,18 +96,18 @@ class Lack(StrEnum):
 class Denial:
     """``path``, with this owner and mode, keeps a service from the path that is ``needed``."""
 
-    purpose: Purpose
+    purpose: PathPurpose
     needed: str
-    lack: Lack
+    lack: MissingPermission
     path: str
     uid: int = 0
     gid: int = 0
     mode: str = ""
 
     @property
-    def is_of_data(self) -> bool:
+    def concerns_data(self) -> bool:
         """Whether it concerns one of etcd's directories or their content, and not the way there."""
-        return self.purpose in (Purpose.DATA, Purpose.WAL) and self.lack is not Lack.ENTER
+        return self.purpose in (PathPurpose.DATA, PathPurpose.WAL) and self.lack is not MissingPermission.ENTER
 
 
 @dataclass(frozen=True)

@@ -24,7 +24,7 @@ _NAMES_INPUT = re.compile(r"(?!log-|runtime-config).*(?:file|config|-client-key|
 _NAMES_TLS = re.compile(r"cert|key|ca-?file")
 
 
-def rows(text: str) -> dict[str, list[str]]:
+def parse_rows(text: str) -> dict[str, list[str]]:
     """Return the rest of each line of a script's output, by the line's first word."""
     by_kind: dict[str, list[str]] = {}
     for line in text.split("\n"):
@@ -33,26 +33,26 @@ def rows(text: str) -> dict[str, list[str]]:
     return by_kind
 
 
-def sentences(lines: Iterable[str]) -> tuple[str, ...]:
+def last_messages(lines: Iterable[str]) -> tuple[str, ...]:
     """Return the last different lines of a masked log, without their times. A flood of one kind displaces no other."""
     kept: dict[str, str] = {}
     for line in reversed(list(lines)):
-        source = log_lines.source(line)
+        source = log_lines.source_location(line)
         if len(kept) < _KEPT_LINES or (len(kept) < 2 * _KEPT_LINES and source not in kept.values()):
-            kept.setdefault(log_lines.sentence(line), source)
+            kept.setdefault(log_lines.extract_message(line), source)
     return tuple(reversed(kept))
 
 
-def lines_of(log: str) -> list[str]:
+def masked_lines(log: str) -> list[str]:
     """Return the masked lines of a log."""
     return [line for line in redact(log).splitlines() if line.strip()]
 
 
 def with_log(ended: Exit, lines: Sequence[str]) -> Exit:
     """Add what the masked lines of its log say about an exit."""
-    fatal = sentences(filter(log_lines.is_fatal, lines))
-    telling = sentences(log_lines.worst(lines))[-log_lines.LINES :]
-    return replace(ended, fatal=fatal or ended.fatal, telling=telling, log=sentences(lines))
+    fatal = last_messages(filter(log_lines.is_fatal, lines))
+    telling = last_messages(log_lines.worst_lines(lines))[-log_lines.MAX_LINES :]
+    return replace(ended, fatal=fatal or ended.fatal, telling=telling, log=last_messages(lines))
 
 
 def with_settings(service: Service, config: ServiceConfig | None) -> Service:
@@ -82,11 +82,11 @@ def needed_files(config: ServiceConfig | None) -> list[MissingFile]:
     if not config:
         return []
     for name, setting in config.settings.items():
-        has_plain_value = setting.value and setting.value.isprintable() and not setting.filled
+        has_plain_value = setting.value and setting.value.isprintable() and not setting.unresolved
         if _NAMES_INPUT.fullmatch(name) and has_plain_value:
             on_host = config.file(name)
             is_tls = on_host in config.tls_files if isinstance(config, MemberConfig) else bool(_NAMES_TLS.search(name))
-            file = MissingFile(on_host or setting.value, setting.by, is_mounted=bool(on_host), is_tls=is_tls)
+            file = MissingFile(on_host or setting.value, setting.spelling, is_mounted=bool(on_host), is_tls=is_tls)
             by_path.setdefault(file.path, file)
     return list(by_path.values())
 
@@ -96,14 +96,14 @@ def files_question(files: Sequence[MissingFile]) -> Command:
     return read_only_script(FILE_KINDS, *(file.path for file in files))
 
 
-def kinds(files: Sequence[MissingFile], answer: Result) -> dict[str, str]:
+def parse_file_kinds(files: Sequence[MissingFile], answer: Result) -> dict[str, str]:
     """Parse its answer, by path. Raises ParseError."""
     if not answer.ok:
         raise ParseError(f"cannot look for the services' files: {replace(answer, out='').tail(1) or 'no answer'}")
     return dict(zip((file.path for file in files), answer.out.split(), strict=False))
 
 
-def missing(files: Sequence[MissingFile], kind_by_path: Mapping[str, str]) -> Iterator[MissingFile]:
+def find_missing(files: Sequence[MissingFile], kind_by_path: Mapping[str, str]) -> Iterator[MissingFile]:
     """Yield those of the files that the service would not find. Only a certificate or a key must have content."""
     for file in files:
         kind = kind_by_path.get(file.path, file.wanted)

@@ -8,28 +8,28 @@ from __future__ import annotations
 from dataclasses import replace
 
 from runbook.model.step import Target
-from runbook.supervisors.base import Editor, Mover, Supervisor
+from runbook.supervisors.base import DataMovingSupervisor, EditingSupervisor, Supervisor
 
 
 def supervisor(target: Target) -> Supervisor:
     """Return the supervisor of this host's services."""
-    from runbook.supervisors.mixed import Mixed
+    from runbook.supervisors.mixed import MixedSupervisor
     from runbook.supervisors.static_pods.supervisor import StaticPods
     from runbook.supervisors.systemd.supervisor import Units
 
     units = target.plan.unit_services(target.node)
     pods = target.plan.pod_services(target.node)
     if units and pods:
-        return Mixed(target, Units(_with_only(target, units)), StaticPods(_with_only(target, pods)))
+        return MixedSupervisor(target, Units(_with_only(target, units)), StaticPods(_with_only(target, pods)))
     return Units(target) if units else StaticPods(target)
 
 
-def editors(target: Target) -> list[Editor]:
+def editors(target: Target) -> list[EditingSupervisor]:
     """Return each supervisor of the host for a repair, etcd's first. Each knows only its own services."""
     from runbook.supervisors.static_pods.supervisor import StaticPods
     from runbook.supervisors.systemd.supervisor import Units
 
-    supervisors: list[Editor] = []
+    supervisors: list[EditingSupervisor] = []
     if units := target.plan.unit_services(target.node):
         supervisors.append(Units(_with_only(target, units)))
     if pods := target.plan.pod_services(target.node):
@@ -41,19 +41,19 @@ def _with_only(target: Target, services: tuple[str, ...]) -> Target:
     return replace(target, host=replace(target.node, services=services))
 
 
-def editor(target: Target) -> Editor:
+def editor(target: Target) -> EditingSupervisor:
     """Return that of etcd, or the only one of a host without etcd."""
     return editors(target)[0]
 
 
-def api_editor(target: Target) -> Editor:
+def api_editor(target: Target) -> EditingSupervisor:
     """Return that of the API server, or the only one of a host without an API server."""
     return editors(target)[-1]
 
 
-def mover(target: Target) -> Mover:
+def mover(target: Target) -> DataMovingSupervisor:
     """Return the same for ``new-directory``, which ``runbook.planfile.layout`` refuses for a unit."""
     supervisor = editor(target)
-    if not isinstance(supervisor, Mover):
+    if not isinstance(supervisor, DataMovingSupervisor):
         raise TypeError(f"the data directory of etcd on {target.name} cannot be changed")
     return supervisor

@@ -8,7 +8,7 @@ from functools import cached_property, lru_cache
 
 from runbook.base.redaction import redact
 from runbook.base.untrusted import brief
-from runbook.survey.cause import Need, Problem, Severity
+from runbook.survey.cause import Need, Problem, ProblemSeverity
 from runbook.survey.facts import Facts, NotChecked
 
 ANALYZER_FAILED = "analyzer-failed"
@@ -58,7 +58,7 @@ class Analysis:
         """Return True if no other problem explains this one."""
         return problem in self.roots
 
-    def below(self, root: Problem) -> list[Problem]:
+    def consequences_of(self, root: Problem) -> list[Problem]:
         """Return the consequences of a root cause."""
         effects = (self.problems[index] for index in sorted(self._effects_by_index[self.problems.index(root)]))
         return [effect for effect in effects if not self.is_root(effect)]
@@ -104,6 +104,6 @@ def _finish_problem(problem: Problem, facts: Facts) -> Problem:
     problem = replace(problem, evidence=_redact_cached(problem.evidence), quote=_redact_cached(problem.quote))
     if not facts.is_worker(problem.host):
         return problem
-    severity = problem.severity if facts.most_workers_fail else Severity.RISK
+    severity = problem.severity if facts.most_workers_fail else ProblemSeverity.RISK
     shared = tuple(id_ for id_ in problem.consequences if id_ not in _CONTROL_PLANE_EFFECTS)
     return replace(problem, severity=severity, prevents=frozenset(), cured_by=(), consequences=shared)

@@ -10,7 +10,7 @@ from enum import Enum, IntEnum, StrEnum, auto
 from runbook.base.errors import NextStep
 
 
-class Severity(StrEnum):
+class ProblemSeverity(StrEnum):
     """With a FAULT, a part of the control plane does not work. With a RISK it does, but may not for long."""
 
     FAULT = "fault"
@@ -42,11 +42,11 @@ class Need(Enum):
     TRUST_DATA = auto()
 
 
-TO_START = frozenset({Need.START_ETCD, Need.START_API})
+NEEDS_TO_START = frozenset({Need.START_ETCD, Need.START_API})
 """A problem of one service prevents only the start of that service."""
-TO_RUN_ETCD = frozenset({Need.START_ETCD, Need.WRITE_DATA, Need.TRUST_DATA})
-TO_RUN_API = frozenset({Need.START_API})
-TO_GET_NEW_DATA = TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS}
+NEEDS_TO_RUN_ETCD = frozenset({Need.START_ETCD, Need.WRITE_DATA, Need.TRUST_DATA})
+NEEDS_TO_RUN_API = frozenset({Need.START_API})
+NEEDS_TO_GET_NEW_DATA = NEEDS_TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS}
 """The needs that triage's ways share with the checks of their plans."""
 
 
@@ -70,15 +70,15 @@ class Cure(StrEnum):
     SALVAGE = "salvage"
 
 
-COMMAND = "command"
+COMMAND_DETAIL = "command"
 """The key in a problem's ``details`` of the command line that corrects it. Its remedy ends with that line."""
 
 
-class Look(NextStep):
+class InspectionStep(NextStep):
     """A command that only shows more of a problem, such as a log."""
 
 
-class Log(Enum):
+class LogKind(Enum):
     """The logs in which the catalogue's patterns are searched."""
 
     SERVICE = auto()
@@ -100,9 +100,9 @@ class Log(Enum):
     """The error with which a dry run of a write has ended."""
 
 
-IMAGE = r'image \\*"([^"\\\s]+)'
-FILE = r"(?<![\w/:.])(/[\w.@+-]+(?:/[\w.@+-]+)+)"
-FLAG = r"(?<![\w-])(--?[a-z][\w-]+)"
+IMAGE_PATTERN = r'image \\*"([^"\\\s]+)'
+FILE_PATTERN = r"(?<![\w/:.])(/[\w.@+-]+(?:/[\w.@+-]+)+)"
+FLAG_PATTERN = r"(?<![\w-])(--?[a-z][\w-]+)"
 """The usual values of ``Cause.subject``."""
 
 
@@ -115,7 +115,7 @@ class Cause:
     title: str
     """What is wrong, as a short sentence that names no host."""
     remedy: str
-    severity: Severity = Severity.FAULT
+    severity: ProblemSeverity = ProblemSeverity.FAULT
     cured_by: tuple[Cure, ...] = ()
     """Empty if only a person can correct it."""
     prevents: frozenset[Need] = frozenset()
@@ -129,21 +129,21 @@ class Cause:
     """The regular expression by which another program's log or answer shows it."""
     subject: str = ""
     """The regular expression whose group is the name in that line which the remedy needs. It is never cut."""
-    found_in: tuple[Log, ...] = ()
+    found_in: tuple[LogKind, ...] = ()
     """The logs in which the pattern is searched, without an analyzer of its own. The innermost layer wins."""
     symptoms: tuple[str, ...] = ()
     """The messages that people see, word for word. They head the page of symptoms."""
     is_fallback: bool = False
     """It only quotes a log. Whatever else explains its first consequence is the better answer."""
 
-    def seen(
+    def report(
         self,
         host: str,
         evidence: str,
         *,
         service: str = "",
         remedy: str = "",
-        severity: Severity | None = None,
+        severity: ProblemSeverity | None = None,
         prevents: frozenset[Need] | None = None,
         cured_by: tuple[Cure, ...] | None = None,
         steps: tuple[NextStep, ...] = (),
@@ -178,7 +178,7 @@ class Problem:
     """What was seen, as a sentence that stands alone: it names the host, and quotes the log or the answer."""
     service: str
     remedy: str
-    severity: Severity
+    severity: ProblemSeverity
     prevents: frozenset[Need]
     cured_by: tuple[Cure, ...]
     steps: tuple[NextStep, ...] = ()
@@ -189,7 +189,7 @@ class Problem:
     """The IDs of the causes that it explains. A wrong flag of etcd has others than one of the scheduler."""
     may_be_over: bool = False
     """Only the log of the last attempt shows it, and the next attempt may be minutes away."""
-    of_unit: bool = False
+    concerns_unit: bool = False
     """Its service is a systemd unit, which needs neither the kubelet nor the runtime."""
     is_only_retried: bool = False
     """A restart tries whether the remedy was carried out, and does not carry it out."""
@@ -198,7 +198,7 @@ class Problem:
     margin: float = 0
     """How much is left, such as time or space. Of several hosts with this cause, the one with the least is shown."""
 
-    def quoting(self, quote: str) -> Problem:
+    def with_quote(self, quote: str) -> Problem:
         """Return the problem with this part of its evidence marked as another program's words."""
         return replace(self, quote=quote)
 
@@ -216,13 +216,13 @@ class Problem:
     @property
     def is_fault(self) -> bool:
         """Whether something does not work because of it."""
-        return self.severity is Severity.FAULT
+        return self.severity is ProblemSeverity.FAULT
 
     def explains(self, other: Problem) -> bool:
         """Return True if the other problem merely follows from this one. A risk explains no fault."""
         if other is self or (other.is_fault and not self.is_fault):
             return False
-        if other.of_unit and self.cause.layer is Layer.KUBELET and not self.of_unit:
+        if other.concerns_unit and self.cause.layer is Layer.KUBELET and not self.concerns_unit:
             return False
         effect = other.consequences[0] if other.cause.is_fallback and not self.cause.is_fallback else other.id
         if effect in self.consequences and (not self.host or other.host in ("", self.host)):

@@ -17,10 +17,10 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 
-Found = TypeVar("Found")
-Questions = Mapping[str, Command]
-Answers = Mapping[str, Result]
-Collecting = Generator[Questions, Answers, Found]
+Collected = TypeVar("Collected")
+NamedQuestions = Mapping[str, Command]
+NamedAnswers = Mapping[str, Result]
+Collecting = Generator[NamedQuestions, NamedAnswers, Collected]
 """Yields read-only questions by name, is sent their answers, and returns its facts. Each yield is a round trip."""
 
 
@@ -44,11 +44,11 @@ class Visit:
     target: Target
     config: HostConfig = field(default_factory=HostConfig)
     known: Facts = field(default_factory=Facts)
-    answered: dict[Command, Result] = field(default_factory=dict, compare=False)
+    recent_answers: dict[Command, Result] = field(default_factory=dict, compare=False)
     """What the host has just said. Each answer stands in once for its question."""
 
     @property
-    def own(self) -> HostFacts:
+    def host_facts(self) -> HostFacts:
         """What is known of this host."""
         return self.known.host(self.target.name) or HostFacts(self.target.host)
 
@@ -84,7 +84,7 @@ def collect(
     facts = replace(facts, hosts=(*facts.hosts, *new_hosts))
     for cost in Cost:
         due = [collector for collector in collectors if collector.cost is cost]
-        jobs = [Job(collector, replace(visit, known=facts)) for visit in visits for collector in due]
+        jobs = [CollectorJob(collector, replace(visit, known=facts)) for visit in visits for collector in due]
         while waiting := [job for job in jobs if job.questions is not None]:
             tell(listed(dict.fromkeys(job.collector.subject for job in waiting)))
             _ask(hosts, waiting)
@@ -92,40 +92,40 @@ def collect(
     return facts
 
 
-def _with_results(facts: Facts, jobs: Sequence[Job]) -> Facts:
-    successful = [job for job in jobs if job.found is not None]
+def _with_results(facts: Facts, jobs: Sequence[CollectorJob]) -> Facts:
+    successful = [job for job in jobs if job.fact is not None]
     hosts = []
     for host in facts.hosts:
-        new_fields = {job.collector.field: job.found for job in successful if job.host == host.name}
+        new_fields = {job.collector.field: job.fact for job in successful if job.host == host.name}
         hosts.append(replace(host, **new_fields))
     gaps = (job.gap for job in jobs if job.gap)
     return replace(facts, hosts=tuple(hosts), not_checked=(*facts.not_checked, *gaps))
 
 
-class Job:
+class CollectorJob:
     """One collector on one host. ``questions`` is None once it has ended."""
 
     def __init__(self, collector: Collector, visit: Visit) -> None:
         self.collector = collector
         self.host = visit.target.name
-        self.answered = visit.answered
-        self.found: Any = None
+        self.recent_answers = visit.recent_answers
+        self.fact: Any = None
         self.gap: NotChecked | None = None
-        self.questions: Questions | None = None
+        self.questions: NamedQuestions | None = None
         self._generator = self._collect_if_needed(visit)
-        self.go_on(None)
+        self.advance(None)
 
     def _collect_if_needed(self, visit: Visit) -> Collecting[object]:
         if not self.collector.is_needed(visit):
             return None
         return (yield from self.collector.collect(visit))
 
-    def go_on(self, answers: Answers | None) -> None:
+    def advance(self, answers: NamedAnswers | None) -> None:
         """Run the collector up to its next questions. A lost answer is no fact, so the collector never sees one."""
         self.questions = None
         if lost := [result for result in (answers or {}).values() if result.unknown]:
             if self.collector.if_lost:
-                self.found = self.collector.if_lost(lost[0])
+                self.fact = self.collector.if_lost(lost[0])
             else:
                 self._give_up(f"the host stopped answering: {lost[0].tail(1) or 'the connection was lost'}")
             return
@@ -134,7 +134,7 @@ class Job:
         try:
             self.questions = next(self._generator) if answers is None else self._generator.send(answers)
         except StopIteration as end:
-            self.found = end.value
+            self.fact = end.value
         except ParseError as error:
             self._give_up(str(error))
         except Exception as error:  # the responder needs the other collectors' facts all the same
@@ -145,18 +145,18 @@ class Job:
         self.gap = NotChecked(self.collector.field.replace("_", "-"), self.host, message)
 
 
-def _ask(hosts: Hosts, jobs: Sequence[Job]) -> None:
+def _ask(hosts: Hosts, jobs: Sequence[CollectorJob]) -> None:
     """Make one round trip. A command that several collectors share runs once."""
     commands: dict[str, list[Command]] = {}
     results: dict[str, dict[Command, Result]] = {job.host: {} for job in jobs}
     for job in jobs:
         for command in (job.questions or {}).values():
-            if command in job.answered:
-                results[job.host][command] = job.answered.pop(command)
+            if command in job.recent_answers:
+                results[job.host][command] = job.recent_answers.pop(command)
             elif command not in results[job.host] and command not in commands.setdefault(job.host, []):
                 commands[job.host].append(command)
     if commands:
         for host, answers in ask_with_sequels(hosts.ask, commands).items():
             results[host].update(zip(commands[host], answers, strict=True))
     for job in jobs:
-        job.go_on({name: results[job.host][command] for name, command in (job.questions or {}).items()})
+        job.advance({name: results[job.host][command] for name, command in (job.questions or {}).items()})

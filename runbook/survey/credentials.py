@@ -8,26 +8,28 @@ from dataclasses import replace
 
 from runbook.cluster import kubeadm_certificates
 from runbook.cluster.host_config import HostConfig, ServiceConfig
-from runbook.cluster.kubeadm_certificates import beside, pki
+from runbook.cluster.kubeadm_certificates import etcd_certificate_directory, kubeadm_pki_directory
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Paths, Plan, Worker
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.survey.facts import certificates as roles
-from runbook.survey.facts.certificates import Credential, Kind
+from runbook.survey.facts.certificates import Credential, CredentialKind
 from runbook.survey.facts.kubelet import KUBELET
 
-ROTATED = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+KUBELET_CERTIFICATE_PATH = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 """Where a kubelet keeps the certificate that it renews itself."""
 _KUBECONFIG_DIRECTORY = posixpath.dirname(Paths().kubeconfig)
 
 
-def expected(plan: Plan, place: Node | Worker, config: HostConfig) -> list[Credential]:
+def list_expected_files(plan: Plan, place: Node | Worker, config: HostConfig) -> list[Credential]:
     """Return the files to read. A manifest that is moved or invalid is taken to name kubeadm's."""
     if isinstance(place, Worker):
-        ca = Credential(role=roles.CA, path=f"{_KUBECONFIG_DIRECTORY}/pki/ca.crt", kind=Kind.AUTHORITY, service=KUBELET)
+        ca = Credential(
+            role=roles.CA, path=f"{_KUBECONFIG_DIRECTORY}/pki/ca.crt", kind=CredentialKind.AUTHORITY, service=KUBELET
+        )
         return [ca, *_list_kubelet_files(_KUBECONFIG_DIRECTORY, ca.path, needed=False)]
-    pki_directory = pki(place) if plan.is_stacked else f"{_KUBECONFIG_DIRECTORY}/pki"
-    kubeconfig_directory = kubeadm_certificates.kubeconfigs(place, pki_directory)
+    pki_directory = kubeadm_pki_directory(place) if plan.is_stacked else f"{_KUBECONFIG_DIRECTORY}/pki"
+    kubeconfig_directory = kubeadm_certificates.kubeconfig_directory(place, pki_directory)
     files = list(_list_member_files(place, config.member)) if place.is_member else []
     if place.is_api_host:
         files += _list_api_server_files(place, config.api, pki_directory)
@@ -36,18 +38,21 @@ def expected(plan: Plan, place: Node | Worker, config: HostConfig) -> list[Crede
         files += _list_kubeconfigs(place, kubeconfig_directory, ca_file, needed=is_pod)
         if plan.pod_services(place):
             files += _list_kubelet_files(kubeconfig_directory, ca_file, needed=is_pod)
-    issued = kubeadm_certificates.of_api_host(beside(place), pki_directory, kubeconfig_directory)
+    issued = kubeadm_certificates.api_host_certificates(
+        etcd_certificate_directory(place), pki_directory, kubeconfig_directory
+    )
     if not plan.runs_as.etcd_unit:
-        issued += kubeadm_certificates.of_member(beside(place))
+        issued += kubeadm_certificates.member_certificates(etcd_certificate_directory(place))
     renewal_names = {file.path: file.name for file in issued}
     return [replace(file, renew=renewal_names.get(file.path, "")) for file in files if file.path or file.key]
 
 
-def personal(node: Node, ca: str) -> list[Credential]:
+def list_personal_kubeconfigs(node: Node, ca: str) -> list[Credential]:
     """Return the kubeconfigs that kubectl takes by default, for the login and for root."""
     users = dict.fromkeys((node.ssh.user, "root"))
     return [
-        Credential(role=roles.PERSONAL, path=f"~{user}/.kube/config", kind=Kind.KUBECONFIG, ca=ca) for user in users
+        Credential(role=roles.PERSONAL, path=f"~{user}/.kube/config", kind=CredentialKind.KUBECONFIG, ca=ca)
+        for user in users
     ]
 
 
@@ -68,7 +73,7 @@ class _ServiceFiles:
     def authority(self, role: str, flag: str, usual: str) -> Credential:
         certificate = self._file(role, flag, usual)
         key = f"{certificate.path.removesuffix('.crt')}.key" if certificate.path.endswith(".crt") else ""
-        return replace(certificate, kind=Kind.AUTHORITY, key=key)
+        return replace(certificate, kind=CredentialKind.AUTHORITY, key=key)
 
     def pair(self, role: str, flag: str, key_flag: str, ca: str, usual: str = "") -> Credential:
         usual = usual or f"{role}.crt"
@@ -83,7 +88,7 @@ def _tls_hosts(urls: Sequence[str]) -> tuple[str, ...]:
 
 def _list_member_files(node: Node, config: ServiceConfig | None) -> Iterator[Credential]:
     paths = node.paths
-    files = _ServiceFiles(ETCD, config, beside(node))
+    files = _ServiceFiles(ETCD, config, etcd_certificate_directory(node))
     ca = files.authority(roles.ETCD_CA, "trusted-ca-file", paths.etcd_ca)
     peer_ca = files.authority(roles.PEER_CA, "peer-trusted-ca-file", paths.etcd_ca)
     server = files.pair(roles.ETCD_SERVER, "cert-file", "key-file", paths.etcd_ca, "server.crt")
@@ -92,10 +97,12 @@ def _list_member_files(node: Node, config: ServiceConfig | None) -> Iterator[Cre
     yield replace(server, hosts=_tls_hosts(node.client_urls))
     yield replace(peer, hosts=_tls_hosts(node.peer_urls))
     if node.has_tls and paths.etcd_ca != ca.path:
-        yield Credential(role=roles.ETCD_CLIENT_CA, path=paths.etcd_ca, kind=Kind.AUTHORITY)
+        yield Credential(role=roles.ETCD_CLIENT_CA, path=paths.etcd_ca, kind=CredentialKind.AUTHORITY)
     if node.has_tls and paths.etcd_cert != server.path:
         yield Credential(role=roles.ETCD_CLIENT, path=paths.etcd_cert, key=paths.etcd_key, ca=ca.path)
-    yield Credential(role="etcd-healthcheck-client", path=f"{beside(node)}/healthcheck-client.crt", ca=ca.path)
+    yield Credential(
+        role="etcd-healthcheck-client", path=f"{etcd_certificate_directory(node)}/healthcheck-client.crt", ca=ca.path
+    )
 
 
 def _list_api_server_files(node: Node, config: ServiceConfig | None, directory: str) -> Iterator[Credential]:
@@ -109,11 +116,13 @@ def _list_api_server_files(node: Node, config: ServiceConfig | None, directory: 
     yield files.pair(roles.API_KUBELET_CLIENT, "kubelet-client-certificate", "kubelet-client-key", ca.path)
     yield files.pair(roles.FRONT_PROXY_CLIENT, "proxy-client-cert-file", "proxy-client-key-file", proxy_ca.path)
     tokens = files.pair(roles.TOKEN_KEY, "service-account-key-file", "service-account-signing-key-file", "", "sa.pub")
-    yield replace(tokens, kind=Kind.PUBLIC_KEY)
+    yield replace(tokens, kind=CredentialKind.PUBLIC_KEY)
 
 
 def _list_kubeconfigs(node: Node, directory: str, ca: str, *, needed: bool) -> Iterator[Credential]:
-    admin = Credential(role=roles.ADMIN, path=node.paths.kubeconfig, kind=Kind.KUBECONFIG, ca=ca, needed=needed)
+    admin = Credential(
+        role=roles.ADMIN, path=node.paths.kubeconfig, kind=CredentialKind.KUBECONFIG, ca=ca, needed=needed
+    )
     yield admin
     services = {"admin.conf": "", "super-admin.conf": ""}
     services |= {f"{service.removeprefix('kube-')}.conf": service for service in CONTROLLERS}
@@ -123,8 +132,12 @@ def _list_kubeconfigs(node: Node, directory: str, ca: str, *, needed: bool) -> I
 
 
 def _list_kubelet_files(directory: str, ca: str, *, needed: bool) -> Iterator[Credential]:
-    certificate = Credential(role=roles.KUBELET_CLIENT, path=ROTATED, service=KUBELET, ca=ca)
+    certificate = Credential(role=roles.KUBELET_CLIENT, path=KUBELET_CERTIFICATE_PATH, service=KUBELET, ca=ca)
     yield replace(
-        certificate, role=roles.KUBELET_CONFIG, path=f"{directory}/kubelet.conf", kind=Kind.KUBECONFIG, needed=needed
+        certificate,
+        role=roles.KUBELET_CONFIG,
+        path=f"{directory}/kubelet.conf",
+        kind=CredentialKind.KUBECONFIG,
+        needed=needed,
     )
     yield certificate

@@ -12,7 +12,7 @@ from runbook.survey.causes.services import MANIFEST_COPY, NO_CONTAINER
 from runbook.survey.facts import Facts
 
 
-def lasting_problems(facts: Facts) -> list[Problem]:
+def find_lasting_problems(facts: Facts) -> list[Problem]:
     """Return what neither a start nor new data would cure.
 
     Left out is what may follow from etcd's data, and what only the facts of the certificates can judge. So is a
@@ -31,5 +31,5 @@ def lasting_problems(facts: Facts) -> list[Problem]:
 
 def _is_lack_of_access(facts: Facts, problem: Problem) -> bool:
     host = facts.host(problem.host)
-    service = host.services.of(problem.service) if host and host.services else None
+    service = host.services.named(problem.service) if host and host.services else None
     return problem.cause is PERMISSION_DENIED and bool(service and service.access and service.access.denials)

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 
 from runbook.survey import subjects
-from runbook.survey.cause import Cause, Log
+from runbook.survey.cause import Cause, LogKind
 
-QUOTED = 440
+MAX_QUOTE_LENGTH = 440
 """The most characters of a line that a problem quotes."""
 _LINES_BEFORE_EXIT = 6
 """How many lines before an exit may have its reason."""
@@ -50,14 +50,14 @@ class Weight(IntEnum):
 
 
 @dataclass(frozen=True)
-class Match:
+class LogMatch:
     """A cause, and the part of a line that shows it."""
 
     cause: Cause
     line: str
 
 
-def search(lines: Sequence[str], *logs: Log) -> Iterator[Match]:
+def search(lines: Sequence[str], *logs: LogKind) -> Iterator[LogMatch]:
     """Yield each cause that the lines show, with the last such line.
 
     The innermost comes first, because etcd reports the system's errors in the same sentences as damage. Within a
@@ -67,16 +67,16 @@ def search(lines: Sequence[str], *logs: Log) -> Iterator[Match]:
     for cause in sorted(causes, key=lambda cause: cause.layer):
         for line in reversed(lines):
             if match := re.search(cause.pattern, line):
-                yield Match(cause, quoted(line, match.start()))
+                yield LogMatch(cause, shorten(line, match.start()))
                 break
 
 
-def first(lines: Sequence[str], *logs: Log) -> Match | None:
+def find_innermost(lines: Sequence[str], *logs: LogKind) -> LogMatch | None:
     """Return the innermost cause that the lines show."""
     return next(search(lines, *logs), None)
 
 
-def weight(line: str) -> Weight:
+def weigh(line: str) -> Weight:
     """Return how much a line says. One that no list knows counts for more than a known consequence."""
     if _NOISE.search(line):
         return Weight.NOISE
@@ -89,25 +89,25 @@ def weight(line: str) -> Weight:
     return Weight.VAGUE if _VAGUE.search(line) else Weight.PLAIN
 
 
-def decisive(lines: Sequence[str], min_weight: Weight = Weight.VAGUE) -> str:
+def quote_decisive_line(lines: Sequence[str], min_weight: Weight = Weight.VAGUE) -> str:
     """Quote the last of the lines that say most; "" if none has this weight. A log's last line is often an effect."""
-    best = max(reversed(lines), key=weight, default="")
-    return quoted(best) if weight(best) >= min_weight else ""
+    best = max(reversed(lines), key=weigh, default="")
+    return shorten(best) if weigh(best) >= min_weight else ""
 
 
 def with_reason(last_words: str, log: Sequence[str]) -> str:
     """Return a process's last words. If they are vague, add the error shortly before them that says more."""
-    if weight(last_words) > Weight.VAGUE:
+    if weigh(last_words) > Weight.VAGUE:
         return last_words
-    reason = decisive(log[-_LINES_BEFORE_EXIT:], Weight.NETWORK)
+    reason = quote_decisive_line(log[-_LINES_BEFORE_EXIT:], Weight.NETWORK)
     return f"{last_words}; before that: {reason}" if reason and reason != last_words else last_words
 
 
-def quoted(line: str, position: int | None = None) -> str:
+def shorten(line: str, position: int | None = None) -> str:
     """Shorten a line to its beginning, the part around ``position``, and its end, where Go has the cause."""
-    if len(line) <= QUOTED:
+    if len(line) <= MAX_QUOTE_LENGTH:
         return line
-    part = QUOTED // 4
+    part = MAX_QUOTE_LENGTH // 4
     if position is None or position >= len(line) - 3 * part:
         return f"{line[:part]}…{line[-3 * part :]}"
     start = position - part // 2

@@ -6,19 +6,19 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from runbook.cluster.etcd_config import FORCE
+from runbook.cluster.etcd_config import FORCE_NEW_CLUSTER
 from runbook.cluster.host_config import SettingPlace
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import Service
 from runbook.survey.cause import Problem
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import BY_REFUSAL, Cluster, Member, Refusal
+from runbook.survey.facts.etcd import DATA_STATE_BY_REFUSAL, ClusterFacts, MemberFacts, StartRefusal
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
 from runbook.survey.facts.services import Services
 
 
-def cluster_of(facts: Facts, problems: Sequence[Problem] = ()) -> Cluster:
+def cluster_of(facts: Facts, problems: Sequence[Problem] = ()) -> ClusterFacts:
     """Return the control planes that have answered. ``problems`` show where etcd has refused its own data."""
     control_planes = [
         _make_member(facts, host, host.place, problems) for host in facts.hosts if isinstance(host.place, Node)
@@ -26,24 +26,24 @@ def cluster_of(facts: Facts, problems: Sequence[Problem] = ()) -> Cluster:
     members = tuple(host for host in control_planes if host.node.is_member)
     clients = tuple(host for host in control_planes if not host.node.is_member)
     all_are_stacked = all(member.node.is_api_host and not process_of(facts, member.name).unit for member in members)
-    raised = tuple(sorted({alarm for _, alarm in alarms(facts.hosts)}))
-    return Cluster(members, len(members), alarms=raised, stacked=all_are_stacked and not clients, clients=clients)
+    raised = tuple(sorted({alarm for _, alarm in find_alarms(facts.hosts)}))
+    return ClusterFacts(members, len(members), alarms=raised, stacked=all_are_stacked and not clients, clients=clients)
 
 
-def alarms(hosts: Sequence[HostFacts]) -> set[tuple[int, str]]:
+def find_alarms(hosts: Sequence[HostFacts]) -> set[tuple[int, str]]:
     """Return the alarms that these hosts' members report, each with the ID of the member that it concerns."""
     return {alarm for host in hosts if host.member and host.member.status for alarm in host.member.status.alarms}
 
 
-def _make_member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[Problem]) -> Member:
+def _make_member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[Problem]) -> MemberFacts:
     status = host.member.status if host.member else None
     process = process_of(facts, host.name)
     refusals = (
-        Refusal(problem.id, problem.details.get("line", problem.evidence), process.is_switched_off)
+        StartRefusal(problem.id, problem.details.get("line", problem.evidence), process.is_switched_off)
         for problem in problems
-        if (problem.host, problem.service) == (host.name, ETCD) and problem.id in BY_REFUSAL and not status
+        if (problem.host, problem.service) == (host.name, ETCD) and problem.id in DATA_STATE_BY_REFUSAL and not status
     )
-    return Member(
+    return MemberFacts(
         node,
         unverified=True,
         revision=status.revision if status else 0,
@@ -56,7 +56,7 @@ def _make_member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[P
 
 
 @dataclass(frozen=True)
-class Process:
+class EtcdProcess:
     """The defaults are those of a host of which nothing is known."""
 
     unit: str = ""
@@ -78,7 +78,7 @@ class Process:
     """Whether nothing tries to start etcd again."""
     stopped_daemons: tuple[str, ...] = ()
     has_pods: bool = True
-    halt: tuple[str, ...] = ()
+    stop_commands: tuple[str, ...] = ()
     """The shell lines that stop etcd until a repair starts it."""
 
     @property
@@ -96,19 +96,19 @@ class Process:
 
     def advise_against_force(self, host: str) -> str:
         """Return the work that keeps etcd from forcing a new cluster at its next start."""
-        work = f"{self.place_of(FORCE).advise_removal()} on {host}"
+        work = f"{self.place_of(FORCE_NEW_CLUSTER).advise_removal()} on {host}"
         return f"{work}, and type `systemctl daemon-reload`" if self.unit else work
 
 
-def process_of(facts: Facts, name: str) -> Process:
+def process_of(facts: Facts, name: str) -> EtcdProcess:
     """Return how the host of this name starts its etcd."""
     if not (host := facts.host(name)):
-        return Process()
+        return EtcdProcess()
     services = host.services or Services()
-    etcd = services.of(ETCD) or Service(ETCD)
+    etcd = services.named(ETCD) or Service(ETCD)
     daemons = {KUBELET: host.kubelet and not host.kubelet.daemon.is_active, RUNTIME: services.runtime_error}
     stopped = tuple(daemon for daemon, is_stopped in daemons.items() if is_stopped)
-    return Process(
+    return EtcdProcess(
         unit=etcd.origin if etcd.is_unit else "",
         moved_manifest=etcd.moved_to,
         config_file="" if etcd.is_unit else services.config_file,
@@ -122,5 +122,5 @@ def process_of(facts: Facts, name: str) -> Process:
         is_switched_off=etcd.switched_off if etcd.is_unit else KUBELET in stopped,
         stopped_daemons=stopped,
         has_pods=not all(service.is_unit for service in services.services),
-        halt=etcd.halt if etcd.configured or etcd.moved_to else (),
+        stop_commands=etcd.halt if etcd.configured or etcd.moved_to else (),
     )

@@ -13,7 +13,7 @@ from runbook.survey.causes.machine import ADDRESS_MISSING
 from runbook.survey.causes.services import ADVERTISED_ADDRESS, KILLED_REPEATEDLY, PROBE_FAILS
 from runbook.survey.facts import Facts, HostFacts
 
-OF_OLD_ADDRESS = (ADDRESS_MISSING, ADVERTISED_ADDRESS, PROBE_FAILS, KILLED_REPEATEDLY)
+OLD_ADDRESS_CAUSES = (ADDRESS_MISSING, ADVERTISED_ADDRESS, PROBE_FAILS, KILLED_REPEATEDLY)
 """What a host's services show while their settings have an address that it lacks."""
 
 
@@ -29,7 +29,7 @@ class MovedHost:
     """Somebody has written the new address into etcd's settings, but not into the member list."""
 
 
-def moved_hosts(facts: Facts) -> list[MovedHost]:
+def find_moved_hosts(facts: Facts) -> list[MovedHost]:
     """Return them. Settings with the address of a host that has not moved are a copy, and no sign of a move."""
     moves = [move for host in facts.hosts for move in _find_move(facts, host)]
     moved_names = {move.name for move in moves}
@@ -41,7 +41,7 @@ def moved_hosts(facts: Facts) -> list[MovedHost]:
 def _find_move(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
     node = host.place
     addresses = host.addresses
-    etcd = host.services.of(ETCD) if host.services else None
+    etcd = host.services.named(ETCD) if host.services else None
     if not (isinstance(node, Node) and etcd and _is_routable_ip(node.address)):
         return
     roster = facts.etcd.roster if facts.etcd else ()

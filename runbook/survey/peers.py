@@ -7,21 +7,21 @@ from dataclasses import replace
 
 from runbook.base.shell import NO_ANSWER
 from runbook.base.text import printable
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, tried_ports
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, parse_tried_ports
 from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
-from runbook.survey.facts.member import Connection, MemberState
+from runbook.survey.facts.member import MemberState, PeerConnection
 
 REFUSED = "refused although etcd listens on this port: probably a firewall"
 
 
-def _list_peer_ports(members: Sequence[Node]) -> Iterator[Connection]:
+def _list_peer_ports(members: Sequence[Node]) -> Iterator[PeerConnection]:
     for node in members:
         for host, port in filter(None, (host_and_port(url, 2380) for url in node.peer_urls)):
-            yield Connection(node.name, host, str(port))
+            yield PeerConnection(node.name, host, str(port))
 
 
 def question(members: Sequence[Node]) -> Command:
@@ -30,11 +30,11 @@ def question(members: Sequence[Node]) -> Command:
     return replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *words), parallel=True)
 
 
-def connections(members: Sequence[Node], answer: Result | None) -> tuple[Connection, ...]:
+def parse_connections(members: Sequence[Node], answer: Result | None) -> tuple[PeerConnection, ...]:
     """Parse the answer. A host without a working bash has tried nothing."""
     if not answer or answer.code == NO_ANSWER or answer.out.strip() == "none":
         return ()
-    rows = tried_ports(answer)
+    rows = parse_tried_ports(answer)
     attempts = []
     for connection in _list_peer_ports(members):
         error = _parse_error(rows.get((connection.host, connection.port)))
@@ -50,7 +50,7 @@ def _parse_error(words: list[str] | None) -> str:
     return printable("".join(words[3:]).rpartition(": ")[2]) or f"exit code {words[0]}"
 
 
-def blocked(name: str, members: Mapping[str, MemberState]) -> Iterator[Connection]:
+def find_blocked(name: str, members: Mapping[str, MemberState]) -> Iterator[PeerConnection]:
     """Yield the connections from one member to the others that the network prevents.
 
     A dead member refuses connections. So a refusal only counts if its etcd answers, or another host can connect.

@@ -7,24 +7,24 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, cut
+from runbook.base.untrusted import ParseError, cut_middle
 from runbook.cluster import clients, etcd
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result, Target
 from runbook.model.timeouts import TIMED_OUT
-from runbook.survey.cause import Look
+from runbook.survey.cause import InspectionStep
 from runbook.survey.collecting import Visit
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.member import MemberState
 from runbook.survey.facts.setup import Roster
 
-QUICK = 5.0
+QUICK_TIMEOUT = 5.0
 """Seconds for the first try: a server that works answers at once."""
-PATIENT = QUICK * RETRY_TIMEOUT_FACTOR
-STARTING = 10.0
+PATIENT_TIMEOUT = QUICK_TIMEOUT * RETRY_TIMEOUT_FACTOR
+CLIENT_START_SECONDS = 10.0
 """Seconds more, in which an overloaded host starts the client."""
-FINDING = 3.0
+TOOL_SEARCH_SECONDS = 3.0
 """Seconds more for finding a tool in etcd's image."""
 NOT_INSTALLED = (126, 127)
 NO_TOOL = "no usable etcdctl on the host or in its etcd container"
@@ -38,25 +38,25 @@ _SHORT_REASONS = {
 }
 
 
-def side_by_side(command: Command) -> Command:
+def in_parallel(command: Command) -> Command:
     """Return a request that waits at the same time as the others, and has time for the start of its client."""
-    return replace(command, timeout=command.timeout + STARTING, parallel=True)
+    return replace(command, timeout=command.timeout + CLIENT_START_SECONDS, parallel=True)
 
 
 def kubectl(target: Target, seconds: float, *words: str) -> Command:
     """Return a request to the host's own API server."""
-    return side_by_side(clients.kubectl(target, *words, timeout=seconds))
+    return in_parallel(clients.kubectl(target, *words, timeout=seconds))
 
 
-def etcdctl(target: Target, *words: str, timeout: float = QUICK, form: str = "json") -> Command:
+def etcdctl(target: Target, *words: str, timeout: float = QUICK_TIMEOUT, form: str = "json") -> Command:
     """Return a request to the host's own member."""
-    return side_by_side(clients.etcdctl(target, *words, "-w", form, timeout=timeout, early=True))
+    return in_parallel(clients.etcdctl(target, *words, "-w", form, timeout=timeout, early=True))
 
 
 def curl(url: str, seconds: float, *options: str) -> Command:
     """Return a request without the admin's kubeconfig, and without the login's settings."""
     words = ("curl", "-q", "-sSg", "--noproxy", "*", "--proto", "=http,https", "--max-time", f"{seconds:g}")
-    return side_by_side(Command((*words, *options, "--url", url), seconds, changes=False))
+    return in_parallel(Command((*words, *options, "--url", url), seconds, changes=False))
 
 
 def error_of(result: Result) -> str:
@@ -67,7 +67,7 @@ def error_of(result: Result) -> str:
         return "no answer in time"
     curl_errors = [line for line in result.err.splitlines() if line.startswith("curl:")]
     last_line = Result(result.code, err=curl_errors[0] if curl_errors else result.err).tail(1)
-    return cut(printable(last_line), 500) or f"exit code {result.code}"
+    return cut_middle(printable(last_line), 500) or f"exit code {result.code}"
 
 
 def may_run(host: HostFacts, service: str) -> bool:
@@ -75,7 +75,7 @@ def may_run(host: HostFacts, service: str) -> bool:
     return not (host.services and service in host.services.stopped)
 
 
-def quorum_is_possible(visit: Visit) -> bool:
+def is_quorum_possible(visit: Visit) -> bool:
     """Return False if too many members are known to be stopped. A longer wait would then only prolong the outage."""
     hosts = [visit.known.host(node.name) for node in visit.target.plan.members]
     may_be_running = [host for host in hosts if not host or may_run(host, ETCD)]
@@ -95,12 +95,12 @@ def speaks_for_cluster(visit: Visit) -> bool:
     return bool(ready_hosts) and max(ready_hosts, key=rank).name == visit.target.name
 
 
-def log_of(host: HostFacts, service: str) -> tuple[NextStep, ...]:
+def steps_to_show_log(host: HostFacts, service: str) -> tuple[NextStep, ...]:
     """Return the command that shows a service's log, if its supervisor has named one."""
-    observed = host.services and host.services.of(service)
+    observed = host.services and host.services.named(service)
     if not (observed and observed.show_log):
         return ()
-    return (Look(ssh_command(host.place, *observed.show_log), f"shows the log of {service}"),)
+    return (InspectionStep(ssh_command(host.place, *observed.show_log), f"shows the log of {service}"),)
 
 
 def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
@@ -113,17 +113,17 @@ def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
     return error_of(result)[:200] or "unexpected answer"
 
 
-def state_in(answer: Result) -> MemberState:
+def parse_member_state(answer: Result) -> MemberState:
     """Parse a member's own status."""
-    statuses = etcd.statuses(answer)
+    statuses = etcd.answering_endpoints(answer)
     return MemberState(statuses[0], answer=answer) if statuses else MemberState(None, reason_of(answer), answer=answer)
 
 
-def roster_in(answer: Result) -> Roster:
+def parse_roster(answer: Result) -> Roster:
     """Parse etcd's member list. Without a quorum, there is none."""
     try:
         if not answer.ok:
-            return Roster(said=reason_of(answer), answer=answer)
-        return Roster(etcd.member_list(answer.out).members)
+            return Roster(error=reason_of(answer), answer=answer)
+        return Roster(etcd.parse_member_list(answer.out).members)
     except ParseError as error:
-        return Roster(said=printable(error), answer=answer)
+        return Roster(error=printable(error), answer=answer)

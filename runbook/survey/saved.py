@@ -17,11 +17,11 @@ from runbook.base.untrusted import ParseError, brief
 from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.saved_keys import FORMS
 
-NAME = "facts.json"
-LARGEST = 32 << 20
+FILE_NAME = "facts.json"
+MAX_BYTES = 32 << 20
 
 
-def text_of(facts: Facts) -> str:
+def serialize(facts: Facts) -> str:
     """Return the file's content. The collectors mask what they quote; every text is masked here once more."""
     head = {formats.KEY: str(formats.FACTS), "runbook": __version__, "at": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"}
     return as_json(head | {"facts": to_plain(facts, functools.cache(redact), FORMS)}, 1) + "\n"
@@ -31,42 +31,44 @@ def read(path: Path) -> Facts:
     """Return the facts in a file. Those that only a later release knows count as not checked. Raises UsageError."""
     try:
         with path.open("rb") as file:
-            content = file.read(LARGEST + 1)
+            content = file.read(MAX_BYTES + 1)
     except OSError as error:
         raise UsageError(f"--facts {path}: {error.strerror}", reference="file-unreadable") from error
-    if len(content) > LARGEST:
-        raise invalid(path, f"it is larger than {size(LARGEST)}")
+    if len(content) > MAX_BYTES:
+        raise invalid_file_error(path, f"it is larger than {size(MAX_BYTES)}")
     try:
         document = untrusted.load(content)
     except ValueError as error:
-        raise invalid(path, f"it is not JSON: {brief(error)}") from error
+        raise invalid_file_error(path, f"it is not JSON: {brief(error)}") from error
     named_format = document.get(formats.KEY) if isinstance(document, dict) else None
-    if later := formats.FACTS.later(named_format):
+    if later := formats.FACTS.describe_if_later(named_format):
         raise _later_release_error(path, later)
     if named_format != str(formats.FACTS):
-        raise invalid(path, f"it does not have the format {formats.FACTS}")
+        raise invalid_file_error(path, f"it does not have the format {formats.FACTS}")
     unknown: list[str] = []
     try:
         facts: Facts = from_plain(Facts, document.get("facts"), unknown, "facts", FORMS)
     except ParseError as error:
-        later = formats.later_writer(document.get("runbook"))
-        raise _later_release_error(path, later) if later else invalid(path, brief(error, 300)) from error
+        later = formats.describe_later_writer(document.get("runbook"))
+        raise _later_release_error(path, later) if later else invalid_file_error(path, brief(error, 300)) from error
     if not facts.hosts:
-        raise invalid(path, "it has no host")
+        raise invalid_file_error(path, "it has no host")
     if not unknown:
         return facts
     why = f"facts that runbook {__version__} does not know: {brief(listed(unknown), 200)}"
     return replace(facts, not_checked=(*facts.not_checked, NotChecked("unknown-facts", "", why)))
 
 
-def invalid(path: Path, why: str) -> UsageError:
+def invalid_file_error(path: Path, why: str) -> UsageError:
     """Return the error for a file from which nothing can be decided."""
     return UsageError(
         f"{path} is not a usable file of facts: {why}",
         reference="facts-invalid",
-        true="no host was contacted",
-        means=f"--facts takes the {NAME} that triage writes beside its plans, or the one in an archive of `diagnose`",
-        next=(NextStep("runbook triage --host HOST -o DIR", f"reads the hosts, and writes DIR/{NAME}"),),
+        facts="no host was contacted",
+        meaning=(
+            f"--facts takes the {FILE_NAME} that triage writes beside its plans, or the one in an archive of `diagnose`"
+        ),
+        next=(NextStep("runbook triage --host HOST -o DIR", f"reads the hosts, and writes DIR/{FILE_NAME}"),),
     )
 
 
@@ -74,7 +76,7 @@ def _later_release_error(path: Path, description: str) -> UsageError:
     return UsageError(
         f"{path} is {description}",
         reference="facts-later-release",
-        true="no host was contacted",
-        means="this release would misread the file",
+        facts="no host was contacted",
+        meaning="this release would misread the file",
         next=(formats.UPGRADE,),
     )

@@ -6,8 +6,8 @@ from runbook.base.plain_data import Form, Forms
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import SettingPlace
 from runbook.cluster.identity import Setup
-from runbook.cluster.member_database import Written
-from runbook.members.recovery.account import PassedOver
+from runbook.cluster.member_database import StoredMember
+from runbook.members.recovery.note_texts import PassedOver
 from runbook.model import plan
 from runbook.supervisors import observation
 from runbook.survey.facts import (
@@ -39,40 +39,40 @@ FORMS: Forms = {
     client.ApiState: Form(
         "ready said failed_checks admin_error etcd wrong_port reads_secrets secret_error lacks_keys_flag"
     ),
-    client.Attempt: Form("what error"),
+    client.RequestAttempt: Form("what error"),
     client.Routes: Form("direct proxied"),
     client.Route: Form("role path server error service resolves_to proxy proxy_from"),
-    client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
-    client.Webhook: Form("name configuration service lacks_pods"),
+    client.ClusterRequests: Form("attempts fail_closed unavailable kubelet_error"),
+    client.AdmissionWebhook: Form("name configuration service lacks_pods"),
     snapshot.FoundCopy: Form(
         "source kind state reason revision last_write chosen count lacks snapshot unplanned_host",
         when_set="in_doubt strangers",
     ),
-    snapshot.Searched: Form("place saw limit"),
-    etcd.Cluster: Form(
+    snapshot.SearchedPlace: Form("place saw limit"),
+    etcd.ClusterFacts: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
         "passed_over failed_logins copies searched",
         when_set="undecided unexplained needs_restore before_deletion last_history",
     ),
-    etcd.Member: Form(
+    etcd.MemberFacts: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
         "unexamined misplaced fault unverified unread absent learner started hash"
     ),
-    etcd.Refusal: Form("cause line may_be_outdated"),
+    etcd.StartRefusal: Form("cause line may_be_outdated"),
     etcd.Advice: Form("id says remedy command does"),
-    etcd.Deletion: Form("namespace revision time later key in_wide_range"),
-    etcd.Listed: Form("id name peer_urls learner"),
-    etcd.History: Form(
+    etcd.NamespaceDeletion: Form("namespace revision time later key in_wide_range"),
+    etcd.MemberListEntry: Form("id name peer_urls learner"),
+    etcd.CompetingHistory: Form(
         "hosts read_from unread revision last_write age_seconds newest_object only different log_lacks_writes "
         "if_chosen longer_logs"
     ),
     etcd.LastHistory: Form("hosts others_had"),
-    etcd.Objects: Form("count kinds names"),
-    etcd.SetAside: Form("member directory revision why"),
+    etcd.ObjectSample: Form("count kinds names"),
+    etcd.SetAsideMemberData: Form("member directory revision why"),
     etcd.OtherSource: Form("url revision what loses has_log members passed_over"),
-    etcd.Unnamed: Form("host says shares_cluster peer_hosts source"),
+    etcd.UnnamedMember: Form("host says shares_cluster peer_hosts source"),
     gaps.NotChecked: Form("id host why"),
     kubelet.Kubelet: Form(
         "daemon runtime version complaints config_file config_error static_pod_path refuses_swap drivers_differ "
@@ -80,33 +80,33 @@ FORMS: Forms = {
     ),
     kubelet.Daemon: Form("unit load state at_boot age restarts failure last_words frozen"),
     kubelet.Complaint: Form("line service ago"),
-    machine.Machine: Form(
+    machine.MachineFacts: Form(
         "hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log keepalived_ips",
         when_set="kube_vip_addresses",
     ),
     machine.Disks: Form("disks database former"),
     machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),
-    machine.Database: Form("directory size ago"),
-    services.Former: Form("node chosen refused other_data"),
+    machine.DatabaseFile: Form("directory size ago"),
+    services.FormerManifestChoice: Form("node chosen refused other_data"),
     services.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
     member.MemberState: Form("status said peers metrics quota logged_sync", left_out="answer"),
-    member.Connection: Form("member host port error refused"),
-    member.Metrics: Form(
+    member.PeerConnection: Form("member host port error refused"),
+    member.MemberMetrics: Form(
         "uptime leader_changes syncs sync_seconds syncs_over_64ms syncs_over_512ms pending recent_sync"
     ),
-    member.Usage: Form("kinds complete"),
+    member.DatabaseUsage: Form("kinds complete"),
     member.KindUsage: Form("prefix keys size written"),
     nodes.Nodes: Form("nodes leaders watched pods_error"),
     nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
-    nodes.Leader: Form("service lease renewed"),
+    nodes.LeaderLease: Form("service lease renewed"),
     gaps.Blocker: Form("way id host saw do commands", when_set="if_ignored"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",
         when_set="setting_places listen_peer_urls",
     ),
     SettingPlace: Form("name spelling files"),
-    services.Logged: Form("service line goes_on"),
-    snapshot.Source: Form(
+    services.LoggedError: Form("service line goes_on"),
+    snapshot.SnapshotCandidate: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
         when_set="newer_copies cluster shared is_database least_revision",
     ),
@@ -117,7 +117,7 @@ FORMS: Forms = {
         "applied_index"
     ),
     Setup: Form("name key"),
-    Written: Form("name peer_urls client_urls"),
+    StoredMember: Form("name peer_urls client_urls"),
     plan.Node: Form("name host peer_urls client_urls ssh paths api_server services"),
     plan.Ssh: Form(
         "user port identity_file known_hosts_file jump sudo connect_timeout transport machine_id",

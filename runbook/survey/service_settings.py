@@ -13,11 +13,11 @@ from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import HealthProbe, MissingFile
 from runbook.survey import logs, service_access
-from runbook.survey.cause import Cure, Log, Need, Problem, Severity
+from runbook.survey.cause import Cure, LogKind, Need, Problem, ProblemSeverity
 from runbook.survey.causes import services as causes
 from runbook.survey.causes.exits import FILE_MISSING, FLAG_INVALID
 from runbook.survey.causes.machine import ADDRESS_MISSING
-from runbook.survey.moved_hosts import moved_hosts
+from runbook.survey.moved_hosts import find_moved_hosts
 from runbook.survey.service_view import ServiceView
 
 _APPLIED_WITHIN = 90
@@ -25,14 +25,14 @@ _APPLIED_WITHIN = 90
 _FILE_STATES = {"none": "is missing", "empty": "is an empty file", "directory": "is a directory", "file": "is a file"}
 
 
-def problems(view: ServiceView) -> Iterator[Problem]:
+def find_problems(view: ServiceView) -> Iterator[Problem]:
     """Yield them all."""
     for judge in (
         _judge_manifest,
         _report_manifest_copies,
-        refused_flags,
+        find_refused_flags,
         _judge_files,
-        service_access.problems,
+        service_access.find_problems,
         _judge_listen_addresses,
         _judge_network,
         _judge_probes,
@@ -43,7 +43,7 @@ def problems(view: ServiceView) -> Iterator[Problem]:
 def _judge_manifest(view: ServiceView) -> Iterator[Problem]:
     service = view.service
     host = view.host.name
-    matches = logs.search(view.complaints, Log.POD)
+    matches = logs.search(view.complaints, LogKind.POD)
     refusal = next((match for match in matches if match.cause is causes.MANIFEST_REFUSED), None)
     should_be_applied = service.copies or view.is_left_alone or (service.changed_ago or 0) > _APPLIED_WITHIN
     if not service.configured and not service.copies:
@@ -52,11 +52,11 @@ def _judge_manifest(view: ServiceView) -> Iterator[Problem]:
         yield _report_invalid_manifest(view, refusal)
     elif service.differences and should_be_applied:
         evidence = f"{service.name} on {host} is not the one in {service.origin}: it {listed(service.differences)}"
-        problem = view.fault(causes.MANIFEST_NOT_APPLIED, evidence, in_kubelet_log=True)
-        yield problem if view.is_down and not view.is_left_alone else replace(problem, severity=Severity.RISK)
+        problem = view.report_fault(causes.MANIFEST_NOT_APPLIED, evidence, in_kubelet_log=True)
+        yield problem if view.is_down and not view.is_left_alone else replace(problem, severity=ProblemSeverity.RISK)
 
 
-def _report_invalid_manifest(view: ServiceView, refusal: logs.Match | None) -> Problem:
+def _report_invalid_manifest(view: ServiceView, refusal: logs.LogMatch | None) -> Problem:
     service = view.service
     host = view.host.name
     why = service.invalid or (refusal.line if refusal else "")
@@ -66,7 +66,7 @@ def _report_invalid_manifest(view: ServiceView, refusal: logs.Match | None) -> P
     if service.lookalikes:
         remedy += f"; {service.lookalikes[0]} may be an earlier version"
     evidence = f"{service.origin} on {host} is invalid: {why}"
-    return view.at_next_start(causes.MANIFEST_REFUSED, evidence, remedy).quoting(why)
+    return view.report_start_obstacle(causes.MANIFEST_REFUSED, evidence, remedy).with_quote(why)
 
 
 def _report_missing_manifest(view: ServiceView) -> Problem:
@@ -82,11 +82,11 @@ def _report_missing_manifest(view: ServiceView) -> Problem:
         remedy = _advise_moving_back(view, elsewhere)
     else:
         remedy = _advise_new_manifest(view)
-    problem = view.at_next_start(causes.MANIFEST_MISSING, evidence, remedy)
+    problem = view.report_start_obstacle(causes.MANIFEST_MISSING, evidence, remedy)
     if service.moved_to:
         return replace(problem, prevents=frozenset())
     was_removed = any(path.endswith(".removed") for path in service.lookalikes)
-    if view.all.blank or (service.is_unit and service.name == ETCD) or was_removed:
+    if view.host_services.blank or (service.is_unit and service.name == ETCD) or was_removed:
         return replace(problem, prevents=frozenset(), cured_by=(Cure.REPLACE,))
     # A run waits for the controllers.
     return replace(problem, prevents=problem.prevents or frozenset({Need.START_API}))
@@ -96,7 +96,7 @@ def _advise_moving_back(view: ServiceView, elsewhere: str) -> str:
     service = view.service
     host = view.host
     remedy = f"if it is current, move {elsewhere} to {service.origin} on {host.name}"
-    if not any(other.configured for other in view.all.services):
+    if not any(other.configured for other in view.host_services.services):
         remedy += f"; create {posixpath.dirname(service.origin)} if that is missing too"
     if service.name == ETCD and host.disks and not host.disks.database:
         return f"stop the kubelet on {host.name}, so that no empty cluster starts; then, {remedy}"
@@ -118,16 +118,16 @@ def _report_manifest_copies(view: ServiceView) -> Iterator[Problem]:
     service = view.service
     host = view.host.name
     for path in service.copies:
-        yield causes.MANIFEST_COPY.seen(
+        yield causes.MANIFEST_COPY.report(
             host,
             f"{path} on {host} starts {service.name}, whatever is done to {posixpath.basename(service.origin)}",
             service=service.name,
             remedy=f"move {path} on {host} {'out of that directory' if service.configured else f'to {service.origin}'}",
-            severity=Severity.FAULT if view.is_down else Severity.RISK,
+            severity=ProblemSeverity.FAULT if view.is_down else ProblemSeverity.RISK,
         )
 
 
-def refused_flags(view: ServiceView) -> Iterator[Problem]:
+def find_refused_flags(view: ServiceView) -> Iterator[Problem]:
     """Yield a problem if etcd has been asked about its command line, and refuses it."""
     service = view.service
     host = view.host.name
@@ -136,8 +136,8 @@ def refused_flags(view: ServiceView) -> Iterator[Problem]:
         remedy = f"correct or remove that flag in {listed(service.flag_files) or service.origin} on {host}"
         if service.is_unit:
             remedy += ", and run `systemctl daemon-reload` there"
-        report = view.fault if view.is_down else view.at_next_start
-        yield replace(report(FLAG_INVALID, evidence, remedy).quoting(error), details={"line": error})
+        report = view.report_fault if view.is_down else view.report_start_obstacle
+        yield replace(report(FLAG_INVALID, evidence, remedy).with_quote(error), details={"line": error})
 
 
 def _judge_files(view: ServiceView) -> Iterator[Problem]:
@@ -162,10 +162,10 @@ def _report_missing_file(view: ServiceView, file: MissingFile) -> Problem:
     state = _FILE_STATES.get(file.found, f"is no {file.wanted}")
     evidence = f"{file.path} on {host} {state}, but {service.name} needs that {file.wanted} for {file.named_by}"
     remedy = f"put {file.path} back on {host}, or correct its path in {service.origin}"
-    problem = view.at_next_start(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, evidence, remedy)
+    problem = view.report_start_obstacle(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, evidence, remedy)
     return replace(
         problem,
-        prevents=view.fault(causes.VOLUME_MISSING, evidence).prevents,
+        prevents=view.report_fault(causes.VOLUME_MISSING, evidence).prevents,
         consequences=(*problem.consequences, "certificate-unusable"),
         details={"certificate": file.path} if file.is_tls else {},
     )
@@ -176,9 +176,9 @@ def _report_unmounted_file(view: ServiceView, file: MissingFile) -> Problem:
     host = view.host.name
     evidence = f"{service.name} fails on {host}: no such file {file.path}, which {file.named_by} names"
     if file.found == "none":
-        return view.fault(FILE_MISSING, f"{evidence}; the host lacks it too")
+        return view.report_fault(FILE_MISSING, f"{evidence}; the host lacks it too")
     remedy = f"add a hostPath volume and a volumeMount for {file.path} to {service.origin} on {host}"
-    return view.fault(FILE_MISSING, f"{evidence}; the host has it, but it is not mounted into the pod", remedy)
+    return view.report_fault(FILE_MISSING, f"{evidence}; the host has it, but it is not mounted into the pod", remedy)
 
 
 def _is_foreign(view: ServiceView, host: str) -> bool:
@@ -192,7 +192,7 @@ def _is_foreign(view: ServiceView, host: str) -> bool:
     return address not in map(parse_ip_address, host_addresses)
 
 
-def lost_addresses(view: ServiceView) -> list[str]:
+def find_lost_addresses(view: ServiceView) -> list[str]:
     """Return the addresses to listen on that the host lacks. An advertised one may be translated."""
     return [address for address in view.service.listens if _is_foreign(view, address)]
 
@@ -200,7 +200,7 @@ def lost_addresses(view: ServiceView) -> list[str]:
 def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
     service = view.service
     host = view.host
-    addresses = lost_addresses(view)
+    addresses = find_lost_addresses(view)
     lost = listed(addresses)
     if not lost or not host.machine:
         return
@@ -210,12 +210,14 @@ def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
     if service.name != ETCD or not is_in_peer_url:
         remedy = f"correct {service.origin} on {host.name}, or give the host the address {lost}"
     consequences = ["peer-unreachable", "probe-fails", "killed-repeatedly"]
-    has_moved = any(move.name == host.name for move in moved_hosts(view.facts))
+    has_moved = any(move.name == host.name for move in find_moved_hosts(view.facts))
     for other in view.facts.hosts:
         if not has_moved and other.machine and set(other.machine.addresses) & set(addresses):
             remedy = f"correct {service.origin} on {host.name}: it names another host's address, and may be a copy"
             consequences.append("certificate-names")
-    problem = view.at_next_start(ADDRESS_MISSING, f"{evidence}: it has {listed(host.addresses[:3]) or 'none'}", remedy)
+    problem = view.report_start_obstacle(
+        ADDRESS_MISSING, f"{evidence}: it has {listed(host.addresses[:3]) or 'none'}", remedy
+    )
     yield replace(
         problem,
         prevents=frozenset({Need.START_ETCD if service.name == ETCD else Need.START_API}),
@@ -227,7 +229,7 @@ def _judge_network(view: ServiceView) -> Iterator[Problem]:
     service = view.service
     host = view.host.name
     if not service.has_host_network and view.is_down:
-        yield view.fault(causes.NO_HOST_NETWORK, f"{service.origin} on {host} lacks `hostNetwork: true`")
+        yield view.report_fault(causes.NO_HOST_NETWORK, f"{service.origin} on {host} lacks `hostNetwork: true`")
     # kubeadm probes the address that it advertises. If both are foreign, the address may be translated.
     endpoints = (host_and_port(probe.url, 0) for probe in service.probes if probe.url)
     probed = {address for address, _ in filter(None, endpoints)}
@@ -235,7 +237,7 @@ def _judge_network(view: ServiceView) -> Iterator[Problem]:
         evidence = (
             f"{service.origin} on {host} has --advertise-address={service.advertises}, which is not the host's address"
         )
-        yield causes.ADVERTISED_ADDRESS.seen(host, evidence, service=service.name)
+        yield causes.ADVERTISED_ADDRESS.report(host, evidence, service=service.name)
 
 
 def _peer_urls(view: ServiceView) -> tuple[str, ...]:
@@ -253,7 +255,7 @@ def _judge_probes(view: ServiceView) -> Iterator[Problem]:
                 remedy = (
                     f"correct {probe.listens_by} in {service.origin} on {view.host.name}; if that is right, the probes"
                 )
-            yield view.fault(causes.PROBE_FAILS, evidence, remedy)
+            yield view.report_fault(causes.PROBE_FAILS, evidence, remedy)
             return
 
 

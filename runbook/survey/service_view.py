@@ -10,8 +10,8 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.observation import Service
 from runbook.supervisors.systemd.state import show_log
-from runbook.survey.cause import Cause, Look, Need, Problem, Severity
-from runbook.survey.causes.consequences import OF_SERVICE
+from runbook.survey.cause import Cause, InspectionStep, Need, Problem, ProblemSeverity
+from runbook.survey.causes.consequences import EFFECTS_BY_SERVICE
 from runbook.survey.causes.services import IMAGE_MISSING, MANIFEST_NOT_APPLIED
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET, Complaint
@@ -22,9 +22,9 @@ _NEEDS = {ETCD: frozenset(Need) - {Need.START_API}, API_SERVER: frozenset({Need.
 """What a problem of this service can prevent."""
 
 
-def log_of_unit(host: HostFacts, unit: str) -> NextStep:
+def step_to_show_unit_log(host: HostFacts, unit: str) -> NextStep:
     """Return the command that shows the log of the kubelet or the runtime."""
-    return Look(ssh_command(host.place, *show_log(unit)), f"shows the log of {unit} on {host.name}")
+    return InspectionStep(ssh_command(host.place, *show_log(unit)), f"shows the log of {unit} on {host.name}")
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class ServiceView:
 
     facts: Facts
     host: HostFacts
-    all: Services
+    host_services: Services
     service: Service
 
     @property
@@ -51,7 +51,7 @@ class ServiceView:
         """Whether nothing tries to start it. Then the cause of its last exit may have been corrected since."""
         if self.service.is_unit:
             return self.service.switched_off
-        return bool(self.all.runtime_error or (self.host.kubelet and not self.host.kubelet.daemon.is_active))
+        return bool(self.host_services.runtime_error or (self.host.kubelet and not self.host.kubelet.daemon.is_active))
 
     @property
     def complaints(self) -> list[str]:
@@ -73,40 +73,46 @@ class ServiceView:
             return True
         return complaint.ago <= 20 < (service.changed_ago or 0)
 
-    def fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
+    def report_fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
         """Return a problem that keeps the service down. It explains and prevents only what depends on this service."""
         service = self.service
         host = self.host
-        log = Look(ssh_command(host.place, *service.show_log), f"shows the log of {service.name} on {host.name}")
-        settings = self.all.config_file if service.name == ETCD and self.all.config_file else service.origin
+        log = InspectionStep(
+            ssh_command(host.place, *service.show_log), f"shows the log of {service.name} on {host.name}"
+        )
+        settings = (
+            self.host_services.config_file
+            if service.name == ETCD and self.host_services.config_file
+            else service.origin
+        )
         crictl_hint = ""
         if service.before_crictl and cause in _REMEDIED_WITH_CRICTL:
             crictl_hint = f"; before crictl, type `{service.before_crictl}`"
-        problem = cause.seen(
+        problem = cause.report(
             host.name,
             evidence,
             service=service.name,
             remedy=remedy or f"on {host.name}, {cause.remedy} (see {settings}){crictl_hint}",
-            severity=Severity.FAULT,
+            severity=ProblemSeverity.FAULT,
             prevents=cause.prevents & _NEEDS.get(service.name, {Need.STOP_SERVICES}),
-            steps=(log_of_unit(host, KUBELET) if in_kubelet_log and not service.is_unit else log,),
+            steps=(step_to_show_unit_log(host, KUBELET) if in_kubelet_log and not service.is_unit else log,),
             explains=tuple(
-                cause_id for cause_id in (*cause.explains, *OF_SERVICE[service.name]) if cause_id != cause.id
+                cause_id for cause_id in (*cause.explains, *EFFECTS_BY_SERVICE[service.name]) if cause_id != cause.id
             ),
         )
-        return replace(problem, of_unit=service.is_unit)
+        return replace(problem, concerns_unit=service.is_unit)
 
-    def at_next_start(self, cause: Cause, evidence: str, remedy: str = "") -> Problem:
+    def report_start_obstacle(self, cause: Cause, evidence: str, remedy: str = "") -> Problem:
         """Return a problem with which the service cannot start. While it still works, that is only a risk."""
-        problem = replace(self.fault(cause, evidence, remedy), steps=())
+        problem = replace(self.report_fault(cause, evidence, remedy), steps=())
         if self.is_down:
             return problem
         return replace(
-            problem, severity=Severity.RISK, evidence=f"{evidence}; it still runs, but would not start again"
+            problem, severity=ProblemSeverity.RISK, evidence=f"{evidence}; it still runs, but would not start again"
         )
 
 
-def services(facts: Facts) -> Iterator[ServiceView]:
+def list_service_views(facts: Facts) -> Iterator[ServiceView]:
     """Yield the services of all hosts. Those of a fenced host are meant to be stopped, and are left out."""
     for host in facts.hosts:
         if host.services and not host.services.fenced:

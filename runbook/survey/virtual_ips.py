@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.shell import load
 from runbook.cluster.host_config import HostConfig
 from runbook.hosts.commands import read_only_script
@@ -16,10 +16,10 @@ from runbook.model.network_address import host_of, normalize_host, parse_ip_addr
 from runbook.model.plan import Node
 from runbook.model.services import KEEPALIVED, KUBE_VIP
 from runbook.model.step import Command
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import MachineFacts
 
 RESOLVE = load(__file__, "resolve_names", "apiservers.ADDRESSES")
-LOOKUP = 2.0
+LOOKUP_TIMEOUT = 2.0
 """Seconds to resolve a name on this machine."""
 
 
@@ -38,7 +38,7 @@ class VirtualLogin:
         return f"{self.host} {leads} a virtual IP that {self.holder} holds"
 
 
-def question(node: Node, config: HostConfig, machine: Machine) -> Command | None:
+def question(node: Node, config: HostConfig, machine: MachineFacts) -> Command | None:
     """Return the command that resolves names on the host; None if the addresses alone give the answer."""
     holders = _find_holders(config, machine)
     if not holders or node.ssh.is_local or normalize_host(node.host) in _peer_hosts(config):
@@ -50,7 +50,7 @@ def question(node: Node, config: HostConfig, machine: Machine) -> Command | None
     return read_only_script(RESOLVE, *names, timeout=10) if names else None
 
 
-def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) -> VirtualLogin | None:
+def find_virtual_login(node: Node, config: HostConfig, machine: MachineFacts, resolved: str) -> VirtualLogin | None:
     """Return the virtual IP through which the node is reached. ``resolved`` is the output of :func:`question`."""
     holders = _find_holders(config, machine)
     if not holders or node.ssh.is_local:
@@ -71,7 +71,7 @@ def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) ->
     return VirtualLogin(node.host, address, holder, is_pod, _own_address(config, machine, holders))
 
 
-def is_in_doubt(node: Node, config: HostConfig, machine: Machine) -> bool:
+def is_in_doubt(node: Node, config: HostConfig, machine: MachineFacts) -> bool:
     """Return True if a static pod of kube-vip shows no address, and the login goes to a further address of the host."""
     has_pod = any(KUBE_VIP in service for service in config.services)
     if not has_pod or node.ssh.is_local or KUBE_VIP in _find_holders(config, machine).values():
@@ -80,7 +80,7 @@ def is_in_doubt(node: Node, config: HostConfig, machine: Machine) -> bool:
     return bool(further_addresses & _resolve_destinations(node))
 
 
-def _own_address(config: HostConfig, machine: Machine, virtual: Mapping[str, str]) -> str:
+def _own_address(config: HostConfig, machine: MachineFacts, virtual: Mapping[str, str]) -> str:
     """Return an address that the host has itself, if possible the one that its services advertise."""
     for address in (*_peer_hosts(config), config.api.flag("advertise-address") if config.api else ""):
         if address in machine.own_addresses and address not in virtual:
@@ -93,7 +93,7 @@ def _peer_hosts(config: HostConfig) -> list[str]:
     return [host_of(url) for url in config.member.peer_urls] if config.member else []
 
 
-def _find_holders(config: HostConfig, machine: Machine) -> dict[str, str]:
+def _find_holders(config: HostConfig, machine: MachineFacts) -> dict[str, str]:
     """Return the program that holds each virtual IP. kube-vip may be given a DNS name for its address."""
     holders = {normalize_host(address): KEEPALIVED for address in machine.keepalived_ips}
     kube_vip_addresses = (*config.virtual_ips, *machine.kube_vip_addresses)
@@ -104,5 +104,5 @@ def _resolve_destinations(node: Node) -> set[str]:
     """Return the name and the addresses to which the SSH configuration and DNS lead, as far as they answer."""
     names = {node.host}
     with contextlib.suppress(TimeoutError):
-        names = beside(partial(login_addresses, node.host, node.ssh)).result(LOOKUP) or names
+        names = run_in_thread(partial(login_addresses, node.host, node.ssh)).result(LOOKUP_TIMEOUT) or names
     return set(map(normalize_host, names))

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
 
-from runbook.base.text import plural, some
+from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
@@ -19,72 +19,82 @@ from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.locations import check_store_url
 from runbook.sources import earlier_backups
 from runbook.sources.copies import in_store
-from runbook.sources.copies.copy import Copy, State
-from runbook.sources.copies.in_store import Shelf
-from runbook.sources.copies.reading import Lead, Reading
+from runbook.sources.copies.copy import Copy, CopyState
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.sources.copies.reading import BackupLead, BackupReader
 from runbook.sources.copies.search import Hit, Listing
 from runbook.sources.foreign import names
-from runbook.sources.foreign.belonging import UNPROVEN, Wanted
-from runbook.sources.opening.opener import Opened
+from runbook.sources.foreign.belonging import UNPROVEN, WantedCluster
+from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import find, newest_good
+from runbook.sources.selection import choose_foreign_backup, find
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar, is_name
-from runbook.survey.facts.snapshot import Searched, Source
+from runbook.survey.facts.snapshot import SearchedPlace, SnapshotCandidate
 from runbook.triage import positions
-from runbook.triage.disk_copies import UNPLANNED, Offer
-from runbook.triage.own_snapshots import OwnStore
-from runbook.triage.run_records import Records
+from runbook.triage.disk_copies import HOST_NOT_IN_PLAN, CopyOffer
+from runbook.triage.own_snapshots import RunbookStore
+from runbook.triage.run_records import SwapRecord
 
-NAMED = "you have named another snapshot"
+ANOTHER_SNAPSHOT_NAMED = "you have named another snapshot"
 
 
 @dataclass(frozen=True)
-class Host:
-    """What the search has found on one host. ``unplanned``: its address, if no plan can have it."""
+class SearchedHost:
+    """What the search has found on one host. ``unplanned_address``: its address, if no plan can have it."""
 
     name: str
     files: Listing
     data: Listing = field(default_factory=Listing)
-    unplanned: str = ""
+    unplanned_address: str = ""
 
-    def withheld(self, hit: Hit) -> str:
+    def why_withheld(self, hit: Hit) -> str:
         """Return why only a person may choose this copy; "" if triage may."""
         if hit.exposed:
             return f"{writers.NOT_CHOSEN} ({hit.exposed})"
-        return UNPLANNED if self.unplanned else ""
+        return HOST_NOT_IN_PLAN if self.unplanned_address else ""
 
-    def searched(self) -> Iterator[Searched]:
+    def describe_search(self) -> Iterator[SearchedPlace]:
         """Yield the places with what they have, and the limits."""
         hits = [*self.files.hits, *self.data.hits]
-        for place in sorted({hit.path for hit in hits if hit.what == "place"}):
+        for place in sorted({hit.path for hit in hits if hit.kind == "place"}):
             hits_inside = [hit for hit in hits if f"{hit.path}/".startswith(f"{place}/")]
-            files = [hit for hit in hits_inside if hit.what in ("file", "kept")]
+            files = [hit for hit in hits_inside if hit.kind in ("file", "kept")]
             likely = sum(1 for hit in files if names.is_likely(hit.entry))
             counts = {"possible backup": likely, "other file": len(files) - likely}
             saw = [plural(count, noun) for noun, count in counts.items() if count]
-            saw += [f"etcd's data in {hit.path}" for hit in hits_inside if hit.what == "data"]
-            yield Searched(f"host://{self.name}{place}", ", ".join(saw))
-        for limit in dict.fromkeys((*self.files.gaps(self.name), *self.data.gaps(self.name))):
-            yield Searched(f"host://{self.name}", limit=limit)
+            saw += [f"etcd's data in {hit.path}" for hit in hits_inside if hit.kind == "data"]
+            yield SearchedPlace(f"host://{self.name}{place}", ", ".join(saw))
+        for limit in dict.fromkeys((*self.files.warn_of_gaps(self.name), *self.data.warn_of_gaps(self.name))):
+            yield SearchedPlace(f"host://{self.name}", limit=limit)
 
 
 class Backups:
     """Reads each backup at most once in a triage. ``given`` is the ``--snapshot``, and ``store_at`` opens a URL."""
 
-    def __init__(self, given: Source, hosts: Sequence[Host], store_at: Callable[[str], Store], wanted: Wanted) -> None:
+    def __init__(
+        self,
+        given: SnapshotCandidate,
+        hosts: Sequence[SearchedHost],
+        store_at: Callable[[str], Store],
+        wanted: WantedCluster,
+    ) -> None:
         self.given = given
         self.hosts = hosts
         self.wanted = wanted
         self._store_at = store_at
-        self.reading = Reading(
-            wanted.objection, wanted.by_kubeadm, goes_on=True, wanted=wanted, glance=positions.glance
+        self.reading = BackupReader(
+            wanted.find_objection,
+            wanted.by_kubeadm,
+            goes_on=True,
+            wanted=wanted,
+            position_reader=positions.peek_at_backup,
         )
-        self.searched: list[Searched] = []
-        self._runbook_offers: dict[str, list[Offer]] = {}
-        self._host_by_backup: dict[Backup, Host] = {}
+        self.searched: list[SearchedPlace] = []
+        self._runbook_offers: dict[str, list[CopyOffer]] = {}
+        self._host_by_backup: dict[Backup, SearchedHost] = {}
         self._kept_by_runs: set[Backup] = set()
-        self._named: Store | None = None
+        self._named_store: Store | None = None
         self._has_read_hosts = False
 
     @property
@@ -96,51 +106,51 @@ class Backups:
         return bool(self.given.url)
 
     @cached_property
-    def records(self) -> Records:
+    def records(self) -> SwapRecord:
         """Those of the host with the last swap. Another one may have been absent."""
-        of_hosts = (Records.of(host.data.every("swap")) for host in self.hosts)
-        return max(of_hosts, key=lambda records: records.at, default=Records())
+        of_hosts = (SwapRecord.from_markers(host.data.hits_of_kind("swap")) for host in self.hosts)
+        return max(of_hosts, key=lambda records: records.at, default=SwapRecord())
 
-    def before(self, revision: int) -> Source | None:
+    def find_before_revision(self, revision: int) -> SnapshotCandidate | None:
         """Return the best backup from before a revision in the store that was named."""
-        if not self._named or self.is_named:
+        if not self._named_store or self.is_named:
             return None
-        match earlier_backups.before(self._named, revision, self.given.cluster, self.wanted):
+        match earlier_backups.find_before(self._named_store, revision, self.given.cluster, self.wanted):
             case Sidecar() as sidecar:
-                url = earlier_backups.url_of(self._named, sidecar)
-                return replace(stored_snapshot.of_sidecar(url, sidecar), cluster=self.given.cluster)
-            case Opened() as opened:
-                return stored_snapshot.source_of(opened)
+                url = earlier_backups.url_of(self._named_store, sidecar)
+                return replace(stored_snapshot.describe_sidecar(url, sidecar), cluster=self.given.cluster)
+            case OpenedSnapshot() as opened:
+                return stored_snapshot.describe_opened(opened)
         return None
 
     def read_store(self, known: Sequence[Copy] = ()) -> None:
         """Read the store that was named, if there is one. ``known`` are the copies on disks."""
         state = self.given.store
-        if not state or state.trouble or self._named:
+        if not state or state.trouble or self._named_store:
             return
         try:
-            self._named = store = self._store_at(state.url)
-            shelf = Shelf.of(store, self.wanted)
+            self._named_store = store = self._store_at(state.url)
+            shelf = StoreFiles.from_store(store, self.wanted)
             if self.is_named:
                 self._read_at_its_time(shelf, state.option)
                 return
-            for folder in shelf.own:
-                runbook_store = OwnStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
+            for folder in shelf.runbook_folders:
+                runbook_store = RunbookStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
                 runbook_store = replace(
                     runbook_store, given=None if folder else self.given, with_log=state.option == "latest"
                 )
                 self._read_runbook_store(runbook_store, known)
-            shelf.read(self.reading, self.with_own(known))
+            shelf.read(self.reading, self.with_runbook_copies(known))
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
-            saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.own]
-            limits = (*in_store.about_unsearched(shelf.unsearched()), *in_store.missing_disks(store))
-            self.searched.append(Searched(state.url, ", ".join(saw)))
-            self.searched += [Searched(state.url, limit=limit.saw) for limit in limits]
+            saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.runbook_folders]
+            limits = (*in_store.warn_of_unsearched(shelf.find_unsearched()), *in_store.warn_of_missing_disks(store))
+            self.searched.append(SearchedPlace(state.url, ", ".join(saw)))
+            self.searched += [SearchedPlace(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
-            self.searched.append(Searched(state.url, limit=f"--snapshot is not used: {error}"))
-            self.given = Source(store=state)
+            self.searched.append(SearchedPlace(state.url, limit=f"--snapshot is not used: {error}"))
+            self.given = SnapshotCandidate(store=state)
 
-    def _read_at_its_time(self, shelf: Shelf, option: str) -> None:
+    def _read_at_its_time(self, shelf: StoreFiles, option: str) -> None:
         if self.given.unread:
             reference = parse_reference(f"{shelf.store.url}?{option}")
             has_runbook_snapshot = self.given.revision  # a snapshot of runbook is from before that time too
@@ -150,8 +160,8 @@ class Backups:
                 and not find(shelf.store, reference, now, self.given.cluster, wanted=self.wanted).entry
             ):
                 return
-            best, choice = newest_good(shelf, reference.moment, objection=self.wanted.objection)
-            source = stored_snapshot.source_of(best.intact, [warning.saw for warning in choice.warnings()])
+            best, choice = choose_foreign_backup(shelf, reference.moment, objection=self.wanted.find_objection)
+            source = stored_snapshot.describe_opened(best.intact, [warning.saw for warning in choice.warnings()])
             self.given = replace(source, store=self.given.store)
 
     def read_hosts(self, known: Sequence[Copy] = ()) -> None:
@@ -161,62 +171,64 @@ class Backups:
         self._has_read_hosts = True
         leads = []
         kept = set()
-        store_prefix = f"{self._named.url}/" if self._named and not self.is_named else None
-        for host in sorted(self.hosts, key=lambda host: bool(host.unplanned)):
-            self.searched += host.searched()
-            urls = {hit: f"host://{host.name}{hit.path}" for hit in host.files.every("file")}
+        store_prefix = f"{self._named_store.url}/" if self._named_store and not self.is_named else None
+        for host in sorted(self.hosts, key=lambda host: bool(host.unplanned_address)):
+            self.searched += host.describe_search()
+            urls = {hit: f"host://{host.name}{hit.path}" for hit in host.files.hits_of_kind("file")}
             files = [hit for hit, url in urls.items() if not (store_prefix and url.startswith(store_prefix))]
             self._read_runbook_stores_on(host, files, known)
             others = (hit for hit in files if names.may_be_backup(hit.path) and not _is_runbook_snapshot(hit))
             leads += [self._make_lead(host, hit) for hit in others if urls[hit] != self.given.url]
             # A restore has staged the same file on every host.
-            leads += [self._make_lead(host, hit) for hit in host.data.every("kept") if (hit.path, hit.size) not in kept]
-            kept |= {(hit.path, hit.size) for hit in host.data.every("kept") if not hit.exposed}
-        self.reading.add(list({lead.backup: lead for lead in leads}.values()), self.with_own(known))
+            leads += [
+                self._make_lead(host, hit) for hit in host.data.hits_of_kind("kept") if (hit.path, hit.size) not in kept
+            ]
+            kept |= {(hit.path, hit.size) for hit in host.data.hits_of_kind("kept") if not hit.exposed}
+        self.reading.add(list({lead.backup: lead for lead in leads}.values()), self.with_runbook_copies(known))
 
-    def _make_lead(self, host: Host, hit: Hit) -> Lead:
+    def _make_lead(self, host: SearchedHost, hit: Hit) -> BackupLead:
         directory = posixpath.dirname(hit.path)
         while check_store_url(f"host://{host.name}{directory}") and directory.count("/") > 1:
             directory = posixpath.dirname(directory)
         entry = replace(hit.entry, name=posixpath.relpath(hit.path, directory))
         backup = Backup(self._store_at(f"host://{host.name}{directory}"), entry)
         self._host_by_backup[backup] = host
-        if hit.what == "kept":
+        if hit.kind == "kept":
             self._kept_by_runs.add(backup)
-        withheld = NAMED if self.is_named and hit.what != "kept" else ""
-        return Lead(
+        withheld = ANOTHER_SNAPSHOT_NAMED if self.is_named and hit.kind != "kept" else ""
+        return BackupLead(
             backup,
-            host.withheld(hit) or withheld,
+            host.why_withheld(hit) or withheld,
             names.is_likely(hit.entry) and not hit.exposed,
             is_needed=hit.path == self.records.snapshot,
         )
 
-    def _read_runbook_stores_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
+    def _read_runbook_stores_on(self, host: SearchedHost, files: Sequence[Hit], known: Sequence[Copy]) -> None:
         for folder in sorted({posixpath.dirname(hit.path) for hit in files if _is_runbook_snapshot(hit)}):
             reasons = [
-                host.withheld(hit)
+                host.why_withheld(hit)
                 for hit in files
                 if _is_runbook_snapshot(hit) and posixpath.dirname(hit.path) == folder
             ]
-            withheld = max(reasons) or (NAMED if self.is_named else "")
+            withheld = max(reasons) or (ANOTHER_SNAPSHOT_NAMED if self.is_named else "")
             store = self._store_at(f"host://{host.name}{folder}")
-            self._read_runbook_store(OwnStore(store, self.wanted, withheld=withheld), known, host.unplanned)
+            self._read_runbook_store(RunbookStore(store, self.wanted, withheld=withheld), known, host.unplanned_address)
 
-    def _read_runbook_store(self, runbook_store: OwnStore, known: Sequence[Copy], unplanned: str = "") -> None:
+    def _read_runbook_store(self, runbook_store: RunbookStore, known: Sequence[Copy], unplanned: str = "") -> None:
         try:
             self._runbook_offers[runbook_store.store.url] = [
                 replace(offer, unplanned_host=unplanned) for offer in runbook_store.offers(known)
             ]
         except StoreTrouble as error:
             self.searched.append(
-                Searched(runbook_store.store.url, limit=f"{runbook_store.store.url} is not used: {error}")
+                SearchedPlace(runbook_store.store.url, limit=f"{runbook_store.store.url} is not used: {error}")
             )
 
-    def with_own(self, known: Sequence[Copy]) -> list[Copy]:
+    def with_runbook_copies(self, known: Sequence[Copy]) -> list[Copy]:
         """Return these copies, and those in the stores of runbook that were read."""
         return [*known, *(offer.copy for offers in self._runbook_offers.values() for offer in offers)]
 
-    def offers(self) -> Iterator[Offer]:
+    def offers(self) -> Iterator[CopyOffer]:
         """Yield what was read, and then one entry for the unread files of each series."""
         yield from (offer for offers in self._runbook_offers.values() for offer in offers)
         shown = self.reading.copies
@@ -229,33 +241,39 @@ class Backups:
             if read_file.opened:
                 doubts = () if is_kept else self._find_doubts(read_file.copy.source, read_file.opened.content)
                 source = replace(
-                    stored_snapshot.source_of(read_file.opened, doubts), searched=bool(host) and not is_kept
+                    stored_snapshot.describe_opened(read_file.opened, doubts), searched=bool(host) and not is_kept
                 )
-            yield Offer(read_file.copy, source, unplanned_host=host.unplanned if host else "", is_kept=is_kept)
-        yield from map(Offer, (*self.reading.continued(), *self.reading.unread()))
+            yield CopyOffer(
+                read_file.copy, source, unplanned_host=host.unplanned_address if host else "", is_kept_by_run=is_kept
+            )
+        yield from map(CopyOffer, (*self.reading.continued(), *self.reading.unread()))
 
     def _find_doubts(self, url: str, content: Content) -> list[str]:
         return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]
 
-    def passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
+    def warn_of_passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
         read = {read_file.backup.place for read_file in self.reading.read if read_file.copy in named}
         if self._has_read_hosts:
             for host in self.hosts:
-                yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
+                yield from (
+                    *host.files.warn_of_untrusted(host.name, read),
+                    *host.data.warn_of_untrusted(host.name, read),
+                )
         for offers in self._runbook_offers.values():
             unusable = [offer.copy for offer in offers if offer.copy.unusable]
-            if skipped := [copy for copy in unusable if copy.state is State.DAMAGED or copy.remark]:
-                yield f"skipped {some([f'{copy.source} ({copy.unusable})' for copy in skipped], 2)}"
+            if skipped := [copy for copy in unusable if copy.state is CopyState.DAMAGED or copy.remark]:
+                yield f"skipped {list_first_few([f'{copy.source} ({copy.unusable})' for copy in skipped], 2)}"
 
-    def strange_owner(self, copy: Copy) -> list[str]:
+    def warn_of_strange_owner(self, copy: Copy) -> list[str]:
         """Return a warning if a stranger has put this file into the store that was named."""
-        read_file = self.reading.of(copy)
+        read_file = self.reading.file_of(copy)
         if not read_file or read_file.backup in self._host_by_backup:
             return []
         try:
             return [
-                warning.saw for warning in in_store.strange_owner(read_file.backup.store, read_file.backup.entry.name)
+                warning.saw
+                for warning in in_store.warn_of_strange_owner(read_file.backup.store, read_file.backup.entry.name)
             ]
         except StoreTrouble as error:
             return [error.what]

@@ -5,31 +5,31 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.base.text import some
+from runbook.base.text import list_first_few
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.history import events
+from runbook.members.recovery.history import read_events
 from runbook.sources.copies import in_store, lineage
-from runbook.sources.copies.copy import Copy, Kind, Presence
+from runbook.sources.copies.copy import Copy, CopyKind, Presence
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.foreign.belonging import OTHER_CA
-from runbook.survey.facts.etcd import Cluster, OtherSource, SetAside
-from runbook.survey.facts.snapshot import FoundCopy, Searched, Source
+from runbook.survey.facts.etcd import ClusterFacts, OtherSource, SetAsideMemberData
+from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
 from runbook.triage import disk_copies, given_snapshot, old_data, orphan_logs, run_records
 from runbook.triage.backups import Backups
-from runbook.triage.deletions import deletions, to_undo
-from runbook.triage.disk_copies import Aside, Offer
+from runbook.triage.deletions import find_deletions, select_deletions_to_undo
+from runbook.triage.disk_copies import CopyOffer, SetAsideDirectory
 
 _NEW_CA = "it does not know the hosts' CA, so it is of another cluster, or from before a new CA"
 _UNDECIDED = "nothing shows which history the cluster ran last, so a person must choose"
 
 
 @dataclass(frozen=True)
-class Found:
+class CopyLocations:
     """All that may hold the cluster's data. The members' ``disks`` were judged. Deletions count from ``since``."""
 
     disks: Sequence[Disk]
-    aside: Sequence[Aside]
+    set_aside: Sequence[SetAsideDirectory]
     backups: Backups
     prefix: str = ETCD_PREFIX
     since: float = 0.0
@@ -37,87 +37,96 @@ class Found:
     """Whether a directory is read even if its position shows that another copy continues it."""
 
 
-def is_in_question(cluster: Cluster) -> bool:
+def may_need_other_copies(cluster: ClusterFacts) -> bool:
     """Return True if the members' own data may not be enough. A cluster that serves its data costs no copy."""
-    if cluster.began_empty or cluster.unconfigured or cluster.dispute or not cluster.viable:
+    if cluster.began_empty or cluster.unconfigured or cluster.dispute or not cluster.is_viable:
         return True
-    if cluster.quorum:
+    if cluster.has_quorum:
         return False
-    return not cluster.survivor or sum(1 for member in cluster.voting if member.broken or member.silent) > cluster.spare
+    return (
+        not cluster.survivor
+        or sum(1 for member in cluster.voting_members if member.is_broken or member.is_silent) > cluster.spare_voters
+    )
 
 
-def best_backup(backups: Backups) -> Source:
+def choose_best_backup(backups: Backups) -> SnapshotCandidate:
     """Return the best of the backups that were read, without a look at any disk."""
     offers = list(backups.offers())
     ranking = rank([offer.copy for offer in offers])
-    return _choose_snapshot_source(_find_best_offer(offers, ranking, Kind.BACKUP), ranking, backups)
+    return _choose_snapshot_source(_find_best_offer(offers, ranking, CopyKind.BACKUP), ranking, backups)
 
 
-def chosen(cluster: Cluster, locations: Found) -> Cluster:
+def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> ClusterFacts:
     """Return the facts with all copies, and with the best backup and the best disk as the sources. Raises OSError."""
     backups = locations.backups
     offers, aside = _gather_offers(cluster, locations)
     offers = _apply_ca_and_run_records(offers, backups)
-    logs = [] if cluster.dispute or cluster.survivor else orphan_logs.of_members(cluster, locations.disks)
+    logs = [] if cluster.dispute or cluster.survivor else orphan_logs.find_member_logs(cluster, locations.disks)
     offers += _offer_with_orphan_log(offers, logs, locations)
     offers, undecided = _withhold_competing_copies(cluster, offers)
     ranking = _rank_offers(offers)
-    backups.searched += [Searched("", limit=saw) for saw in orphan_logs.unused(logs, ranking.chosen)]
+    backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.warn_of_unused_logs(logs, ranking.chosen)]
     cluster = _with_sources(replace(cluster, undecided=undecided), offers, ranking, locations)
     member = next((copy for copy in ranking.copies if copy.source == cluster.survivor), None)
-    if cluster.viable and member and not member.unusable:
-        needs_restore = old_data.against_a_start(cluster, member, ranking)
-        cluster = replace(cluster, unexplained=old_data.unexplained(member, ranking), needs_restore=needs_restore)
+    if cluster.is_viable and member and not member.unusable:
+        needs_restore = old_data.why_restore_is_needed(cluster, member, ranking)
+        cluster = replace(
+            cluster, unexplained=old_data.find_unexplained_copies(member, ranking), needs_restore=needs_restore
+        )
     ranked = {copy.source: copy for copy in ranking.copies}
     return replace(
         cluster,
         copies=tuple(_describe_copies(cluster, offers, ranking, backups)),
-        searched=(*backups.searched, *(Searched("", limit=limit) for limit in _describe_limits(ranking, backups))),
-        set_aside=tuple(_set_aside(directory, ranked[offer.copy.source]) for directory, offer in aside.items()),
+        searched=(*backups.searched, *(SearchedPlace("", limit=limit) for limit in _describe_limits(ranking, backups))),
+        set_aside=tuple(
+            _describe_set_aside(directory, ranked[offer.copy.source]) for directory, offer in aside.items()
+        ),
     )
 
 
-def beside_the_members(cluster: Cluster, ranked: Cluster) -> Cluster:
-    """Take from the result of :func:`chosen` only what concerns a cluster that keeps its data, if it may."""
-    is_behind = ranked.needs_restore or ranked.newer_than(cluster.survivor)
+def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> ClusterFacts:
+    """Take from the result of :func:`with_ranked_copies` only what concerns a cluster that keeps its data, if it may."""
+    is_behind = ranked.needs_restore or ranked.copies_newer_than(cluster.survivor)
     if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
         return cluster
-    if is_behind and not cluster.quorum:
+    if is_behind and not cluster.has_quorum:
         return ranked
     return replace(cluster, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
 
 
-def before_deletion(cluster: Cluster, backups: Backups) -> Source | None:
+def find_backup_before_deletion(cluster: ClusterFacts, backups: Backups) -> SnapshotCandidate | None:
     """Return the backup that undoes the deletions, if the best one is from after them."""
     if cluster.snapshot.url and not cluster.snapshot.revision:  # with a shipped log, the run finds its base
         return None
-    for deletion in to_undo(cluster.deletions):
+    for deletion in select_deletions_to_undo(cluster.deletions):
         if 0 < (cluster.snapshot.revision or 0) < deletion.revision:
             return None
         backups.read_store()
-        if earlier := backups.before(deletion.revision):
+        if earlier := backups.find_before_revision(deletion.revision):
             return earlier
     return None
 
 
-def _gather_offers(cluster: Cluster, locations: Found) -> tuple[list[Offer], dict[Aside, Offer]]:
+def _gather_offers(
+    cluster: ClusterFacts, locations: CopyLocations
+) -> tuple[list[CopyOffer], dict[SetAsideDirectory, CopyOffer]]:
     """Read all that may matter. Return every copy, and those of the directories again."""
     backups = locations.backups
-    members = list(disk_copies.of_members(cluster, locations.disks))
+    members = list(disk_copies.offer_member_data(cluster, locations.disks))
     survivor = next((offer.disk for offer in members if offer.copy.source == cluster.survivor), None)
     known = [offer.copy for offer in members]
     continuing = None if locations.deep or cluster.began_empty else known
-    aside = disk_copies.of_set_aside(
-        locations.aside, backups.wanted, backups.records, survivor, continuing, locations.prefix
+    aside = disk_copies.offer_set_aside_data(
+        locations.set_aside, backups.wanted, backups.records, survivor, continuing, locations.prefix
     )
     known += [offer.copy for offer in aside.values()]
     backups.read_store(known)
-    named = list(given_snapshot.offers(backups, cluster, locations.disks))
+    named = list(given_snapshot.offer_named_snapshot(backups, cluster, locations.disks))
     backups.read_hosts([*known, *(offer.copy for offer in named)])
-    backups.reading.look_for_restores(backups.with_own(known), samples=cluster.serves_its_data)
+    backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)
     others = [*aside.values(), *named, *backups.offers()]
     if any(offer.copy.unusable in ("", OTHER_CA) for offer in others):
-        members = list(disk_copies.of_members(cluster, locations.disks, locations.prefix))
+        members = list(disk_copies.offer_member_data(cluster, locations.disks, locations.prefix))
     if cluster.serves_its_data and cluster.survivor and members:
         serving = members[0].copy
         others = [
@@ -128,13 +137,15 @@ def _gather_offers(cluster: Cluster, locations: Found) -> tuple[list[Offer], dic
     return _drop_duplicates([*members, *others]), aside
 
 
-def _apply_ca_and_run_records(offers: Sequence[Offer], backups: Backups) -> list[Offer]:
+def _apply_ca_and_run_records(offers: Sequence[CopyOffer], backups: Backups) -> list[CopyOffer]:
     """Add what the hosts' CA and the runs' records say of each copy."""
     copies = [offer.copy for offer in offers]
     fitting = [copy for copy in copies if not (copy.unusable or copy.withheld)]
     copies = [_reconsider_other_ca(copy, fitting) for copy in copies]
-    copies = list(run_records.after_repairs(copies, [offer.copy for offer in offers if offer.is_kept]))
-    return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.marked(copies), strict=True)]
+    copies = list(
+        run_records.withhold_replaced_by_repairs(copies, [offer.copy for offer in offers if offer.is_kept_by_run])
+    )
+    return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.mark_copies(copies), strict=True)]
 
 
 def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
@@ -147,39 +158,43 @@ def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
     return replace(copy, unusable="", withheld=copy.withheld or _NEW_CA)
 
 
-def _offer_with_orphan_log(offers: Sequence[Offer], logs: Sequence[Disk], locations: Found) -> list[Offer]:
+def _offer_with_orphan_log(
+    offers: Sequence[CopyOffer], logs: Sequence[Disk], locations: CopyLocations
+) -> list[CopyOffer]:
     by_source = {offer.copy.source: offer for offer in offers}
     usable = [copy for copy in _rank_offers(offers).copies if not copy.unusable] if logs else []
     usable.sort(key=lambda copy: (copy.presence is not Presence.NAMED, bool(copy.withheld)))
     bases = [by_source[copy.source] for copy in usable if not by_source[copy.source].unplanned_host]
-    continued = orphan_logs.applied(logs, bases, locations.disks, locations.prefix)
+    continued = orphan_logs.apply_to_best_base(logs, bases, locations.disks, locations.prefix)
     return [continued] if continued else []
 
 
-def _withhold_competing_copies(cluster: Cluster, offers: list[Offer]) -> tuple[list[Offer], tuple[str, ...]]:
+def _withhold_competing_copies(
+    cluster: ClusterFacts, offers: list[CopyOffer]
+) -> tuple[list[CopyOffer], tuple[str, ...]]:
     """Withhold all copies if histories compete. Also return the rivals, unless the members' own dispute names them."""
     if cluster.dispute:
         return [replace(offer, copy=replace(offer.copy, withheld=disk_copies.DISPUTED)) for offer in offers], ()
     ranking = _rank_offers(offers)
-    if not ranking.rivals or cluster.viable:
+    if not ranking.rivals or cluster.is_viable:
         return offers, ()
     judged = {copy.source: replace(copy, withheld=copy.withheld or _UNDECIDED) for copy in ranking.copies}
     withheld = [replace(offer, copy=judged[offer.copy.source]) for offer in offers]
     return withheld, tuple(copy.source for copy in ranking.rivals)
 
 
-def _rank_offers(offers: Sequence[Offer]) -> Ranking:
+def _rank_offers(offers: Sequence[CopyOffer]) -> Ranking:
     return rank([offer.copy for offer in offers])
 
 
-def _drop_duplicates(offers: Sequence[Offer]) -> list[Offer]:
-    by_source: dict[str, Offer] = {}
+def _drop_duplicates(offers: Sequence[CopyOffer]) -> list[CopyOffer]:
+    by_source: dict[str, CopyOffer] = {}
     for offer in offers:
         by_source.setdefault(offer.copy.source, offer)
     return list(by_source.values())
 
 
-def _find_best_offer(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) -> Offer | None:
+def _find_best_offer(offers: Sequence[CopyOffer], ranking: Ranking, *kinds: CopyKind) -> CopyOffer | None:
     by_source = {offer.copy.source: offer for offer in offers}
     usable = (copy for copy in ranking.copies if copy.kind in kinds and copy.source in by_source and not copy.unusable)
     candidates = [by_source[copy.source].copy for copy in usable]
@@ -187,14 +202,18 @@ def _find_best_offer(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) ->
     return by_source[best.source] if best else None
 
 
-def _with_sources(cluster: Cluster, offers: Sequence[Offer], ranking: Ranking, locations: Found) -> Cluster:
+def _with_sources(
+    cluster: ClusterFacts, offers: Sequence[CopyOffer], ranking: Ranking, locations: CopyLocations
+) -> ClusterFacts:
     is_named = locations.backups.is_named
-    backup = _find_best_offer([offer for offer in offers if not (is_named and offer.is_kept)], ranking, Kind.BACKUP)
-    kept = _find_best_offer([offer for offer in offers if offer.is_kept], ranking, Kind.BACKUP)
+    backup = _find_best_offer(
+        [offer for offer in offers if not (is_named and offer.is_kept_by_run)], ranking, CopyKind.BACKUP
+    )
+    kept = _find_best_offer([offer for offer in offers if offer.is_kept_by_run], ranking, CopyKind.BACKUP)
     cluster = replace(
         cluster,
         snapshot=_choose_snapshot_source(backup, ranking, locations.backups),
-        replay=backup.other if backup else None,
+        replay=backup.other_source if backup else None,
     )
     if kept and (not cluster.survivor or kept.copy == ranking.chosen):
         cluster = replace(cluster, kept=cluster.snapshot if kept == backup else kept.snapshot)
@@ -203,52 +222,52 @@ def _with_sources(cluster: Cluster, offers: Sequence[Offer], ranking: Ranking, l
         revision = kept.copy.revision
         what = f"the snapshot that a run has kept, {url} (revision {revision}),"
         return replace(cluster, other_source=OtherSource(url, revision, what, "every change since that snapshot"))
-    disk = _find_best_offer(offers, ranking, Kind.MEMBER, Kind.SET_ASIDE)
+    disk = _find_best_offer(offers, ranking, CopyKind.MEMBER, CopyKind.SET_ASIDE)
     if not disk:
         return cluster
-    if disk.other and disk.other.has_log and disk.disk:
-        logged, deleted = deletions(events(disk.disk), locations.since)
+    if disk.other_source and disk.other_source.has_log and disk.disk:
+        logged, deleted = find_deletions(read_events(disk.disk), locations.since)
         cluster = replace(cluster, compacted=disk.disk.compacted, logged=logged, deletions=deleted)
-    return replace(cluster, other_source=disk.other)
+    return replace(cluster, other_source=disk.other_source)
 
 
-def _choose_snapshot_source(best: Offer | None, ranking: Ranking, backups: Backups) -> Source:
+def _choose_snapshot_source(best: CopyOffer | None, ranking: Ranking, backups: Backups) -> SnapshotCandidate:
     """Return the source of the way ``snapshot``, with the warnings of the search."""
     given = source = backups.given
     if best and best.snapshot and not backups.is_named:
         source = best.snapshot
     elif not (backups.is_named or (given.store and given.store.trouble)):
-        source = Source()
+        source = SnapshotCandidate()
     was_read = given.store and any(searched.place == given.store.url for searched in backups.searched)
     doubts = [] if was_read else [given.damage]
     doubts.append(source.damage)
     if best:
-        doubts += backups.strange_owner(best.copy)
-    doubts += [warning.saw for warning in in_store.about_reading(backups.reading, ranking)]
+        doubts += backups.warn_of_strange_owner(best.copy)
+    doubts += [warning.saw for warning in in_store.warn_of_skipped(backups.reading, ranking)]
     doubts += [f"{copy.source}: {copy.remark}" for copy in ranking.copies if copy.remark and not copy.unusable]
     doubts += [
         *(searched.limit for searched in backups.searched),
         *_describe_limits(ranking, backups),
-        *backups.passed_over(ranking.newer),
+        *backups.warn_of_passed_over(ranking.newer),
     ]
     return replace(source, damage="; ".join(filter(None, dict.fromkeys(doubts))), store=given.store)
 
 
 def _describe_limits(ranking: Ranking, backups: Backups) -> Iterator[str]:
-    yield from backups.reading.limits()
-    if left := [copy.source for copy in ranking.copies if copy.unusable == disk_copies.TOO_MANY]:
-        yield f"{disk_copies.TOO_MANY}, and not {some(left, 2)}"
+    yield from backups.reading.describe_limits()
+    if left := [copy.source for copy in ranking.copies if copy.unusable == disk_copies.TOO_MANY_DIRECTORIES]:
+        yield f"{disk_copies.TOO_MANY_DIRECTORIES}, and not {list_first_few(left, 2)}"
 
 
-def _set_aside(directory: Aside, copy: Copy) -> SetAside:
+def _describe_set_aside(directory: SetAsideDirectory, copy: Copy) -> SetAsideMemberData:
     why = copy.unusable or ("" if directory.unplanned_host else directory.withheld)
-    return SetAside(directory.disk.name, directory.directory, 0 if why else copy.revision, why)
+    return SetAsideMemberData(directory.disk.name, directory.directory, 0 if why else copy.revision, why)
 
 
 def _describe_copies(
-    cluster: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Backups
+    cluster: ClusterFacts, offers: Sequence[CopyOffer], ranking: Ranking, backups: Backups
 ) -> Iterator[FoundCopy]:
-    in_doubt = {copy.source for copy in backups.reading.in_doubt(ranking)}
+    in_doubt = {copy.source for copy in backups.reading.find_doubtful(ranking)}
     by_source = {offer.copy.source: offer for offer in offers}
     planned = {
         *cluster.undecided,
@@ -259,18 +278,18 @@ def _describe_copies(
     planned |= {copy.source for copy in ranking.newer}
     for copy in ranking.copies:
         offer = by_source[copy.source]
-        source = offer.snapshot or Source(copy.source)
-        if offer.other:
-            source = Source(
+        source = offer.snapshot or SnapshotCandidate(copy.source)
+        if offer.other_source:
+            source = SnapshotCandidate(
                 copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
             )
-        is_compared = copy.source in planned or (copy.kind is Kind.MEMBER and not copy.unusable)
+        is_compared = copy.source in planned or (copy.kind is CopyKind.MEMBER and not copy.unusable)
         lacked = ranking.newer_than(copy) if is_compared else []
         yield FoundCopy(
             source=copy.source,
             kind=copy.kind,
             state=copy.state,
-            reason=ranking.reason(copy),
+            reason=ranking.explain(copy),
             revision=copy.revision,
             last_write=copy.last_write,
             chosen=copy == ranking.chosen,

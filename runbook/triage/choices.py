@@ -9,42 +9,44 @@ from runbook.base.text import listed
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Renew, Replace, Restart, advise_client_restart
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Data, History, Member, names
+from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
-from runbook.triage.way import Loss, Rank, Way, Work, entry, said
+from runbook.triage.way import LostWrites, Rank, Way, Work, join_evidence, make_repair
 from runbook.triage.ways.replace_member import ReplaceMembers
 from runbook.triage.ways.restart import RestartStopped
-from runbook.triage.ways.restoring import after, blockers, ruled_out
-from runbook.triage.ways.survivor import Survivor, with_last_writes
+from runbook.triage.ways.restoring import find_restore_blockers, losses_after, why_no_restore
+from runbook.triage.ways.survivor import FromSurvivor, with_last_writes
 from runbook.triage.young_log import LACKS_WRITES
 
 
 @dataclass(frozen=True)
-class Choice:
+class HistoryChoice:
     """``situation`` is the one for which the way's plan is written. Only a replacement has ``work``."""
 
-    history: History
+    history: CompetingHistory
     way: Way
     situation: Situation
     work: Work = field(default_factory=Work)
 
     @property
-    def name(self) -> str:
+    def plan_name(self) -> str:
         """That of its plan."""
         return f"history-{self.history.hosts[0]}"
 
 
-def choices(situation: Situation) -> list[Choice]:
+def list_choices(situation: Situation) -> list[HistoryChoice]:
     """Return a choice for each history. One that has a quorum replaces the others, and any other is restored."""
     if situation.cluster.last_history:
         return []
     known = {history.hosts: history for history in situation.cluster.rivals}
     return [
-        _make_choice(situation, known.get(hosts) or History(hosts)) for hosts in situation.cluster.histories if hosts
+        _make_choice(situation, known.get(hosts) or CompetingHistory(hosts))
+        for hosts in situation.cluster.histories
+        if hosts
     ]
 
 
-def only_choice(situation: Situation) -> Choice | None:
+def find_only_choice(situation: Situation) -> HistoryChoice | None:
     """Return the way to recommend, if only one history can be restored."""
     last = situation.cluster.last_history
     if not last:
@@ -58,11 +60,11 @@ def only_choice(situation: Situation) -> Choice | None:
     return replace(choice, way=replace(way, why_not="the recommended option comes first"))
 
 
-def taken_as_right(cluster: Cluster, hosts: tuple[str, ...]) -> Cluster:
+def assume_history_is_right(cluster: ClusterFacts, hosts: tuple[str, ...]) -> ClusterFacts:
     """Return the members as if the election had chosen the history of these hosts."""
     others = _other_hosts(cluster, hosts)
     members = tuple(
-        replace(member, data=Data.FOREIGN, id=0, serves=False, learner=False, fault="")
+        replace(member, data=MemberDataState.FOREIGN, id=0, serves=False, learner=False, fault="")
         if member.name in others
         else member
         for member in cluster.members
@@ -70,41 +72,41 @@ def taken_as_right(cluster: Cluster, hosts: tuple[str, ...]) -> Cluster:
     return replace(cluster, members=members, dispute="", histories=())
 
 
-def _other_hosts(cluster: Cluster, hosts: tuple[str, ...]) -> tuple[str, ...]:
+def _other_hosts(cluster: ClusterFacts, hosts: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(name for other in cluster.histories if other != hosts for name in other)
 
 
-def _make_choice(situation: Situation, history: History) -> Choice:
-    if why := ruled_out(situation.cluster):
-        return Choice(history, Survivor().closed(why), situation)
+def _make_choice(situation: Situation, history: CompetingHistory) -> HistoryChoice:
+    if why := why_no_restore(situation.cluster):
+        return HistoryChoice(history, FromSurvivor().rule_out(why), situation)
     why = "it has no quorum"
     if history.log_lacks_writes:
         why = LACKS_WRITES
     elif history.if_chosen:
-        chosen = Situation.of(replace(situation.facts, etcd=history.if_chosen))
+        chosen = Situation.from_facts(replace(situation.facts, etcd=history.if_chosen))
         why = _why_no_host_can_join(chosen)
         if not why:
             return _make_replacement_choice(situation, history, chosen)
     elif any(member.serves and member.name in history.hosts for member in situation.cluster.members):
         why = "its member list could not be read"
-    return Choice(history, _judge_restore(situation, history, why), situation)
+    return HistoryChoice(history, _judge_restore(situation, history, why), situation)
 
 
-def _judge_restore(situation: Situation, history: History, why: str) -> Way:
+def _judge_restore(situation: Situation, history: CompetingHistory, why: str) -> Way:
     if history.unread:
-        return Survivor().closed(f"this data cannot be restored: {history.unread}")
-    if faults := blockers(situation):
-        return Survivor().closed(f"a restored member would fail too: {said(faults)}")
+        return FromSurvivor().rule_out(f"this data cannot be restored: {history.unread}")
+    if faults := find_restore_blockers(situation):
+        return FromSurvivor().rule_out(f"a restored member would fail too: {join_evidence(faults)}")
     member = history.read_from or history.hosts[0]
     others = _other_hosts(situation.cluster, history.hosts)
     why = f"this puts the data of {member} on all hosts; the others cannot simply join it, because {why}"
     loses = f"what is only in the data of {listed(others)}"
     source = f"member://{member}?force=true"
-    losses = [Loss("other-cluster", others)]
+    losses = [LostWrites("other-cluster", others)]
     if history.longer_logs:
         loses += f"; the writes after revision {history.revision}, which {listed(history.longer_logs)} had"
-        losses += after(history.revision)
-    way = Survivor().restoring(situation.cluster, Rank.OFFER, why, source, loses, losses)
+        losses += losses_after(history.revision)
+    way = FromSurvivor().offer_restore(situation.cluster, Rank.OFFER, why, source, loses, losses)
     return with_last_writes(
         replace(way, why_not=""), [member for member in situation.cluster.members if member.name in history.hosts]
     )
@@ -119,23 +121,26 @@ def _why_no_host_can_join(situation: Situation) -> str:
         return f"it has the alarm {listed(cluster.alarms)}"
     urls = {entry_in_list.id: entry_in_list.peer_urls for entry_in_list in cluster.roster}
     for member in cluster.members:
-        if member.broken:
+        if member.is_broken:
             continue
         if set(urls.get(member.id, ())) != set(member.node.peer_urls):
             return f"its member list does not have {member.name} at {listed(member.node.peer_urls)}"
         process = situation.process(member)
-        stays_down = not member.serves and (member.silent or process.is_fenced or process.lacks_settings)
+        stays_down = not member.serves and (member.is_silent or process.is_fenced or process.lacks_settings)
         if member.learner or stays_down:
             return f"its member {member.name} does not vote"
     way = ReplaceMembers().judge(situation)
     return "" if way.open else way.why
 
 
-def _make_replacement_choice(disputed: Situation, history: History, situation: Situation) -> Choice:
+def _make_replacement_choice(disputed: Situation, history: CompetingHistory, situation: Situation) -> HistoryChoice:
     cluster = situation.cluster
-    to_stop = names(cluster.broken)
-    why = f"the cluster on {names(cluster.sound)} has a quorum, so this stops {to_stop}, and copies its data there"
-    loses = f"what is only in the data of {names(cluster.broken)}"
+    to_stop = list_names(cluster.broken_members)
+    why = (
+        f"the cluster on {list_names(cluster.healthy_voters)} has a quorum, "
+        f"so this stops {to_stop}, and copies its data there"
+    )
+    loses = f"what is only in the data of {list_names(cluster.broken_members)}"
     way = replace(
         ReplaceMembers().judge(situation),
         rank=Rank.OFFER,
@@ -147,46 +152,48 @@ def _make_replacement_choice(disputed: Situation, history: History, situation: S
     work = _plan_replacement(situation)
     if work.repairs:
         work.by_hand += _describe_work_afterwards(disputed.cluster, cluster)
-    return Choice(history, way, situation, work)
+    return HistoryChoice(history, way, situation, work)
 
 
 def _describe_outage(situation: Situation) -> str:
     cluster = situation.cluster
-    stopped = [member.name for member in situation.cluster.broken]
+    stopped = [member.name for member in situation.cluster.broken_members]
     if not any(host.api and host.api.ready for host in situation.facts.hosts if host.name not in stopped):
         return "until an API server with this data is ready"
-    if len(cluster.sound) < 3 and (
-        forced := [member for member in cluster.sound if situation.process(member).forces_new_cluster]
+    if len(cluster.healthy_voters) < 3 and (
+        forced := [member for member in cluster.healthy_voters if situation.process(member).forces_new_cluster]
     ):
-        return f"while etcd on {names(forced)} restarts without force-new-cluster"
-    return f"none on {names(cluster.sound)}; requests to {listed(stopped)} fail meanwhile"
+        return f"while etcd on {list_names(forced)} restarts without force-new-cluster"
+    return f"none on {list_names(cluster.healthy_voters)}; requests to {listed(stopped)} fail meanwhile"
 
 
 def _plan_replacement(situation: Situation) -> Work:
     """Fences come first, so that the other clusters take no more writes. Then all members that stay must run."""
     cluster = situation.cluster
-    replacing = ReplaceMembers().replacing(situation, situation.cluster.broken)
-    staying = (member for member in cluster.members if not (member.broken or member.silent))
+    replacing = ReplaceMembers().plan_replacement(situation, situation.cluster.broken_members)
+    staying = (member for member in cluster.members if not (member.is_broken or member.is_silent))
     to_start = [
         member
         for member in staying
-        if not member.serves or situation.process(member).forces_new_cluster or situation.cured(member, Cure.RESTART)
+        if not member.serves
+        or situation.process(member).forces_new_cluster
+        or situation.faults_cured_by(member, Cure.RESTART)
     ]
     if obstacles := [work for member in to_start for work in situation.obstacles(member, RestartStopped.needs)]:
         return Work(by_hand=obstacles)
     if not replacing.repairs:
         return replacing
-    rivals = [member for member in cluster.members if member.data is Data.FOREIGN]
+    rivals = [member for member in cluster.members if member.data is MemberDataState.FOREIGN]
     fences = [
         Fence(member.name)
         for member in cluster.members
         if member.has_own_cluster and not situation.process(member).unconfigured
     ]
     rest = [_discard_rival_writes(repair, rivals) for repair in replacing.repairs if not repair.fences_host]
-    return Work([*fences, *(entry(Restart, situation, member) for member in to_start), *rest], replacing.by_hand)
+    return Work([*fences, *(make_repair(Restart, situation, member) for member in to_start), *rest], replacing.by_hand)
 
 
-def _discard_rival_writes(repair: Repair, rivals: list[Member]) -> Repair:
+def _discard_rival_writes(repair: Repair, rivals: list[MemberFacts]) -> Repair:
     if not any(member.name == repair.target for member in rivals):
         return repair
     if isinstance(repair, Renew):  # its services must not start on the other history
@@ -194,9 +201,9 @@ def _discard_rival_writes(repair: Repair, rivals: list[Member]) -> Repair:
     return replace(repair, discard_writes=True) if isinstance(repair, Add | Replace) else repair
 
 
-def _describe_work_afterwards(disputed: Cluster, cluster: Cluster) -> Iterator[str]:
-    yield f"then {advise_client_restart([member.name for member in cluster.broken])}"
+def _describe_work_afterwards(disputed: ClusterFacts, cluster: ClusterFacts) -> Iterator[str]:
+    yield f"then {advise_client_restart([member.name for member in cluster.broken_members])}"
     unread = {*disputed.silent_hosts, *(unnamed.host for unnamed in disputed.unnamed)}
-    unread |= {member.node.host for member in disputed.members if member.silent}
+    unread |= {member.node.host for member in disputed.members if member.is_silent}
     if outside := unread - {member.node.host for member in (*cluster.members, *cluster.clients)}:
         yield f"power off {listed(sorted(outside))}, or stop etcd and the API server there: the plan leaves that out"

@@ -7,40 +7,40 @@ from dataclasses import replace
 
 from runbook.survey.cause import Cure, Need
 from runbook.survey.causes.data import hides_data
-from runbook.triage.choices import only_choice
+from runbook.triage.choices import find_only_choice
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, with_proven_loss
+from runbook.triage.way import Rank, Way, WayRule, with_proven_loss
 from runbook.triage.ways.clear_alarm import ClearAlarms
 from runbook.triage.ways.fence import FenceEmpty
 from runbook.triage.ways.investigate import Investigate
-from runbook.triage.ways.nothing import Nothing
+from runbook.triage.ways.nothing import DoNothing
 from runbook.triage.ways.point_in_time import PointInTime
 from runbook.triage.ways.readdress import MoveToNewAddress
-from runbook.triage.ways.reissue_certificates import ReissueCertificates
-from runbook.triage.ways.renew_certificates import RenewCertificates
+from runbook.triage.ways.reissue_certificates import ReissueCertificatesRule
+from runbook.triage.ways.renew_certificates import RenewCertificatesRule
 from runbook.triage.ways.replace_member import ReplaceMembers
 from runbook.triage.ways.restart import RestartStopped
-from runbook.triage.ways.restoring import Restore
+from runbook.triage.ways.restoring import RestoreRule
 from runbook.triage.ways.revert_manifests import RevertToFormer
 from runbook.triage.ways.salvage import SalvageDisk
 from runbook.triage.ways.snapshot import FromSnapshot
-from runbook.triage.ways.survivor import Survivor
+from runbook.triage.ways.survivor import FromSurvivor
 from runbook.triage.ways.undelete import UndeleteObjects
 
-WAYS: Mapping[Cure, WayOut] = {
+WAYS: Mapping[Cure, WayRule] = {
     way.id: way
     for way in (
-        Nothing(),
+        DoNothing(),
         FenceEmpty(),
-        ReissueCertificates(),
-        RenewCertificates(),
+        ReissueCertificatesRule(),
+        RenewCertificatesRule(),
         ClearAlarms(),
         RevertToFormer(),
         RestartStopped(),
         Investigate(),
         ReplaceMembers(),
         MoveToNewAddress(),
-        Survivor(),
+        FromSurvivor(),
         UndeleteObjects(),
         PointInTime(),
         FromSnapshot(),
@@ -48,13 +48,13 @@ WAYS: Mapping[Cure, WayOut] = {
     )
 }
 """In the order in which ways of the same rank are taken."""
-RESTORES = tuple(cure for cure, way in WAYS.items() if isinstance(way, Restore))
+RESTORES = tuple(cure for cure, way in WAYS.items() if isinstance(way, RestoreRule))
 
 
 def decide(situation: Situation) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
     ways = {cure: _judge_way(way, situation) for cure, way in WAYS.items()}
-    if choice := only_choice(situation):
+    if choice := find_only_choice(situation):
         ways[choice.way.id] = choice.way
     fence = ways.pop(Cure.FENCE)  # it only gains time, so another way must follow it
     if all(way.rank > Rank.OTHERWISE for way in ways.values()):
@@ -68,13 +68,13 @@ def _sort_key(way: Way) -> tuple[bool, Rank]:
     return not way.open, way.rank
 
 
-def _judge_way(rule: WayOut, situation: Situation) -> Way:
+def _judge_way(rule: WayRule, situation: Situation) -> Way:
     if situation.cluster.no_plan and rule.needs_members:
-        return rule.closed("etcd's members and their data could not be examined")
+        return rule.rule_out("etcd's members and their data could not be examined")
     if situation.cluster.last_history and rule.chooses_data:
-        return rule.closed("all members must first get the one history that can be restored")
+        return rule.rule_out("all members must first get the one history that can be restored")
     if situation.cluster.dispute and rule.chooses_data:
-        return rule.closed("a person must first choose a side of the split brain")
+        return rule.rule_out("a person must first choose a side of the split brain")
     return with_proven_loss(rule.judge(situation), situation)
 
 
@@ -89,24 +89,24 @@ def with_fence_first(ways: Sequence[Way]) -> list[Way]:
     return [fence, replace(first, why_not="the empty cluster must stop first"), *others]
 
 
-def restore_is_no_cure(situation: Situation) -> bool:
+def is_restore_needless(situation: Situation) -> bool:
     """Return True if there are faults, and nothing suggests that they need a restore."""
     cluster = situation.cluster
-    if cluster.runs_elsewhere or any(map(hides_data, situation.faults)):
+    if cluster.unnamed_running_members or any(map(hides_data, situation.faults)):
         return True
     lost = [
         member
-        for member in cluster.voting
-        if member.broken or ((member.silent or situation.process(member).is_fenced) and not member.serves)
+        for member in cluster.voting_members
+        if member.is_broken or ((member.is_silent or situation.process(member).is_fenced) and not member.serves)
     ]
     if cluster.no_plan:  # no disk was read, so only the database files show that there is data
-        lost = [member for member in cluster.voting if not (member.serves or situation.disks(member).database)]
+        lost = [member for member in cluster.voting_members if not (member.serves or situation.disks(member).database)]
     is_in_doubt = (
-        cluster.lacks_object
-        or cluster.cannot_grow
+        cluster.lacks_needed_object
+        or cluster.cannot_replace_member
         or situation.is_deadlocked
         or bool(cluster.needs_restore or cluster.unexplained)
     )
     is_in_doubt |= situation.needs_new_member_list or bool(cluster.last_history)
     is_in_doubt |= any(Need.TRUST_DATA in fault.prevents for fault in situation.faults)
-    return bool(situation.faults) and len(lost) <= cluster.spare and not is_in_doubt
+    return bool(situation.faults) and len(lost) <= cluster.spare_voters and not is_in_doubt

@@ -12,39 +12,39 @@ from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.cluster.identity import KUBEADM_CONFIG
-from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import log_search
 from runbook.members.recovery.disks import Disk, HostDisk
-from runbook.members.recovery.history import DELETIONS, Event, events
+from runbook.members.recovery.history import DELETION_VERBS, LogEvent, read_events
 from runbook.members.recovery.moment import NAMESPACES, rfc3339
 from runbook.members.remote_reader import Unreadable
-from runbook.survey.facts.etcd import Cluster, Data, Deletion
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, NamespaceDeletion
 from runbook.survey.facts.gaps import NotChecked
 from runbook.triage.situation import Situation
 
-BURST = 15
+BURST_SECONDS = 15
 """Seconds between two deletions of one accident. The log's clock is the Leases, of which a node renews one in ten."""
-QUIET_BURST = 60
+QUIET_BURST_SECONDS = 60
 """The same if nothing else was written between them: going back before both then loses nothing more."""
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
 _KUBEADM_CONFIG_KEY = b"/registry" + KUBEADM_CONFIG.encode()
 _KUBE_SYSTEM_CONFIGMAP = re.compile(re.escape(_KUBEADM_CONFIG_KEY.rpartition(b"/")[0]) + rb"/[a-z0-9.-]{1,253}")
 _PUT_PREFIXES = (NAMESPACES.decode(), _KUBEADM_CONFIG_KEY.decode())
 _DELETE_PREFIXES = (NAMESPACES.decode(), f"{_KUBEADM_CONFIG_KEY.decode().rpartition('/')[0]}/")
-"""How the keys begin whose puts and deletes :func:`deletions` looks at."""
+"""How the keys begin whose puts and deletes :func:`find_deletions` looks at."""
 
 
 class _DeletionStart(NamedTuple):
     """The first event of a deletion. ``key`` is empty for a namespace."""
 
-    event: Event
+    event: LogEvent
     writes_before: int
     namespace: str
     key: str
 
 
-def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deletion, ...]]:
+def find_deletions(changes: Iterable[LogEvent], since: float) -> tuple[int, tuple[NamespaceDeletion, ...]]:
     """Return the log's first revision, and the deletions after ``since``, oldest first.
 
     These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it. An
@@ -59,8 +59,8 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
     for event in changes:
         first_revision = first_revision or event.revision
         first_time = first_time or event.time
-        is_delete = event.verb in DELETIONS
-        if not is_delete and not event.key.startswith(RESTLESS):
+        is_delete = event.verb in DELETION_VERBS
+        if not is_delete and not event.key.startswith(CONSTANTLY_WRITTEN_KEYS):
             writes += 1
         if namespace_match := _NAMESPACE.fullmatch(event.key):
             if not is_delete:
@@ -69,7 +69,7 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
                 starts[event.key] = _DeletionStart(event, writes, namespace_match[1].decode(), "")
         key = _KUBEADM_CONFIG_KEY if event.key <= _KUBEADM_CONFIG_KEY < event.end else event.key
         if is_delete and _KUBE_SYSTEM_CONFIGMAP.fullmatch(key):
-            if not burst_start or _is_wide_range(event) or event.time - burst_end_time > BURST:
+            if not burst_start or _is_wide_range(event) or event.time - burst_end_time > BURST_SECONDS:
                 burst_start = _DeletionStart(event, writes, "kube-system", key.decode())
             burst_end_time = event.time
             if key == _KUBEADM_CONFIG_KEY:
@@ -77,19 +77,21 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
         elif key == _KUBEADM_CONFIG_KEY:
             starts.pop(key, None)
     recent = (
-        Deletion(namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide_range(event))
+        NamespaceDeletion(
+            namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide_range(event)
+        )
         for event, writes_before, namespace, key in starts.values()
         if (event.time or first_time or since) >= since
     )
     return first_revision, tuple(sorted(recent, key=lambda deletion: deletion.revision))
 
 
-def _is_wide_range(event: Event) -> bool:
+def _is_wide_range(event: LogEvent) -> bool:
     configmap_prefix = _KUBEADM_CONFIG_KEY.rpartition(b"/")[0]
     return bool(event.end) and not (event.key.startswith(configmap_prefix) and event.end.startswith(configmap_prefix))
 
 
-def to_undo(all_deletions: Sequence[Deletion]) -> Sequence[Deletion]:
+def select_deletions_to_undo(all_deletions: Sequence[NamespaceDeletion]) -> Sequence[NamespaceDeletion]:
     """Return the deletion that is a fault, or else the newest, with those that led up to it; oldest first."""
     end = next((index for index, deletion in enumerate(all_deletions, 1) if deletion.is_fault), len(all_deletions))
     burst_starts = [
@@ -98,22 +100,26 @@ def to_undo(all_deletions: Sequence[Deletion]) -> Sequence[Deletion]:
     return all_deletions[max(burst_starts, default=0) : end]
 
 
-def window_closes(cluster: Cluster) -> bool:
+def is_undo_window_closing(cluster: ClusterFacts) -> bool:
     """Return True if the next compaction drops the revisions before a deletion."""
     return any(deletion.revision > cluster.compacted for deletion in cluster.deletions)
 
 
-def keeper(situation: Situation) -> str:
+def choose_history_keeper(situation: Situation) -> str:
     """Return the member whose database a repair should copy first; "" if none needs to, or none can."""
     cluster = situation.cluster
     usable = (
-        member for member in cluster.members if member.data is Data.INTACT or (member.unread and not member.broken)
+        member
+        for member in cluster.members
+        if member.data is MemberDataState.INTACT or (member.unread and not member.is_broken)
     )
-    able = [member for member in usable if situation.disks(member).room_for_copy and not (member.bare or member.blamed)]
-    return max(able, key=lambda member: member.revision).name if able and window_closes(cluster) else ""
+    able = [
+        member for member in usable if situation.disks(member).has_room_for_copy and not (member.bare or member.blamed)
+    ]
+    return max(able, key=lambda member: member.revision).name if able and is_undo_window_closing(cluster) else ""
 
 
-def described(burst: Sequence[Deletion]) -> str:
+def describe_deletions(burst: Sequence[NamespaceDeletion]) -> str:
     """Return a sentence that says what was deleted, and when."""
     namespaces = [deletion.namespace for deletion in burst if not deletion.key]
     shown = listed(namespaces[:5])
@@ -127,15 +133,15 @@ def described(burst: Sequence[Deletion]) -> str:
     return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
 
 
-def _are_one_accident(earlier: Deletion, later: Deletion) -> bool:
+def _are_one_accident(earlier: NamespaceDeletion, later: NamespaceDeletion) -> bool:
     is_quiet = earlier.later == later.later
     if not (earlier.time and later.time):
         return is_quiet
     seconds = (datetime.fromisoformat(later.time) - datetime.fromisoformat(earlier.time)).total_seconds()
-    return seconds <= (QUIET_BURST if is_quiet else BURST)
+    return seconds <= (QUIET_BURST_SECONDS if is_quiet else BURST_SECONDS)
 
 
-def with_deletions(cluster: Cluster, disk: Disk, since: float) -> Cluster:
+def with_deletions(cluster: ClusterFacts, disk: Disk, since: float) -> ClusterFacts:
     """Add the deletions after ``since``, or say how far the search has reached. Raises OSError."""
     if disk.skimmed and isinstance(disk, HostDisk):
         try:
@@ -143,15 +149,17 @@ def with_deletions(cluster: Cluster, disk: Disk, since: float) -> Cluster:
         except (SourceError, Unreadable) as error:
             if not _read_if_suspect(disk, since):
                 cluster = replace(cluster, not_checked=(*cluster.not_checked, _describe_search_gap(disk, str(error))))
-    logged, deleted = deletions(events(disk), since)
+    logged, deleted = find_deletions(read_events(disk), since)
     return replace(cluster, logged=logged, deletions=deleted)
 
 
-def _search_log_on_host(cluster: Cluster, disk: HostDisk, since: float) -> Cluster:
-    _, any_time = deletions(log_search.events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=False), 0)
+def _search_log_on_host(cluster: ClusterFacts, disk: HostDisk, since: float) -> ClusterFacts:
+    _, any_time = find_deletions(log_search.search_events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=False), 0)
     if not any_time:
         return cluster
-    logged, deleted = deletions(log_search.events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=True), since)
+    logged, deleted = find_deletions(
+        log_search.search_events(disk, _PUT_PREFIXES, _DELETE_PREFIXES, counted=True), since
+    )
     return replace(cluster, logged=logged, deletions=deleted)
 
 
@@ -165,7 +173,7 @@ def _read_if_suspect(disk: HostDisk, since: float) -> bool:
 
 
 def _describe_search_gap(disk: Disk, why: str) -> NotChecked:
-    first = next((event.time for event in events(disk) if event.time), 0)
+    first = next((event.time for event in read_events(disk) if event.time), 0)
     reach = rfc3339(first) or f"entry {disk.entries.first}"
     text = f"deletions before {reach} may be missed, because {disk.name} cannot search its log fully ({why})"
     return NotChecked("deletions", disk.name, f"{text}; --deep reads all of it")

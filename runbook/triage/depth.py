@@ -6,46 +6,52 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import scratch
-from runbook.etcd_files.wal.records import Members
+from runbook.etcd_files.wal.records import RaftMembers
 from runbook.members.recovery import skimming
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import HostDisk, in_parallel, read_whole_logs
-from runbook.members.recovery.skimming import Weight
+from runbook.members.recovery.skimming import DiskSize
 from runbook.model.services import ETCD
 from runbook.survey.cause import Cure
 from runbook.survey.causes.data import DIFFERS_FROM_PEERS
 from runbook.survey.causes.exits import UNKNOWN
-from runbook.survey.facts.etcd import Cluster, Data, Listed
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberListEntry
 from runbook.survey.facts.gaps import NotChecked
 from runbook.triage.decision import RESTORES, WAYS, decide
 from runbook.triage.situation import Situation
-from runbook.triage.way import started_unverified
-from runbook.triage.ways.replace_member import to_replace
+from runbook.triage.way import find_unverified_starters
+from runbook.triage.ways.replace_member import find_members_to_replace
 
-SMALL = 3_000_000
+SMALL_DISKS_BYTES = 3_000_000
 """Compressed bytes of all disks together that are read without a reason."""
-_WITHOUT_DATA = (Data.MISSING, Data.EMPTY)
+_WITHOUT_DATA = (MemberDataState.MISSING, MemberDataState.EMPTY)
 
 
-def weights(disks: Sequence[HostDisk]) -> dict[HostDisk, Weight]:
+def weigh_disks(disks: Sequence[HostDisk]) -> dict[HostDisk, DiskSize]:
     """Measure the disks."""
-    return dict(zip(disks, in_parallel(disks, lambda disk: skimming.weigh(disk, SMALL // len(disks))), strict=True))
+    return dict(
+        zip(
+            disks,
+            in_parallel(disks, lambda disk: skimming.measure_disk(disk, SMALL_DISKS_BYTES // len(disks))),
+            strict=True,
+        )
+    )
 
 
-def read_whole(disks: Mapping[HostDisk, Weight]) -> None:
+def read_whole(disks: Mapping[HostDisk, DiskSize]) -> None:
     """Read the logs, and let the databases be verified. Raises OSError at once if this machine lacks the room."""
     logs = sum(weight.log for weight in disks.values())
     databases = [weight.database for weight in disks.values()]
-    scratch.require_room(scratch.place(), logs + max(databases, default=0))
+    scratch.require_room(scratch.directory(), logs + max(databases, default=0))
     for disk in disks:
         disk.skimmed = False
         disk.continues = frozenset()
-        disk.parallel = scratch.has_room(2 * logs + sum(databases))
+        disk.allows_threads = scratch.has_room(2 * logs + sum(databases))
     read_whole_logs(list(disks))
 
 
 def read_ends(
-    cluster: Cluster, disks: Sequence[HostDisk], large: Collection[HostDisk], configured: Mapping[str, bool]
+    cluster: ClusterFacts, disks: Sequence[HostDisk], large: Collection[HostDisk], configured: Mapping[str, bool]
 ) -> bool:
     """Read only the ends of the ``large`` disks' logs. Return True if these are ordinary. Raises OSError.
 
@@ -66,29 +72,31 @@ def read_ends(
             is_set_up = skimming.was_set_up(disk)
         # After a change of the members, only the whole log shows how many votes a new quorum needs.
         has_membership_change = disk.log and disk.log.changes and disk.log.first_index > 1
-        votes_known = cluster.quorum or not has_membership_change
+        votes_known = cluster.has_quorum or not has_membership_change
         return is_intact and is_set_up and votes_known and not (disk.detached or started_empty(disk.candidate()))
 
     return all(in_parallel(disks, read)) and skimming.share_one_history(disks)
 
 
-def take_members(disks: Sequence[HostDisk], live: Mapping[str, Sequence[Listed]]) -> None:
+def take_live_member_lists(disks: Sequence[HostDisk], live: Mapping[str, Sequence[MemberListEntry]]) -> None:
     """The end of a log does not say who is a learner. Take that from the list of the etcd that writes the log."""
     for disk in disks:
         if disk.skimmed and disk.log and (listed := live.get(disk.name)):
             learners = frozenset(entry.id for entry in listed if entry.learner)
-            disk.log = replace(disk.log, members=Members(frozenset(entry.id for entry in listed) - learners, learners))
+            disk.log = replace(
+                disk.log, members=RaftMembers(frozenset(entry.id for entry in listed) - learners, learners)
+            )
 
 
-def is_in_doubt(situation: Situation) -> bool:
+def is_data_in_doubt(situation: Situation) -> bool:
     """Return True if data must be chosen, or if something suggests damage in data that was not read."""
     cluster = situation.cluster
-    if cluster.dispute or cluster.disputed or cluster.unconfigured or "CORRUPT" in cluster.alarms:
+    if cluster.dispute or cluster.hashes_disagree or cluster.unconfigured or "CORRUPT" in cluster.alarms:
         return True
-    if cluster.lacks_object and not cluster.serves_its_data:
+    if cluster.lacks_needed_object and not cluster.serves_its_data:
         return True
-    if cluster.broken and not (
-        cluster.serves_its_data and all(member.data in _WITHOUT_DATA for member in cluster.broken)
+    if cluster.broken_members and not (
+        cluster.serves_its_data and all(member.data in _WITHOUT_DATA for member in cluster.broken_members)
     ):
         return True
     unread = [member for member in cluster.members if member.unread]
@@ -100,37 +108,40 @@ def gives_data_up(situation: Situation) -> bool:
     """Return True if the recommended way sets a member's copy of the cluster's data aside."""
     first = decide(situation)[0].id
     if first is Cure.REPLACE:
-        return any(member.data not in _WITHOUT_DATA for member in to_replace(situation))
+        return any(member.data not in _WITHOUT_DATA for member in find_members_to_replace(situation))
     return first in RESTORES
 
 
-def starts_a_last_copy(situation: Situation) -> bool:
+def starts_last_copy(situation: Situation) -> bool:
     """Return True if the recommended way starts etcd on unread data that the quorum cannot do without.
 
     With a member to spare, the hashes show damage after the start, and a replacement mends it.
     """
     cluster = situation.cluster
-    if cluster.quorum or sum(not (member.broken or member.silent) for member in cluster.voting) > cluster.majority:
+    if (
+        cluster.has_quorum
+        or sum(not (member.is_broken or member.is_silent) for member in cluster.voting_members) > cluster.majority
+    ):
         return False
-    return any(member.unread for member in started_unverified(decide(situation)[0], situation))
+    return any(member.unread for member in find_unverified_starters(decide(situation)[0], situation))
 
 
 def is_hashed_by_its_repair(situation: Situation) -> bool:
     """Return True if the checks of the recommended plan, or of the one behind a fence, compare the members' hashes."""
     first = next(way for way in decide(situation) if way.id is not Cure.FENCE)
-    return any(repair.needs_quorum for repair in WAYS[first.id].work(situation).repairs)
+    return any(repair.needs_quorum for repair in WAYS[first.id].plan_work(situation).repairs)
 
 
-def with_gaps(cluster: Cluster, no_room: OSError | None = None) -> Cluster:
+def with_gaps(cluster: ClusterFacts, no_room: OSError | None = None) -> ClusterFacts:
     """Say which data was not read, and why."""
     why = "it is large, so damage in it may have been missed; --deep reads it"
-    unknown = (member.name for member in cluster.members if member.unread and member.data is Data.UNKNOWN)
+    unknown = (member.name for member in cluster.members if member.unread and member.data is MemberDataState.UNKNOWN)
     gaps = [NotChecked("large-disk", name, f"the data of {name}: {why}") for name in unknown]
     if no_room:
-        gaps = [lack_of_room(no_room)]
+        gaps = [describe_lack_of_room(no_room)]
     return replace(cluster, not_checked=(*cluster.not_checked, *gaps))
 
 
-def lack_of_room(error: OSError) -> NotChecked:
+def describe_lack_of_room(error: OSError) -> NotChecked:
     """Describe an error of this machine's disk."""
     return NotChecked("no-room", "", f"the members' data, which could not be copied to TMPDIR: {error}")

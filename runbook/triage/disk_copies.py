@@ -9,35 +9,35 @@ from urllib.parse import quote
 
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.state_directory import state_path
-from runbook.cluster.identity import Marks
+from runbook.cluster.identity import ClusterMarks
 from runbook.members.recovery import as_copy
 from runbook.members.recovery import disks as verdicts
-from runbook.members.recovery.candidate import Relation, relation, started_empty
+from runbook.members.recovery.candidate import LogRelation, relate_logs, started_empty
 from runbook.members.recovery.disks import Disk, in_parallel
-from runbook.members.recovery.election import Standing, undisputed
+from runbook.members.recovery.election import Standing, elect_undisputed
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, Evidence, Kind, Presence, State, on_hosts
-from runbook.sources.foreign.belonging import OTHER_CA, Wanted
-from runbook.survey.facts.etcd import Cluster, Data, Member, OtherSource, SetAside
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.member_data import NO_LOG_LOSES, members_in
-from runbook.triage.run_records import Records
+from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, with_misfits
+from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, OtherSource, SetAsideMemberData
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.member_data import LOSS_WITHOUT_LOG, list_members
+from runbook.triage.run_records import SwapRecord
 
-VERIFIED = 9
+MAX_VERIFIED = 9
 """The most directories that are copied and verified, those with the highest revisions."""
-TOO_MANY = f"only the {VERIFIED} directories with the highest revisions are verified"
+TOO_MANY_DIRECTORIES = f"only the {MAX_VERIFIED} directories with the highest revisions are verified"
 DISPUTED = "histories compete, so a person must choose"
 _ON_PURPOSE = "somebody has restored the members' data on purpose"
 _RECENT_RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
-UNPLANNED = "its host has no settings of etcd, so it must be fetched first"
+HOST_NOT_IN_PLAN = "its host has no settings of etcd, so it must be fetched first"
 
 
 @dataclass(frozen=True)
-class Aside:
+class SetAsideDirectory:
     """A directory that the search has found. ``withheld`` says why only a person may choose it."""
 
     disk: Disk
@@ -48,10 +48,10 @@ class Aside:
     @property
     def url(self) -> str:
         """The source of a restore from it."""
-        return SetAside(self.disk.name, self.directory).url
+        return SetAsideMemberData(self.disk.name, self.directory).url
 
 
-def workspaces(node: Node) -> list[str]:
+def find_workspaces(node: Node) -> list[str]:
     """Return the usual workspace, and those that this machine's runs have used on that host."""
     paths = [node.paths.workspace]
     with contextlib.suppress(OSError, RunbookError):
@@ -66,11 +66,11 @@ def workspaces(node: Node) -> list[str]:
     return list(dict.fromkeys(paths))
 
 
-def of_members(cluster: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> Iterator[Offer]:
+def offer_member_data(cluster: ClusterFacts, disks: Sequence[Disk], prefix: str | None = None) -> Iterator[CopyOffer]:
     """Yield the data that the election has chosen, and each other member's. With a ``prefix``, read the objects."""
 
     def make_copy(url: str, disk: Disk, log: Disk) -> Copy:
-        copy = replace(as_copy.at_a_glance(url, Kind.MEMBER, disk, log), presence=Presence.MEMBER)
+        copy = replace(as_copy.describe_disk(url, CopyKind.MEMBER, disk, log), presence=Presence.MEMBER)
         return copy if prefix is None else as_copy.with_writes(copy, disk, log, prefix)
 
     disk_by_member = {member: disk for member in cluster.members for disk in disks if disk.name == member.name}
@@ -84,67 +84,70 @@ def of_members(cluster: Cluster, disks: Sequence[Disk], prefix: str | None = Non
         disk = max(sound, key=lambda disk: disk.applied)
         log = max(elected_disks.values(), key=lambda disk: disk.candidate().log_end) if cluster.survivor else disk
         copy = replace(make_copy(elected, disk, log), obeyed=_ON_PURPOSE if as_copy.is_just_restored(log) else "")
-        yield Offer(copy, other=cluster.other_source, disk=log)
+        yield CopyOffer(copy, other_source=cluster.other_source, disk=log)
     for member, disk in disk_by_member.items():
         url = f"member://{member.name}"
-        if url == elected or member.data is Data.MISSING:
+        if url == elected or member.data is MemberDataState.MISSING:
             continue
         if any(history.read_from == member.name for history in cluster.rivals):
-            yield Offer(replace(make_copy(url, disk, disk), withheld=DISPUTED))
-        elif member.data is Data.INTACT and not (
+            yield CopyOffer(replace(make_copy(url, disk, disk), withheld=DISPUTED))
+        elif member.data is MemberDataState.INTACT and not (
             elected or cluster.dispute
         ):  # the freshest log does not reach back to it
             copy = make_copy(url, disk, disk)
             what = f"the data of {member.name}, which had fallen behind,"
-            yield Offer(
-                copy, other=OtherSource(url, copy.revision, what, f"every change since {member.name} fell behind")
+            yield CopyOffer(
+                copy,
+                other_source=OtherSource(url, copy.revision, what, f"every change since {member.name} fell behind"),
             )
         else:
-            if member.data is Data.INTACT:
+            if member.data is MemberDataState.INTACT:
                 why = f"it is a part of {elected or 'a competing history'}"
             else:
                 why = member.why or f"its data is {member.data}"
-            yield Offer(replace(as_copy.at_a_glance(url, Kind.MEMBER, disk), state=_copy_state(member), unusable=why))
+            yield CopyOffer(
+                replace(as_copy.describe_disk(url, CopyKind.MEMBER, disk), state=_copy_state(member), unusable=why)
+            )
 
 
-def _copy_state(member: Member) -> State:
-    if member.data in (Data.DAMAGED, Data.CORRUPT):
-        return State.DAMAGED
-    return State.UNREAD if member.data is Data.UNKNOWN else State.VERIFIED
+def _copy_state(member: MemberFacts) -> CopyState:
+    if member.data in (MemberDataState.DAMAGED, MemberDataState.CORRUPT):
+        return CopyState.DAMAGED
+    return CopyState.UNREAD if member.data is MemberDataState.UNKNOWN else CopyState.VERIFIED
 
 
-def of_set_aside(
-    set_asides: Sequence[Aside],
-    wanted: Wanted,
-    records: Records,
+def offer_set_aside_data(
+    set_asides: Sequence[SetAsideDirectory],
+    wanted: WantedCluster,
+    records: SwapRecord,
     survivor: Disk | None,
     known: Sequence[Copy] | None,
     prefix: str,
-) -> dict[Aside, Offer]:
+) -> dict[SetAsideDirectory, CopyOffer]:
     """Verify the directories, except those that a ``known`` copy or another directory continues; all if that is None.
 
     Raises OSError for this machine's disk.
     """
     in_parallel([set_aside.disk for set_aside in set_asides], Disk.read_position)
-    offers: dict[Aside, Offer] = {}
+    offers: dict[SetAsideDirectory, CopyOffer] = {}
     verified = 0
     for set_aside in sorted(set_asides, key=lambda set_aside: (bool(set_aside.withheld), -set_aside.disk.revision)):
-        copy = as_copy.at_a_glance(set_aside.url, Kind.SET_ASIDE, set_aside.disk)
-        left_behind = records.left_behind(set_aside.directory)
+        copy = as_copy.describe_disk(set_aside.url, CopyKind.SET_ASIDE, set_aside.disk)
+        left_behind = records.why_left_behind(set_aside.directory)
         others = [offer.copy for other, offer in offers.items() if other.directory != set_aside.directory]
         if known is not None and not left_behind and (later := _find_continuing_copy(copy, [*known, *others])):
-            copy = replace(copy, state=State.UNREAD, unusable=f"by its position, {later.source} continues it")
-        elif verified == VERIFIED:
-            copy = replace(copy, state=State.UNREAD, unusable=TOO_MANY)
+            copy = replace(copy, state=CopyState.UNREAD, unusable=f"by its position, {later.source} continues it")
+        elif verified == MAX_VERIFIED:
+            copy = replace(copy, state=CopyState.UNREAD, unusable=TOO_MANY_DIRECTORIES)
         else:
             verified += 1
             copy = _verify_directory(set_aside, wanted, prefix)
             copy = replace(
                 copy, withheld=left_behind or _why_withheld(set_aside, survivor), abandoned=bool(left_behind)
             )
-        offers[set_aside] = Offer(
+        offers[set_aside] = CopyOffer(
             copy,
-            other=_make_other_source(set_aside, copy),
+            other_source=_make_other_source(set_aside, copy),
             disk=set_aside.disk,
             unplanned_host=set_aside.unplanned_host,
         )
@@ -158,83 +161,87 @@ def of_set_aside(
 def _find_continuing_copy(position: Copy, known: Sequence[Copy]) -> Copy | None:
     """Return a copy that is further in a directory's log. A cluster that has started empty has the old IDs too."""
     for copy in known:
-        is_trusted = copy.evidence is Evidence.KUBEADM and not (copy.unusable or copy.withheld or copy.doubt)
+        is_trusted = copy.evidence is SetupEvidence.KUBEADM and not (copy.unusable or copy.withheld or copy.doubt)
         if is_trusted and 0 < position.raft.index < copy.raft.index and lineage.continues_its_log(copy, position):
             return copy
     return None
 
 
-def _verify_directory(place: Aside, wanted: Wanted, prefix: str) -> Copy:
+def _verify_directory(place: SetAsideDirectory, wanted: WantedCluster, prefix: str) -> Copy:
     state, why = _judge_disk(place.disk, wanted)
-    copy = replace(as_copy.at_a_glance(place.url, Kind.SET_ASIDE, place.disk), state=state, unusable=why)
+    copy = replace(as_copy.describe_disk(place.url, CopyKind.SET_ASIDE, place.disk), state=state, unusable=why)
     if why not in ("", OTHER_CA):
         return copy
-    copy = on_hosts(as_copy.with_writes(copy, place.disk, place.disk, prefix), wanted)
-    return as_copy.before_its_restore(copy) if as_copy.has_never_run(place.disk) else copy
+    copy = with_misfits(as_copy.with_writes(copy, place.disk, place.disk, prefix), wanted)
+    return as_copy.describe_restore_source(copy) if as_copy.has_never_run(place.disk) else copy
 
 
-def marks_of(set_asides: Sequence[Aside], wanted: Wanted) -> Marks | None:
+def find_cluster_marks(set_asides: Sequence[SetAsideDirectory], wanted: WantedCluster) -> ClusterMarks | None:
     """Return the marks of a directory that triage may choose, and whose cluster was set up. Raises OSError."""
     disks = [set_aside.disk for set_aside in set_asides if not set_aside.withheld]
     in_parallel(disks, Disk.read_position)
-    for disk in sorted(disks, key=lambda disk: -disk.revision)[:VERIFIED]:
+    for disk in sorted(disks, key=lambda disk: -disk.revision)[:MAX_VERIFIED]:
         _, objection = _judge_disk(disk, wanted)
         if not objection and disk.marks and disk.marks.set_up:
             return disk.marks
     return None
 
 
-def _judge_disk(disk: Disk, wanted: Wanted) -> tuple[State, str]:
+def _judge_disk(disk: Disk, wanted: WantedCluster) -> tuple[CopyState, str]:
     """Return its state, and why it cannot restore this cluster; "" if it can."""
     if not disk.applied:
-        return State.DAMAGED, disk.why or "it is not a member's database"
+        return CopyState.DAMAGED, disk.why or "it is not a member's database"
     peers = disk.position.members.values()
     lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
     )
     if not lists_a_member:
-        return State.UNREAD, "it is of another cluster"
+        return CopyState.UNREAD, "it is of another cluster"
     disk.read_log()
     if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
-        return State.VERIFIED, "it is of a cluster that started empty"
+        return CopyState.VERIFIED, "it is of a cluster that started empty"
     verdict = disk.verify()
-    if verdict.state is verdicts.State.UNKNOWN:
-        return State.UNREAD, verdict.why
+    if verdict.state is verdicts.DiskState.UNKNOWN:
+        return CopyState.UNREAD, verdict.why
     if verdict.fault == "database-damaged":
-        return State.DAMAGED, verdict.why
+        return CopyState.DAMAGED, verdict.why
     if not disk.log and disk.marks and disk.marks.uid and not disk.marks.real_uid:
-        return State.VERIFIED, "it is of a cluster that started empty"
-    return State.VERIFIED, wanted.objection_to_disk(disk.marks) if disk.marks else ""
+        return CopyState.VERIFIED, "it is of a cluster that started empty"
+    return CopyState.VERIFIED, wanted.find_objection_to_disk(disk.marks) if disk.marks else ""
 
 
-def _why_withheld(set_aside: Aside, survivor: Disk | None) -> str:
+def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:
     """A restore by hand leaves the unwanted data in member.bak, and a repair sets aside what has diverged."""
     if set_aside.withheld or not (survivor and survivor.log):
         return set_aside.withheld
-    related = relation(set_aside.disk.candidate(), survivor.candidate())
-    if survivor.log.restored and related is not Relation.SAME:
+    related = relate_logs(set_aside.disk.candidate(), survivor.candidate())
+    if survivor.log.restored and related is not LogRelation.SAME:
         return _ON_PURPOSE
-    return "its log is of another history than the members'" if related is Relation.DIFFERENT else ""
+    return "its log is of another history than the members'" if related is LogRelation.DIFFERENT else ""
 
 
-def _make_other_source(set_aside: Aside, copy: Copy) -> OtherSource:
+def _make_other_source(set_aside: SetAsideDirectory, copy: Copy) -> OtherSource:
     what = f"the data in {set_aside.directory} on {set_aside.disk.name} (revision {copy.revision})"
     if set_aside.directory.endswith(".old/member") and "/." in set_aside.directory:
         what += ", which an earlier run has replaced,"
-    loses = "every change since that data was set aside" if set_aside.disk.log else NO_LOG_LOSES.format(copy.revision)
+    loses = (
+        "every change since that data was set aside" if set_aside.disk.log else LOSS_WITHOUT_LOG.format(copy.revision)
+    )
     return OtherSource(
-        copy.source, copy.revision, what, loses, bool(set_aside.disk.log), members_in(set_aside.disk.position)
+        copy.source, copy.revision, what, loses, bool(set_aside.disk.log), list_members(set_aside.disk.position)
     )
 
 
-def _elect_among_directories(same_name_offers: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
+def _elect_among_directories(
+    same_name_offers: dict[SetAsideDirectory, CopyOffer], directory: str
+) -> dict[SetAsideDirectory, CopyOffer]:
     """Join the hosts' directories of one name, if they have one history. Only the election knows what was committed."""
     if len(same_name_offers) < 2 or any(
         offer.copy.unusable or offer.copy.withheld for offer in same_name_offers.values()
     ):
         return {}
     try:
-        chosen = undisputed([set_aside.disk.candidate() for set_aside in same_name_offers])
+        chosen = elect_undisputed([set_aside.disk.candidate() for set_aside in same_name_offers])
     except Refused:
         return {}
     url = f"member://{FRESHEST}?dir={quote(directory)}"
@@ -242,20 +249,20 @@ def _elect_among_directories(same_name_offers: dict[Aside, Offer], directory: st
     for set_aside, offer in same_name_offers.items():
         if set_aside.disk.name == chosen.winner:
             copy = replace(offer.copy, source=url)
-            joined[set_aside] = replace(offer, copy=copy, other=_make_other_source(set_aside, copy))
+            joined[set_aside] = replace(offer, copy=copy, other_source=_make_other_source(set_aside, copy))
         elif chosen.standing[set_aside.disk.name] is Standing.SAME:
             joined[set_aside] = replace(offer, copy=replace(offer.copy, withheld=f"it is a part of {url}"))
     return joined
 
 
 @dataclass(frozen=True)
-class Offer:
-    """A usable backup has a ``snapshot``. A disk has ``other``, and so has a backup that a log continues."""
+class CopyOffer:
+    """A usable backup has a ``snapshot``. A disk has ``other_source``, and so has a backup that a log continues."""
 
     copy: Copy
-    snapshot: Source | None = None
-    other: OtherSource | None = None
+    snapshot: SnapshotCandidate | None = None
+    other_source: OtherSource | None = None
     disk: Disk | None = None
     unplanned_host: str = ""
-    is_kept: bool = False
+    is_kept_by_run: bool = False
     """Whether it is the snapshot of a run that is not finished."""

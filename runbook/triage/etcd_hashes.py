@@ -15,31 +15,31 @@ from datetime import datetime
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.cluster import divergence, etcd
-from runbook.cluster.etcd import statuses
-from runbook.cluster.membership import HASHING
+from runbook.cluster.etcd import answering_endpoints
+from runbook.cluster.membership import HASH_TIMEOUT
 from runbook.hosts.commands import read_only_script
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
 from runbook.survey.facts import Facts
-from runbook.survey.facts.etcd import Cluster, Member
+from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.requests import etcdctl
 from runbook.triage import hashes
 
-KEPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
+KEPT_HASHES = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LOG_LINES = 20_000
-RECENT = 15 * 60
+RECENT_SECONDS = 15 * 60
 """Seconds for which a kept hash counts. It says nothing about later writes, or later damage."""
-FAILED = "hash-failed"
+HASH_FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 
 
-def by_revisions(cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], facts: Facts) -> Cluster:
+def compare_revisions(cluster: ClusterFacts, hosts: Hosts, nodes: Sequence[Target], facts: Facts) -> ClusterFacts:
     """Compare the statuses of the members that serve, also of those without a login."""
-    serving = [member for member in cluster.members if member.serves and not member.broken]
-    if cluster.dispute or cluster.disputed or len(serving) < 2 or not cluster.sound:
+    serving = [member for member in cluster.members if member.serves and not member.is_broken]
+    if cluster.dispute or cluster.hashes_disagree or len(serving) < 2 or not cluster.healthy_voters:
         return cluster
     logins = _find_logins(serving, nodes)
     questions = defaultdict[str, list[Command]](list)
@@ -49,39 +49,39 @@ def by_revisions(cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], facts:
 
     def ask() -> dict[str, etcd.EndpointStatus]:
         answers = (answer for host_answers in hosts.ask(questions).values() for answer in host_answers)
-        by_id = {status.member_id: status for answer in answers for status in statuses(answer)}
+        by_id = {status.member_id: status for answer in answers for status in answering_endpoints(answer)}
         return {member.name: by_id[member.id] for member in serving if member.id in by_id}
 
     by_id = {(host.name, status.member_id): status for host in facts.hosts for status in host.statuses}
     known = {member.name: by_id[member.name, member.id] for member in serving if (member.name, member.id) in by_id}
-    points = divergence.of_statuses(known)
+    points = divergence.points_from_statuses(known)
     all_agree = len(points) == len(serving) and len(set(points.values())) == 1
-    return hashes.of_statuses(cluster, divergence.confirmed(known if all_agree else ask(), ask))
+    return hashes.vote_on_statuses(cluster, divergence.confirm_divergence(known if all_agree else ask(), ask))
 
 
-def compared(
-    cluster: Cluster,
+def compare_hashes(
+    cluster: ClusterFacts,
     hosts: Hosts,
     nodes: Sequence[Target],
     *,
     fresh: bool,
     for_repair: bool = False,
-    is_well: bool = False,
-) -> Cluster:
+    is_healthy: bool = False,
+) -> ClusterFacts:
     """Return the facts with the hashes. Without ``fresh``, as for a monitor, only the kept ones are used.
 
     ``for_repair``: the check of the repair that is due will take fresh hashes, so they are taken here too, even if the
-    quorum needs every member. ``is_well``: nothing is to be done, so recent kept hashes of all members are enough.
+    quorum needs every member. ``is_healthy``: nothing is to be done, so recent kept hashes of all members are enough.
     """
-    serving = [member for member in cluster.members if member.serves and not member.broken]
+    serving = [member for member in cluster.members if member.serves and not member.is_broken]
     has_all_hashes = all(member.hash is not None for member in serving)
-    if cluster.dispute or cluster.disputed or len(serving) < 2 or has_all_hashes or not cluster.sound:
+    if cluster.dispute or cluster.hashes_disagree or len(serving) < 2 or has_all_hashes or not cluster.healthy_voters:
         return cluster
     logins = _find_logins(serving, nodes)
     kept = _with_kept_hashes(cluster, hosts, logins) if any(member.unread for member in serving) else cluster
-    if kept.disputed or len(kept.broken) > len(cluster.broken):
+    if kept.hashes_disagree or len(kept.broken_members) > len(cluster.broken_members):
         return kept
-    if is_well and kept != cluster and all(member.hash is not None for member in kept.members):
+    if is_healthy and kept != cluster and all(member.hash is not None for member in kept.members):
         return _with_gap(kept)
     can_spare_one = sum(not member.learner for member in serving) > cluster.majority
     if fresh and (can_spare_one or for_repair):
@@ -91,32 +91,34 @@ def compared(
     return _with_gap(kept)
 
 
-def _with_gap(kept: Cluster) -> Cluster:
+def _with_gap(kept: ClusterFacts) -> ClusterFacts:
     why = f"the values written after revision {kept.compared}; --deep compares them"
     return replace(kept, not_checked=(*kept.not_checked, NotChecked("recent-writes", "", why)))
 
 
-def _find_logins(serving: Sequence[Member], nodes: Sequence[Target]) -> dict[str, Target]:
+def _find_logins(serving: Sequence[MemberFacts], nodes: Sequence[Target]) -> dict[str, Target]:
     return {
         target.name: target
         for target in nodes
-        if any(member.name == target.name and not member.silent for member in serving)
+        if any(member.name == target.name and not member.is_silent for member in serving)
     }
 
 
-def _route_to_member(member: Member, cluster: Cluster, logins: Mapping[str, Target]) -> tuple[Target, list[str]]:
+def _route_to_member(
+    member: MemberFacts, cluster: ClusterFacts, logins: Mapping[str, Target]
+) -> tuple[Target, list[str]]:
     """Return the host that asks this member, and the flag that its etcdctl needs for that."""
     if member.name in logins:
         return logins[member.name], []
-    return logins[cluster.sound[0].name], [f"--endpoints={url}" for url in member.node.client_urls[:1]]
+    return logins[cluster.healthy_voters[0].name], [f"--endpoints={url}" for url in member.node.client_urls[:1]]
 
 
-def _with_kept_hashes(cluster: Cluster, hosts: Hosts, logins: Mapping[str, Target]) -> Cluster:
+def _with_kept_hashes(cluster: ClusterFacts, hosts: Hosts, logins: Mapping[str, Target]) -> ClusterFacts:
     """A hash covers what the compaction before it has left, so both revisions must be the same."""
     rounds: dict[tuple[int, int], dict[str, int]] = defaultdict(dict)
     recent = set()
     questions = {
-        name: [read_only_script(KEPT, *supervisor(target).running_log(ETCD, _LOG_LINES).unmasked_argv())]
+        name: [read_only_script(KEPT_HASHES, *supervisor(target).running_log(ETCD, _LOG_LINES).unmasked_argv())]
         for name, target in logins.items()
     }
     for name, (answer,) in hosts.ask(questions).items():
@@ -126,7 +128,7 @@ def _with_kept_hashes(cluster: Cluster, hosts: Hosts, logins: Mapping[str, Targe
                 log_entry = Untrusted(from_json(line, "etcd's log"), "etcd's log")
                 revisions = log_entry.number("revision"), log_entry.number("compact-revision", signed=True)
                 rounds[revisions][name] = log_entry.number("hash")
-                if int(now) - datetime.fromisoformat(log_entry.text("ts")).timestamp() <= RECENT:
+                if int(now) - datetime.fromisoformat(log_entry.text("ts")).timestamp() <= RECENT_SECONDS:
                     recent.add(revisions)
 
     def weigh_round(revisions: tuple[int, int]) -> tuple[object, ...]:
@@ -138,25 +140,25 @@ def _with_kept_hashes(cluster: Cluster, hosts: Hosts, logins: Mapping[str, Targe
         if revisions in recent or len(set(hash_by_member.values())) > 1
     )
     best = max(usable_rounds, key=weigh_round, default=None)
-    return hashes.of_members(cluster, rounds[best], best[0]) if best else cluster
+    return hashes.vote_on_hashes(cluster, rounds[best], best[0]) if best else cluster
 
 
 def _with_fresh_hashes(
-    cluster: Cluster, hosts: Hosts, logins: Mapping[str, Target], serving: Sequence[Member]
-) -> Cluster:
+    cluster: ClusterFacts, hosts: Hosts, logins: Mapping[str, Target], serving: Sequence[MemberFacts]
+) -> ClusterFacts:
     """Ask one member after the other. Once one fails, the quorum may need all others."""
     revision = min((member.revision for member in serving if member.revision), default=0)
     answers: list[etcd.HashKV] = []
     for member in serving:
         target, endpoint_flags = _route_to_member(member, cluster, logins)
-        question = etcdctl(target, *endpoint_flags, "endpoint", "hashkv", f"--rev={revision}", timeout=HASHING)
+        question = etcdctl(target, *endpoint_flags, "endpoint", "hashkv", f"--rev={revision}", timeout=HASH_TIMEOUT)
         with contextlib.suppress(ParseError):
-            answers += etcd.hashkv(hosts.ask({target.name: [question]})[target.name][0].out)
+            answers += etcd.parse_hashkv(hosts.ask({target.name: [question]})[target.name][0].out)
         if not any(answer.member_id == member.id for answer in answers):
             marked = (
-                replace(other, fault=FAILED) if other is member and member.unread else other
+                replace(other, fault=HASH_FAILED) if other is member and member.unread else other
                 for other in cluster.members
             )
             cluster = replace(cluster, members=tuple(marked))
             break
-    return hashes.of_etcd(cluster, answers, revision)
+    return hashes.vote_on_hashkv(cluster, answers, revision)

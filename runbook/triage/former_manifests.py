@@ -19,7 +19,7 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster.host_config import HostConfig
 from runbook.discovery import stored_snapshot
 from runbook.discovery.draft import Draft
-from runbook.discovery.init import Request
+from runbook.discovery.init import InitRequest
 from runbook.hosts.parallel import connect
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_url import snapshot_part
@@ -31,34 +31,39 @@ from runbook.sources.download import UNAVAILABLE
 from runbook.sources.selection import find
 from runbook.stores import bundles, catalogue
 from runbook.supervisors.kubeadm.reverting import rules
-from runbook.supervisors.kubeadm.reverting.host import Copy, Host
-from runbook.supervisors.kubeadm.reverting.search import Search, config_after
+from runbook.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
+from runbook.supervisors.kubeadm.reverting.search import ManifestSearch, config_after
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.services import Former, FormerManifest
-from runbook.triage.disk_copies import workspaces
-from runbook.triage.examine import Tell
-from runbook.triage.repair_plans import Writer, own_directory, reason
+from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
+from runbook.triage.disk_copies import find_workspaces
+from runbook.triage.examine import ProgressCallback
+from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
-from runbook.triage.ways.revert_manifests import blames_manifest, failing, to_revert, version_before_upgrade
+from runbook.triage.ways.revert_manifests import (
+    blames_manifest,
+    find_hosts_to_revert,
+    find_manifest_faults,
+    version_before_upgrade,
+)
 
 _MAX_BUNDLES = 6
 """How many of a store's newest bundles are read. Each has one host's files, and the newest may have the fault."""
 
 
-class FormerManifests:
+class FormerManifestSearch:
     """Holds the texts from a bundle between the search and the plan, because the facts must not have them."""
 
-    def __init__(self, request: Request, seen: Sequence[HostFacts], snapshot: str) -> None:
-        self._asked = request
+    def __init__(self, request: InitRequest, seen: Sequence[HostFacts], snapshot: str) -> None:
+        self._request = request
         self._seen = seen
         self._snapshot = snapshot
         self._texts: dict[FormerManifest, str] = {}
         self._unread: list[str] = []
 
-    def added_to(self, situation: Situation, draft: Draft, tell: Tell) -> Situation:
+    def search(self, situation: Situation, draft: Draft, tell: ProgressCallback) -> Situation:
         """Return the situation with what the search has found. A healthy cluster costs no question."""
-        suspects = [host for host in situation.facts.hosts if failing(situation, host)]
+        suspects = [host for host in situation.facts.hosts if find_manifest_faults(situation, host)]
         version = "" if suspects else version_before_upgrade(situation)
         if version:
             suspects = [host for host in situation.facts.hosts if host.services and host.services.upgrade_backup]
@@ -76,7 +81,7 @@ class FormerManifests:
             all_facts = []
             for host_facts in situation.facts.hosts:
                 if host_facts.name in targets:
-                    connected = Host.among(hosts, targets[host_facts.name], statuses)
+                    connected = ManifestHost.from_hosts(hosts, targets[host_facts.name], statuses)
                     all_facts.append(
                         replace(host_facts, former=self._search_host(connected, situation, host_facts, version))
                     )
@@ -84,20 +89,22 @@ class FormerManifests:
                     all_facts.append(host_facts)
         return replace(situation, facts=replace(situation.facts, hosts=tuple(all_facts)))
 
-    def _search_host(self, host: Host, situation: Situation, facts: HostFacts, version: str) -> Former:
+    def _search_host(
+        self, host: ManifestHost, situation: Situation, facts: HostFacts, version: str
+    ) -> FormerManifestChoice:
         node = host.target.node
         log_lines = {
             problem.service: problem.details.get("line", "") if blames_manifest(problem) else ""
-            for problem in failing(situation, facts)
+            for problem in find_manifest_faults(situation, facts)
         }
         try:
-            search = Search(
-                host, [*host.copies(workspaces(node)), *self._bundled_manifests.get(node.name, ())], log_lines
+            search = ManifestSearch(
+                host, [*host.find_copies(find_workspaces(node)), *self._bundled_manifests.get(node.name, ())], log_lines
             )
-            chosen = search.chosen(version)
-            other_data = "".join(rules.other_data(host, change) for change in chosen)
+            chosen = search.choose(version)
+            other_data = "".join(rules.describe_other_data(host, change) for change in chosen)
         except ParseError as error:
-            return Former(node, refused=(str(error),))
+            return FormerManifestChoice(node, refused=(str(error),))
         texts = {}
         for change, copy in chosen.items():
             manifest = FormerManifest(
@@ -106,12 +113,14 @@ class FormerManifests:
             texts[manifest] = copy.text
         self._texts |= texts
         refused = (*(redact(f"{refusal.saw}: {refusal.do}") for refusal in search.refused[:2]), *self._unread)
-        return Former(_apply_former_config(node, config_after(host, list(chosen))), tuple(texts), refused, other_data)
+        return FormerManifestChoice(
+            _apply_former_config(node, config_after(host, list(chosen))), tuple(texts), refused, other_data
+        )
 
     @cached_property
-    def _bundled_manifests(self) -> dict[str, list[Copy]]:
+    def _bundled_manifests(self) -> dict[str, list[ManifestCopy]]:
         """The manifests in the bundles that ``--snapshot`` leads to, by their hosts."""
-        by_host: dict[str, list[Copy]] = {}
+        by_host: dict[str, list[ManifestCopy]] = {}
         if not self._snapshot or self._snapshot.startswith("member://"):
             return by_host
         try:
@@ -119,38 +128,44 @@ class FormerManifests:
             now = datetime.now(UTC)
             with stored_snapshot.store_at(reference.store_url, self._seen) as store:
                 listed = catalogue.read(store, now)
-                sidecars = [item.sidecar for item in listed.items if item.good and item.sidecar and item.sidecar.bundle]
+                sidecars = [
+                    item.sidecar for item in listed.items if item.is_good and item.sidecar and item.sidecar.bundle
+                ]
                 if not sidecars:
                     return by_host
                 named = find(store, reference, now, own_only=True, listed=listed).sidecar
                 if not named:
                     return by_host
                 candidates = [
-                    sidecar for sidecar in sidecars if sidecar.cluster == named.cluster and sidecar.taken <= named.taken
+                    sidecar
+                    for sidecar in sidecars
+                    if sidecar.cluster == named.cluster and sidecar.taken_at <= named.taken_at
                 ]
-                for sidecar in sorted(candidates, key=lambda sidecar: now - sidecar.taken)[:_MAX_BUNDLES]:
-                    bundle = bundles.read(store, bundles.nearest(store, sidecar), age_keys.of_environment())
-                    age_seconds = int((now - sidecar.taken).total_seconds())
+                for sidecar in sorted(candidates, key=lambda sidecar: now - sidecar.taken_at)[:_MAX_BUNDLES]:
+                    bundle = bundles.read(
+                        store, bundles.find_nearest(store, sidecar), age_keys.identities_from_environment()
+                    )
+                    age_seconds = int((now - sidecar.taken_at).total_seconds())
                     manifests = (
-                        Copy(bundle.name, file.text, age_seconds, age_seconds, is_on_host=False)
+                        ManifestCopy(bundle.name, file.text, age_seconds, age_seconds, is_on_host=False)
                         for file in bundle.pods.values()
                     )
                     by_host.setdefault(bundle.host, []).extend(manifests)
         except UNAVAILABLE as error:
-            self._unread.append(redact(f"a bundle was not read ({age_keys.IDENTITY} names its key): {error}"))
+            self._unread.append(redact(f"a bundle was not read ({age_keys.IDENTITY_VARIABLE} names its key): {error}"))
         return by_host
 
-    def with_plan(self, way: Way, writer: Writer) -> Way:
+    def with_plan(self, way: Way, writer: PlanWriter) -> Way:
         """Give the way its plan."""
-        to_change = to_revert(writer.situation)
-        writer = _with_nodes(writer, {host.name: former.node for host, former in to_change}, self._asked.tools)
+        to_change = find_hosts_to_revert(writer.situation)
+        writer = _with_nodes(writer, {host.name: former.node for host, former in to_change}, self._request.tools)
         try:
             entries = [entry for _, former in to_change for entry in self._make_repairs(former, writer.out)]
         except (OSError, RunbookError) as error:
-            return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
+            return replace(way, steps=(by_hand(f"no plan could be written: {describe_write_error(error)}"),))
         return writer.with_run(way, entries, way.id, "shows the difference, and asks before it changes anything")
 
-    def _make_repairs(self, former: Former, out: Path | None) -> Iterator[RevertManifests]:
+    def _make_repairs(self, former: FormerManifestChoice, out: Path | None) -> Iterator[RevertManifests]:
         """Yield an entry for each source. A manifest from a bundle becomes a private file beside the plan."""
         sources: dict[tuple[str, str], list[str]] = {}
         for manifest in former.chosen:
@@ -160,7 +175,7 @@ class FormerManifests:
             if not manifest.is_on_host:
                 content = self._texts[manifest].encode()
                 sha256 = hashlib.sha256(content).hexdigest()
-                file = (out or own_directory()).resolve() / f"{manifest.component}-{sha256[:12]}.manifest"
+                file = (out or make_plans_directory()).resolve() / f"{manifest.component}-{sha256[:12]}.manifest"
                 replace_file(file, content)
                 source = file.as_uri()
             sources.setdefault((source, sha256), []).append(manifest.component)
@@ -182,7 +197,7 @@ def _apply_former_config(node: Node, config: HostConfig) -> Node:
     return replace(node, name=member.name, peer_urls=member.peer_urls, client_urls=member.client_urls, paths=paths)
 
 
-def _with_nodes(writer: Writer, nodes: dict[str, Node], tools: str) -> Writer:
+def _with_nodes(writer: PlanWriter, nodes: dict[str, Node], tools: str) -> PlanWriter:
     """Return a writer that describes these hosts so. The present manifests may have made no plan at all."""
     situation = writer.situation
     draft = writer.draft

@@ -10,7 +10,7 @@ from runbook.base.text import listed, printable
 from runbook.survey.cause import Layer, Problem
 
 Item = TypeVar("Item")
-Finding = Sequence[Problem]
+ProblemGroup = Sequence[Problem]
 """The problems that have the same cause and severity."""
 _HOSTS = "\0"
 """Stands for the hosts in a sentence. No printable text has it."""
@@ -18,7 +18,7 @@ _FIGURE = re.compile(r"(?<![\w/.-])(?:[0-9a-f]{12,}|[IWEF]?\d[\w.:-]*)(?: (?:[KM
 """An ID, an address, a time or an amount, but no part of a path or a name."""
 
 
-def grouped(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list[Item]]:
+def group_by(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list[Item]]:
     """Return the items that have the same key, in the order of their first appearance."""
     groups: dict[Hashable, list[Item]] = {}
     for item in items:
@@ -26,12 +26,12 @@ def grouped(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list
     return list(groups.values())
 
 
-def findings(problems: Iterable[Problem]) -> Sequence[Finding]:
+def group_problems(problems: Iterable[Problem]) -> Sequence[ProblemGroup]:
     """Return one finding for each cause."""
-    return grouped(problems, lambda problem: (problem.id, problem.severity))
+    return group_by(problems, lambda problem: (problem.id, problem.severity))
 
 
-def merged(sentences: Iterable[tuple[str, str]]) -> list[str]:
+def merge_sentences(sentences: Iterable[tuple[str, str]]) -> list[str]:
     """Take hosts with their sentences, and merge the sentences that differ only in the host's name.
 
     A name within a path or a command is not merged, so that each host keeps a command that works.
@@ -54,19 +54,19 @@ def _fill_in_hosts(form: str, hosts: Sequence[str]) -> str:
     return form.replace(_HOSTS, f"{listed(others)} and {last}")
 
 
-def evidence_of(finding: Finding, *, all_figures: bool = True) -> list[str]:
+def describe_evidence(finding: ProblemGroup, *, all_figures: bool = True) -> list[str]:
     """Return what was seen. Of quoted lines that differ only in addresses, times and other numbers, one is enough.
 
     Without ``all_figures`` that holds for our own sentences too, unless they describe a fault of etcd or its data.
     """
-    finding = [similar[0] for similar in grouped(finding, _statement_key)]
+    finding = [similar[0] for similar in group_by(finding, _statement_key)]
     if all_figures or (finding[0].is_fault and finding[0].cause.layer is Layer.ETCD):
         return [
             text
-            for similar in grouped(finding, _without_quoted_figures)
+            for similar in group_by(finding, _without_quoted_figures)
             for text in _describe_similar(similar, "likewise")
         ]
-    groups = grouped(finding, _without_figures)
+    groups = group_by(finding, _without_figures)
     return [text for similar in groups for text in _describe_similar(similar, "with other figures also")]
 
 
@@ -78,7 +78,7 @@ def _statement_key(problem: Problem) -> Hashable:
 
 
 def _describe_similar(similar: Sequence[Problem], how: str) -> list[str]:
-    sentences = merged((problem.host, problem.evidence) for problem in similar)
+    sentences = merge_sentences((problem.host, problem.evidence) for problem in similar)
     hosts = [problem.host for problem in similar]
     if len(sentences) == 1 or not all(hosts) or len(set(hosts)) < len(hosts):
         return sentences

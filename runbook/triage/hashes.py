@@ -8,31 +8,31 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.cluster import divergence
-from runbook.cluster.divergence import Point, Sides
+from runbook.cluster.divergence import RevisionPoint, Sides
 from runbook.cluster.etcd import HashKV
-from runbook.members.recovery.account import PassedOver
 from runbook.members.recovery.dissent import Holdings
 from runbook.members.recovery.fingerprint import Fingerprint
-from runbook.survey.facts.etcd import Cluster, Data, History, Member
+from runbook.members.recovery.note_texts import PassedOver
+from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberDataState, MemberFacts
 
 NOT_COMPARED = "not-compared"
 """The fault of a member whose disk is sound in itself, while nothing shows that it has the others' data."""
 
 
-def of_revisions(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
+def vote_on_revisions(cluster: ClusterFacts, points: Mapping[str, RevisionPoint]) -> ClusterFacts:
     """Compare the revisions at the same applied index."""
-    sides = divergence.sides(points)
+    sides = divergence.group_into_sides(points)
     if not sides:
         return cluster
-    voters = {member.name for member in cluster.voting}
+    voters = {member.name for member in cluster.voting_members}
     majority_side = next((side for side in sides if len(voters.intersection(side)) >= cluster.majority), None)
     if not majority_side:
-        return disputed(cluster, sides, divergence.described(points))
+        return mark_disputed(cluster, sides, divergence.describe_points(points))
     outvoted = {name for side in sides if side != majority_side for name in side}
 
-    def outvote(member: Member) -> Member:
+    def outvote(member: MemberFacts) -> MemberFacts:
         return _mark_outvoted(
-            member, divergence.described({name: points[name] for name in (member.name, majority_side[0])})
+            member, divergence.describe_points({name: points[name] for name in (member.name, majority_side[0])})
         )
 
     return replace(
@@ -40,25 +40,27 @@ def of_revisions(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
     )
 
 
-def of_statuses(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
-    """Like :func:`of_revisions`, for a difference that no disk has shown. So no objects can be compared."""
-    sides = divergence.sides(points)
-    voted = of_revisions(cluster, points)
-    minority = [Holdings(member.name, points[member.name]) for member in voted.broken if member.name in points]
+def vote_on_statuses(cluster: ClusterFacts, points: Mapping[str, RevisionPoint]) -> ClusterFacts:
+    """Like :func:`vote_on_revisions`, for a difference that no disk has shown. So no objects can be compared."""
+    sides = divergence.group_into_sides(points)
+    voted = vote_on_revisions(cluster, points)
+    minority = [Holdings(member.name, points[member.name]) for member in voted.broken_members if member.name in points]
     majority = [
         Holdings(member.name, points[member.name])
         for member in voted.members
-        if member.name in points and not member.broken
+        if member.name in points and not member.is_broken
     ]
     if voted.dispute or not all(holdings.outweighs(other) for holdings in majority for other in minority):
-        rivals = tuple(History(side, unread="not all disks were read; name every host with --host") for side in sides)
-        return replace(disputed(cluster, sides, divergence.described(points)), rivals=rivals)
+        rivals = tuple(
+            CompetingHistory(side, unread="not all disks were read; name every host with --host") for side in sides
+        )
+        return replace(mark_disputed(cluster, sides, divergence.describe_points(points)), rivals=rivals)
     for other in minority:
-        voted = giving_up(voted, other.name, majority[0].lacks(other))
+        voted = record_outvoted_loss(voted, other.name, majority[0].describe_lack(other))
     return voted
 
 
-def disputed(cluster: Cluster, sides: Sides, evidence: str) -> Cluster:
+def mark_disputed(cluster: ClusterFacts, sides: Sides, evidence: str) -> ClusterFacts:
     """Leave it to a person to choose between members of one log."""
     disputing = {name for side in sides for name in side}
     members = tuple(_mark_unconfirmed(member) if member.name in disputing else member for member in cluster.members)
@@ -66,22 +68,22 @@ def disputed(cluster: Cluster, sides: Sides, evidence: str) -> Cluster:
     return replace(cluster, members=members, dispute=why, histories=tuple(sides), survivor="", complete=False)
 
 
-def giving_up(cluster: Cluster, name: str, loses: str) -> Cluster:
+def record_outvoted_loss(cluster: ClusterFacts, name: str, loses: str) -> ClusterFacts:
     """Note what is lost with the data of a member that was outvoted, if anything is."""
-    return replace(cluster, passed_over=cluster.passed_over.joined(PassedOver((name,), loses))) if loses else cluster
+    return replace(cluster, passed_over=cluster.passed_over.merge(PassedOver((name,), loses))) if loses else cluster
 
 
-def _mark_outvoted(member: Member, why: str) -> Member:
-    return replace(member, data=Data.CORRUPT, absent=member.silent, fault="hash-differs", why=why)
+def _mark_outvoted(member: MemberFacts, why: str) -> MemberFacts:
+    return replace(member, data=MemberDataState.CORRUPT, absent=member.is_silent, fault="hash-differs", why=why)
 
 
-def _mark_unconfirmed(member: Member, why: str = "") -> Member:
-    if member.data is not Data.INTACT:
+def _mark_unconfirmed(member: MemberFacts, why: str = "") -> MemberFacts:
+    if member.data is not MemberDataState.INTACT:
         return member
-    return replace(member, data=Data.UNKNOWN, unverified=True, fault=NOT_COMPARED, why=why)
+    return replace(member, data=MemberDataState.UNKNOWN, unverified=True, fault=NOT_COMPARED, why=why)
 
 
-def of_disks(cluster: Cluster, fingerprints: Mapping[str, Fingerprint]) -> Cluster:
+def vote_on_fingerprints(cluster: ClusterFacts, fingerprints: Mapping[str, Fingerprint]) -> ClusterFacts:
     """Compare verified databases, also those of stopped members, at the first revision that shows a difference.
 
     A member that was down has only older revisions. If the others have compacted these, its data stays unknown.
@@ -90,7 +92,7 @@ def of_disks(cluster: Cluster, fingerprints: Mapping[str, Fingerprint]) -> Clust
     left_out = {
         name for name, fingerprint in fingerprints.items() if not fingerprint.horizon == horizon <= fingerprint.revision
     }
-    if cluster.viable and len(fingerprints) > 1:  # otherwise, no member is started on its own data
+    if cluster.is_viable and len(fingerprints) > 1:  # otherwise, no member is started on its own data
         why = f"its data cannot be compared with the others', because of the compaction at revision {horizon}"
         members = tuple(
             _mark_unconfirmed(member, why) if member.name in left_out else member for member in cluster.members
@@ -122,21 +124,21 @@ def _hash_at_revision(fingerprint: Fingerprint, revision: int) -> int:
     return zlib.crc32(fingerprint.revisions[: len(fingerprint.revisions) - later].tobytes(), fingerprint.settled)
 
 
-def of_etcd(cluster: Cluster, answers: Sequence[HashKV], revision: int) -> Cluster:
+def vote_on_hashkv(cluster: ClusterFacts, answers: Sequence[HashKV], revision: int) -> ClusterFacts:
     """Compare the answers to ``endpoint hashkv``. A hash depends on the last compaction, so that must be the same."""
     compacted = max((answer.compact_revision for answer in answers), default=0)
     by_id = {answer.member_id: answer.hash for answer in answers if answer.compact_revision == compacted}
     hash_by_member = {member.name: by_id[member.id] for member in cluster.members if member.id in by_id}
-    return of_members(cluster, hash_by_member, revision)
+    return vote_on_hashes(cluster, hash_by_member, revision)
 
 
-def of_members(cluster: Cluster, hash_by_member: Mapping[str, int], revision: int) -> Cluster:
+def vote_on_hashes(cluster: ClusterFacts, hash_by_member: Mapping[str, int], revision: int) -> ClusterFacts:
     """Compare etcd's own hashes, by the members' names. One that equals a majority's verifies an unread disk."""
     return _count_votes(cluster, revision, hash_by_member) if len(hash_by_member) > 1 else cluster
 
 
-def _count_votes(cluster: Cluster, revision: int, hash_by_member: Mapping[str, int]) -> Cluster:
-    votes = Counter(hash_by_member[member.name] for member in cluster.voting if member.name in hash_by_member)
+def _count_votes(cluster: ClusterFacts, revision: int, hash_by_member: Mapping[str, int]) -> ClusterFacts:
+    votes = Counter(hash_by_member[member.name] for member in cluster.voting_members if member.name in hash_by_member)
     majority_hash = next((hash_value for hash_value, count in votes.items() if count >= cluster.majority), None)
     members = []
     for member in (replace(member, hash=hash_by_member.get(member.name)) for member in cluster.members):
@@ -146,8 +148,8 @@ def _count_votes(cluster: Cluster, revision: int, hash_by_member: Mapping[str, i
             members.append(_mark_unconfirmed(member) if len(set(hash_by_member.values())) > 1 else member)
         elif member.hash != majority_hash:
             members.append(_mark_outvoted(member, f"its data differs from the majority's at revision {revision}"))
-        elif not member.broken and (member.unread or member.fault == NOT_COMPARED):
-            members.append(replace(member, data=Data.INTACT, unverified=False, fault="", why=""))
+        elif not member.is_broken and (member.unread or member.fault == NOT_COMPARED):
+            members.append(replace(member, data=MemberDataState.INTACT, unverified=False, fault="", why=""))
         else:
             members.append(member)
     return replace(cluster, members=tuple(members), compared=revision)

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.base.text import some
-from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.base.text import list_first_few
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.etcd_files.wal import requests
-from runbook.members.recovery import account
-from runbook.members.recovery.candidate import Relation, relation
+from runbook.members.recovery import note_texts
+from runbook.members.recovery.candidate import LogRelation, relate_logs
 from runbook.members.recovery.disks import Disk
-from runbook.sources.copies.copy import Kind
-from runbook.survey.facts.etcd import Cluster, Data, LastHistory, Member
+from runbook.sources.copies.copy import CopyKind
+from runbook.survey.facts.etcd import ClusterFacts, LastHistory, MemberDataState, MemberFacts
 from runbook.survey.facts.snapshot import FoundCopy
 from runbook.triage.disk_copies import DISPUTED
-from runbook.triage.ways.restoring import ruled_out
+from runbook.triage.ways.restoring import why_no_restore
 
 
-def with_last_history(cluster: Cluster, disks: Sequence[Disk]) -> Cluster:
+def with_last_history(cluster: ClusterFacts, disks: Sequence[Disk]) -> ClusterFacts:
     """Enter that history if all others are proven lost. The copies were ranked. Raises OSError for this machine."""
     readable = [history for history in cluster.rivals if history.read_from]
     if len(readable) != 1 or not _was_all_read(cluster):
@@ -34,24 +34,29 @@ def with_last_history(cluster: Cluster, disks: Sequence[Disk]) -> Cluster:
         return cluster
     url = f"member://{source.name}"
     keys = list(dict.fromkeys(key for name in others for key in _find_diverging_keys(by_name[name], source)))
-    has_backup = any(copy.snapshot and copy.kind is not Kind.MEMBER for copy in cluster.copies)
-    if cluster.newer_than(url) or (keys and has_backup):  # that copy may bring another history back, with a log
+    has_backup = any(copy.snapshot and copy.kind is not CopyKind.MEMBER for copy in cluster.copies)
+    if cluster.copies_newer_than(url) or (keys and has_backup):  # that copy may bring another history back, with a log
         return cluster
     others_had = "; ".join(_describe_lost_disk(by_name[name]) for name in others)
     if keys:
-        objects = some(account.names(keys[:3]), 3, total=len(keys))
+        objects = list_first_few(note_texts.printable_names(keys[:3]), 3, total=len(keys))
         others_had += f", with writes that {source.name} may lack, to {objects}"
     copies = sorted((_update_after_choice(copy, url) for copy in cluster.copies), key=lambda copy: not copy.chosen)
     return replace(cluster, last_history=LastHistory(history.hosts, others_had), copies=tuple(copies))
 
 
-def _was_all_read(cluster: Cluster) -> bool:
-    if cluster.silent_hosts or cluster.unnamed or ruled_out(cluster) or any(copy.in_doubt for copy in cluster.copies):
+def _was_all_read(cluster: ClusterFacts) -> bool:
+    if (
+        cluster.silent_hosts
+        or cluster.unnamed
+        or why_no_restore(cluster)
+        or any(copy.in_doubt for copy in cluster.copies)
+    ):
         return False
-    return not any(member.data is Data.UNKNOWN for member in cluster.members)
+    return not any(member.data is MemberDataState.UNKNOWN for member in cluster.members)
 
 
-def _is_lost(member: Member, disk: Disk, source: Disk) -> bool:
+def _is_lost(member: MemberFacts, disk: Disk, source: Disk) -> bool:
     """Return True if its database is proven damaged or gone, and its log does not continue the source's database."""
     if member.answers:  # a running etcd may still give a snapshot
         return False
@@ -59,7 +64,7 @@ def _is_lost(member: Member, disk: Disk, source: Disk) -> bool:
         return False
     other = disk.candidate()
     kept = source.candidate()
-    return other.log_end <= kept.end or relation(other, kept) is Relation.DIFFERENT
+    return other.log_end <= kept.end or relate_logs(other, kept) is LogRelation.DIFFERENT
 
 
 def _find_diverging_keys(disk: Disk, source: Disk) -> list[bytes]:
@@ -69,9 +74,9 @@ def _find_diverging_keys(disk: Disk, source: Disk) -> list[bytes]:
         entry = disk.entries.at(index)
         if entry and entry == source.entries.at(index):
             break
-        for _, write in requests.possible_writes(*requests.request(entry)):
+        for _, write in requests.possible_writes(*requests.parse_request(entry)):
             keys.append(write.get(requests.KEY, b""))
-    return [key for key in keys if not key.startswith(RESTLESS)]
+    return [key for key in keys if not key.startswith(CONSTANTLY_WRITTEN_KEYS)]
 
 
 def _describe_lost_disk(disk: Disk) -> str:

@@ -9,22 +9,31 @@ from dataclasses import dataclass, replace
 from runbook.base.errors import Refused
 from runbook.base.text import printable
 from runbook.cluster import divergence
-from runbook.cluster.divergence import Point
-from runbook.cluster.identity import BY_WORKLOADS, Marks
-from runbook.cluster.member_database import Written
+from runbook.cluster.divergence import RevisionPoint
+from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks
+from runbook.cluster.member_database import StoredMember
 from runbook.etcd_files.format.position import Position
 from runbook.members.recovery import dissent, passed_over
 from runbook.members.recovery.candidate import Candidate, voters_at_start
 from runbook.members.recovery.database_choice import Disputed, Shortlist
-from runbook.members.recovery.disks import Disk, State, Verdict, in_parallel
-from runbook.members.recovery.election import APART, Election, Standing, elect, field_of, undisputed
+from runbook.members.recovery.disks import Disk, DiskState, DiskVerdict, in_parallel
+from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, elect, elect_undisputed, make_ballot
 from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.model.recovery_url import FRESHEST
-from runbook.survey.facts.etcd import BY_REFUSAL, COPIED, EMPTIED, Cluster, Data, Listed, Member, OtherSource
+from runbook.survey.facts.etcd import (
+    COPIED,
+    DATA_STATE_BY_REFUSAL,
+    EMPTIED,
+    ClusterFacts,
+    MemberDataState,
+    MemberFacts,
+    MemberListEntry,
+    OtherSource,
+)
 from runbook.triage import hashes, young_log
 from runbook.triage.deletions import with_deletions
 
-NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
+LOSS_WITHOUT_LOG = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
 
 
 @dataclass(frozen=True)
@@ -32,14 +41,14 @@ class _DiskStates:
     """The first stage: each disk's verdict, the election among the logs, and the members with their states."""
 
     disks: Sequence[Disk]
-    verdicts: Mapping[Disk, Verdict]
+    verdicts: Mapping[Disk, DiskVerdict]
     candidates: Sequence[Candidate]
     election: Election | None
     horizon: int
     """The cluster's last compaction."""
     suspected: frozenset[str]
     """The members that may have started empty."""
-    members: tuple[Member, ...]
+    members: tuple[MemberFacts, ...]
 
 
 @dataclass(frozen=True)
@@ -49,26 +58,26 @@ class _Vote:
     The log of ``winner`` can be applied to each of the ``databases``, of which ``best`` is the first choice.
     """
 
-    cluster: Cluster
+    cluster: ClusterFacts
     election: Election
     winner: Disk
     databases: Sequence[Disk] = ()
     best: Disk | None = None
 
 
-def judge(
-    cluster: Cluster,
+def judge_disks(
+    cluster: ClusterFacts,
     disks: Sequence[Disk],
     configured: Mapping[str, bool],
     since: float,
-    snapshot: Marks | None = None,
-) -> Cluster:
+    snapshot: ClusterMarks | None = None,
+) -> ClusterFacts:
     """Add what the disks show; they are in the order of the members.
 
     ``configured`` says for each etcd that answers whether it has the object in ``cluster.setup``. ``snapshot`` has the
     marks of the cluster's snapshot, if they were read.
     """
-    snapshot = snapshot or Marks(revision=cluster.snapshot.revision or 0)
+    snapshot = snapshot or ClusterMarks(revision=cluster.snapshot.revision or 0)
     states = _verify_and_elect(cluster, disks, configured, snapshot)
     cluster = replace(cluster, members=states.members, survivor="")
     if not states.election:
@@ -84,7 +93,7 @@ def judge(
 
 
 def _verify_and_elect(
-    cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: Marks
+    cluster: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: ClusterMarks
 ) -> _DiskStates:
     # The verification needs the winner's compaction, and the final election needs the verified databases.
     by_logs = _hold_election(_make_candidates(cluster, disks, configured), snapshot)
@@ -92,10 +101,10 @@ def _verify_and_elect(
     verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
     candidates = _make_candidates(cluster, disks, configured)
     election = _hold_election(candidates, snapshot)
-    field = field_of(candidates, snapshot)
+    field = make_ballot(candidates, snapshot)
     empty = set(field.emptied)
     if not election:  # a database that cannot be read may be older than its log, and the last copy
-        empty -= {disk.name for disk in disks if verdicts[disk].state is State.DAMAGED and not disk.applied}
+        empty -= {disk.name for disk in disks if verdicts[disk].state is DiskState.DAMAGED and not disk.applied}
     if any(candidate.marks and candidate.marks.set_up for candidate in candidates):
         empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
     members = []
@@ -106,25 +115,27 @@ def _verify_and_elect(
     return _DiskStates(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
 
 
-def _judge_member(member: Member, disk: Disk, verdict: Verdict, election: Election | None, *, is_empty: bool) -> Member:
-    data = Data.EMPTY if is_empty else _judge_data(member, disk, election, verdict)
+def _judge_member(
+    member: MemberFacts, disk: Disk, verdict: DiskVerdict, election: Election | None, *, is_empty: bool
+) -> MemberFacts:
+    data = MemberDataState.EMPTY if is_empty else _judge_data(member, disk, election, verdict)
     judged = _with_exit(_with_disk(member, disk, data, verdict, election))
-    if data is Data.DAMAGED and disk.is_blank():
+    if data is MemberDataState.DAMAGED and disk.is_blank():
         return _mark_emptied(judged)
     if judged.id and disk.copied_from:
-        return _copied(judged, disk.copied_from)
-    if data is Data.REMOVED and disk.candidate().is_unknown_to_its_database:
+        return _mark_copied(judged, disk.copied_from)
+    if data is MemberDataState.REMOVED and disk.candidate().is_unknown_to_its_database:
         return _mark_mismatched(judged)
     return judged
 
 
-def _compare_databases(cluster: Cluster, states: _DiskStates, election: Election) -> _Vote:
+def _compare_databases(cluster: ClusterFacts, states: _DiskStates, election: Election) -> _Vote:
     """Compare the databases of the elected history."""
     disks = states.disks
     winner = next(disk for disk in disks if disk.name == election.winner)
     fingerprints = {}
     for member, disk in zip(states.members, disks, strict=True):
-        if member.data is Data.INTACT and (fingerprint := states.verdicts[disk].fingerprint):
+        if member.data is MemberDataState.INTACT and (fingerprint := states.verdicts[disk].fingerprint):
             fingerprints[disk.name] = fingerprint
     with_same_log = [disk for disk in disks if election.standing[disk.name] is Standing.SAME]
     compared = _outvote_members(
@@ -132,11 +143,11 @@ def _compare_databases(cluster: Cluster, states: _DiskStates, election: Election
     )
     if compared.dispute:
         return _Vote(compared, election, winner)
-    outvoted = {member.name for member in compared.members if member.data is Data.CORRUPT}
+    outvoted = {member.name for member in compared.members if member.data is MemberDataState.CORRUPT}
     eligible = (disk for disk in disks if _is_of_elected_history(disk, election) and disk.name not in outvoted)
     databases = [disk for disk in eligible if _can_apply_log(disk, states.verdicts[disk], winner)]
     try:
-        best = Shortlist(disks, databases, election).best_of_verified() if databases else None
+        best = Shortlist(disks, databases, election).choose_among_verified() if databases else None
     except Disputed as dispute:
         election = replace(election, dispute=dispute.why, histories=dispute.sides)
         return _Vote(_with_dispute(cluster, election, states.candidates), election, winner)
@@ -144,7 +155,7 @@ def _compare_databases(cluster: Cluster, states: _DiskStates, election: Election
 
 
 def _is_unconfigured(
-    cluster: Cluster, states: _DiskStates, winner: Disk, configured: Mapping[str, bool], snapshot: Marks
+    cluster: ClusterFacts, states: _DiskStates, winner: Disk, configured: Mapping[str, bool], snapshot: ClusterMarks
 ) -> bool:
     """Return True if the serving members lack the object of the cluster's setup, and nothing explains that."""
     answers = [configured[member.name] for member in states.members if member.serves and member.name in configured]
@@ -156,9 +167,9 @@ def _is_unconfigured(
     return not (cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up)  # etcd was asked only for a Deployment
 
 
-def _with_history(cluster: Cluster, states: _DiskStates, vote: _Vote) -> Cluster:
+def _with_history(cluster: ClusterFacts, states: _DiskStates, vote: _Vote) -> ClusterFacts:
     """Add what the elected log says of the members and of itself."""
-    keeping = {member.name for member in states.members if not (member.broken or member.learner)}
+    keeping = {member.name for member in states.members if not (member.is_broken or member.learner)}
     voters = [len(voters_at_start(candidate)) for candidate in states.candidates if candidate.name in keeping]
     return replace(
         cluster,
@@ -170,7 +181,7 @@ def _with_history(cluster: Cluster, states: _DiskStates, vote: _Vote) -> Cluster
     )
 
 
-def _with_source(cluster: Cluster, disks: Sequence[Disk], vote: _Vote) -> Cluster:
+def _with_source(cluster: ClusterFacts, disks: Sequence[Disk], vote: _Vote) -> ClusterFacts:
     """The last stage: name the members' best data as the source of a restore."""
     best = vote.best
     if not best:
@@ -178,24 +189,24 @@ def _with_source(cluster: Cluster, disks: Sequence[Disk], vote: _Vote) -> Cluste
     if vote.winner.log:
         member = _member_to_name(disks, vote.election, vote.databases)
         used = next((disk for disk in vote.databases if disk.name == member), best)
-        others = cluster.passed_over.joined(passed_over.by(used, disks, vote.election))
+        others = cluster.passed_over.merge(passed_over.find_passed_over(used, disks, vote.election))
         return replace(cluster, survivor=f"member://{member}", passed_over=others)
     without_log = OtherSource(
         url=f"member://{_member_to_name(disks, vote.election, [best])}",
         revision=best.revision,
         what=f"the verified database of {best.name}, without its log,",
-        loses=NO_LOG_LOSES.format(best.revision),
-        passed_over=passed_over.by(best, disks, vote.election),
+        loses=LOSS_WITHOUT_LOG.format(best.revision),
+        passed_over=passed_over.find_passed_over(best, disks, vote.election),
     )
     return replace(cluster, other_source=without_log)
 
 
-def members_in(position: Position) -> tuple[Written, ...]:
+def list_members(position: Position) -> tuple[StoredMember, ...]:
     """Return the members that a database lists."""
-    return tuple(Written(peer.name, tuple(sorted(peer.peer_urls)), ()) for peer in position.members.values())
+    return tuple(StoredMember(peer.name, tuple(sorted(peer.peer_urls)), ()) for peer in position.members.values())
 
 
-def _make_candidates(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool]) -> list[Candidate]:
+def _make_candidates(cluster: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool]) -> list[Candidate]:
     """Add what each running etcd has said, if it runs on that disk."""
     return [
         disk.candidate()
@@ -205,18 +216,18 @@ def _make_candidates(cluster: Cluster, disks: Sequence[Disk], configured: Mappin
     ]
 
 
-def _hold_election(candidates: Sequence[Candidate], snapshot: Marks) -> Election | None:
+def _hold_election(candidates: Sequence[Candidate], snapshot: ClusterMarks) -> Election | None:
     """Return None if no disk has more than an empty cluster."""
     try:
         election = elect(candidates, FRESHEST, snapshot)
     except Refused:
         return None
-    return None if election.empty else election
+    return None if election.is_empty else election
 
 
 def _find_last_compaction(disks: Sequence[Disk], election: Election | None) -> int:
     """Return the cluster's last compaction."""
-    dissenting = dissent.minority(
+    dissenting = dissent.find_minority(
         [disk for disk in disks if election and election.standing[disk.name] is Standing.SAME]
     )
     return max(
@@ -225,40 +236,44 @@ def _find_last_compaction(disks: Sequence[Disk], election: Election | None) -> i
     )
 
 
-def _with_dispute(cluster: Cluster, election: Election, candidates: Sequence[Candidate]) -> Cluster:
+def _with_dispute(cluster: ClusterFacts, election: Election, candidates: Sequence[Candidate]) -> ClusterFacts:
     """Show each member's figures, by which a person can choose."""
     members = tuple(
-        member if member.silent else replace(member, why=candidate.described())
+        member if member.is_silent else replace(member, why=candidate.describe())
         for member, candidate in zip(cluster.members, candidates, strict=True)
     )
     return replace(cluster, members=members, dispute=election.dispute, histories=election.histories)
 
 
 def _is_of_elected_history(disk: Disk, election: Election | None) -> bool:
-    return bool(election and election.standing.get(disk.name, Standing.EMPTY) not in APART)
+    return bool(election and election.standing.get(disk.name, Standing.EMPTY) not in OUTSIDE_HISTORY)
 
 
-def _judge_data(member: Member, disk: Disk, election: Election | None, verdict: Verdict | None = None) -> Data:
+def _judge_data(
+    member: MemberFacts, disk: Disk, election: Election | None, verdict: DiskVerdict | None = None
+) -> MemberDataState:
     # A member that serves changes its files while they are read. A failed read proves no damage there.
     if disk.silent or (member.serves and member.has_database and not disk.log):
-        return Data.UNKNOWN
+        return MemberDataState.UNKNOWN
     if not disk.log or not election:
-        return Data.DAMAGED if member.has_database or disk.revision else Data.MISSING
+        return MemberDataState.DAMAGED if member.has_database or disk.revision else MemberDataState.MISSING
     if not _is_of_elected_history(disk, election):
-        return Data.FOREIGN
+        return MemberDataState.FOREIGN
     if election.voters and disk.log.node_id not in election.voters | election.learners:
-        return Data.REMOVED
+        return MemberDataState.REMOVED
     state = (verdict or disk.verify()).state
-    if state is State.UNKNOWN:
-        return Data.UNKNOWN if member.has_database or disk.revision else Data.DAMAGED
-    return Data.INTACT if state is State.VERIFIED else Data.DAMAGED
+    if state is DiskState.UNKNOWN:
+        return MemberDataState.UNKNOWN if member.has_database or disk.revision else MemberDataState.DAMAGED
+    return MemberDataState.INTACT if state is DiskState.VERIFIED else MemberDataState.DAMAGED
 
 
-def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, election: Election | None) -> Member:
-    is_outside_cluster = data in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
+def _with_disk(
+    member: MemberFacts, disk: Disk, data: MemberDataState, verdict: DiskVerdict, election: Election | None
+) -> MemberFacts:
+    is_outside_cluster = data in (MemberDataState.EMPTY, MemberDataState.FOREIGN, MemberDataState.REMOVED)
     member_id = disk.log.node_id if disk.log and not is_outside_cluster else 0
-    if data is Data.FOREIGN:
-        why = disk.candidate().described()
+    if data is MemberDataState.FOREIGN:
+        why = disk.candidate().describe()
     elif is_outside_cluster:
         why = ""
     else:
@@ -269,43 +284,51 @@ def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, electio
         id=member_id,
         has_workloads=bool(disk.marks and disk.marks.workloads),
         learner=bool(election and member_id in election.learners),
-        unread=disk.skimmed and data is Data.UNKNOWN and not disk.silent,
-        unverified=data is Data.UNKNOWN and not disk.silent,
-        why="" if data is Data.INTACT else why,
-        fault=verdict.fault if data in (Data.DAMAGED, Data.UNKNOWN) else "",
+        unread=disk.skimmed and data is MemberDataState.UNKNOWN and not disk.silent,
+        unverified=data is MemberDataState.UNKNOWN and not disk.silent,
+        why="" if data is MemberDataState.INTACT else why,
+        fault=verdict.fault if data in (MemberDataState.DAMAGED, MemberDataState.UNKNOWN) else "",
         revision=member.revision or disk.revision,
         serves=member.serves and not is_outside_cluster,
     )
 
 
-def _mark_emptied(member: Member) -> Member:
+def _mark_emptied(member: MemberFacts) -> MemberFacts:
     """On an emptied disk, etcd creates a database before it finds out that it cannot start."""
-    return replace(member, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
-
-
-def _mark_mismatched(member: Member) -> Member:
-    why = "its log and its database name different members, as after a restore with etcdctl 3.4"
-    return replace(member, data=Data.DAMAGED, fault="members-mismatch", why=why)
-
-
-def _copied(member: Member, source: str) -> Member:
-    why = f"its data is that of the member at {printable(source)}"
-    return replace(member, data=Data.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False)
-
-
-def _with_exit(member: Member) -> Member:
-    """Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged."""
-    refusal = member.refusal
-    if not refusal or member.broken or member.silent:
-        return member
-    if member.data is Data.INTACT and refusal.may_be_outdated:
-        return member
     return replace(
-        member, data=BY_REFUSAL[refusal.cause], why=refusal.line, fault=f"exit-{refusal.cause}", unverified=False
+        member, data=MemberDataState.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0
     )
 
 
-def _can_apply_log(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
+def _mark_mismatched(member: MemberFacts) -> MemberFacts:
+    why = "its log and its database name different members, as after a restore with etcdctl 3.4"
+    return replace(member, data=MemberDataState.DAMAGED, fault="members-mismatch", why=why)
+
+
+def _mark_copied(member: MemberFacts, source: str) -> MemberFacts:
+    why = f"its data is that of the member at {printable(source)}"
+    return replace(
+        member, data=MemberDataState.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False
+    )
+
+
+def _with_exit(member: MemberFacts) -> MemberFacts:
+    """Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged."""
+    refusal = member.refusal
+    if not refusal or member.is_broken or member.is_silent:
+        return member
+    if member.data is MemberDataState.INTACT and refusal.may_be_outdated:
+        return member
+    return replace(
+        member,
+        data=DATA_STATE_BY_REFUSAL[refusal.cause],
+        why=refusal.line,
+        fault=f"exit-{refusal.cause}",
+        unverified=False,
+    )
+
+
+def _can_apply_log(disk: Disk, verdict: DiskVerdict, winner: Disk) -> bool:
     """Return True if the winner's log can be applied to this database."""
     first_index = winner.log.first_index if winner.log and not winner.skimmed else 0
     return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= first_index
@@ -314,12 +337,12 @@ def _can_apply_log(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
 def _member_to_name(disks: Sequence[Disk], election: Election, databases: Sequence[Disk]) -> str:
     """Name a member unless the disks alone elect its history, because etcd may have stopped by the restore."""
     with contextlib.suppress(Refused):
-        if election.standing.get(undisputed([disk.candidate() for disk in disks]).winner) is Standing.SAME:
+        if election.standing.get(elect_undisputed([disk.candidate() for disk in disks]).winner) is Standing.SAME:
             return FRESHEST
     return max(databases, key=lambda disk: (disk.name == election.winner, disk.applied)).name
 
 
-def _build_member_list(winner: Disk, disks: Sequence[Disk], election: Election) -> tuple[Listed, ...]:
+def _build_member_list(winner: Disk, disks: Sequence[Disk], election: Election) -> tuple[MemberListEntry, ...]:
     """The election knows who is a member. Names and addresses are in the databases, the newest ones in the log."""
     changes = winner.log.changes if winner.log else ()
     urls = {change.node: change.peer_urls for change in changes if change.peer_urls}
@@ -333,19 +356,21 @@ def _build_member_list(winner: Disk, disks: Sequence[Disk], election: Election) 
     if not names or not urls.keys() >= set(member_ids):
         return ()
     return tuple(
-        Listed(member_id, names.get(member_id, ""), tuple(sorted(urls[member_id])), member_id in election.learners)
+        MemberListEntry(
+            member_id, names.get(member_id, ""), tuple(sorted(urls[member_id])), member_id in election.learners
+        )
         for member_id in member_ids
     )
 
 
 def _outvote_members(
-    cluster: Cluster, disks: Sequence[Disk], winner: Disk, fingerprints: Mapping[str, Fingerprint]
-) -> Cluster:
+    cluster: ClusterFacts, disks: Sequence[Disk], winner: Disk, fingerprints: Mapping[str, Fingerprint]
+) -> ClusterFacts:
     """Mark the members that are outvoted, or raise a dispute. Raises OSError for this machine's disk.
 
     ``disks`` are proven to have the log of ``winner``. ``fingerprints`` are those of all verified databases.
     """
-    usable = {member.name for member in cluster.members if not (member.broken or member.silent)}
+    usable = {member.name for member in cluster.members if not (member.is_broken or member.is_silent)}
     by_name = {disk.name: disk for disk in disks if disk.name in usable}
     points = {name: dissent.point_of(disk) for name, disk in by_name.items()}
     index = max((point.applied for point in points.values()), default=0)
@@ -353,38 +378,48 @@ def _outvote_members(
     for name in _find_lagging(points, fingerprints, cluster.compacted):
         if later := dissent.fingerprint_at(by_name[name], winner.entries, index, cluster.compacted):
             fingerprints[name] = later
-            points[name] = Point(later.applied, later.revision)
-    voted = hashes.of_revisions(cluster, points)
+            points[name] = RevisionPoint(later.applied, later.revision)
+    voted = hashes.vote_on_revisions(cluster, points)
     if voted.dispute:
         return voted
-    outvoted = {member.name for member in voted.broken}
-    voted = hashes.of_disks(
+    outvoted = {member.name for member in voted.broken_members}
+    voted = hashes.vote_on_fingerprints(
         voted, {name: fingerprint for name, fingerprint in fingerprints.items() if name not in outvoted}
     )
     return voted if any(disk.skimmed for disk in disks) else _reconsider_vote(cluster, voted, by_name, winner)
 
 
-def _find_lagging(points: Mapping[str, Point], fingerprints: Mapping[str, Fingerprint], horizon: int) -> list[str]:
+def _find_lagging(
+    points: Mapping[str, RevisionPoint], fingerprints: Mapping[str, Fingerprint], horizon: int
+) -> list[str]:
     """Return the verified members that must catch up before they can be compared, or can take a side."""
-    on_a_side = {name for side in divergence.sides(points) for name in side}
+    on_a_side = {name for side in divergence.group_into_sides(points) for name in side}
     undecided = (name for name in points if name in fingerprints and name not in on_a_side)
     return [name for name in undecided if on_a_side or fingerprints[name].revision < horizon]
 
 
-def _reconsider_vote(before: Cluster, voted: Cluster, disks: Mapping[str, Disk], winner: Disk) -> Cluster:
+def _reconsider_vote(
+    before: ClusterFacts, voted: ClusterFacts, disks: Mapping[str, Disk], winner: Disk
+) -> ClusterFacts:
     """Take the vote back if it would give up the better data."""
-    minority = [member.name for member in voted.members if member.data is Data.CORRUPT and member.name in disks]
+    minority = [
+        member.name for member in voted.members if member.data is MemberDataState.CORRUPT and member.name in disks
+    ]
     majority = sorted((name for name in disks if name not in minority), key=lambda name: -disks[name].applied)
     if not majority:
         return voted
     for name in minority:
-        majority_data, minority_data = dissent.compared(disks[majority[0]], disks[name], winner.entries)
-        lacking = dissent.described(majority_data, minority_data)
+        majority_data, minority_data = dissent.read_both_holdings(disks[majority[0]], disks[name], winner.entries)
+        lacking = dissent.describe_difference(majority_data, minority_data)
         if not majority_data.outweighs(minority_data):
-            return hashes.disputed(before, [*((outvoted,) for outvoted in minority), tuple(sorted(majority))], lacking)
+            return hashes.mark_disputed(
+                before, [*((outvoted,) for outvoted in minority), tuple(sorted(majority))], lacking
+            )
         members = tuple(
             replace(member, why=f"{member.why}; {lacking}") if member.name == name else member
             for member in voted.members
         )
-        voted = hashes.giving_up(replace(voted, members=members), name, majority_data.lacks(minority_data))
+        voted = hashes.record_outvoted_loss(
+            replace(voted, members=members), name, majority_data.describe_lack(minority_data)
+        )
     return voted

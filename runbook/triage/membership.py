@@ -5,28 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.discovery.draft import Draft, members_of
+from runbook.discovery.draft import Draft, find_known_members
 from runbook.model.network_address import host_of, parse_ip_address
 from runbook.model.plan import Node, Plan, default_client_urls, default_peer_url
 from runbook.planfile.locations import check_etcd_url
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data, Listed, Member
+from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
 from runbook.survey.members import process_of
 
 
-def heard(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
+def find_answering_nodes(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
     answering = {
         node: host for node in plan.members for host in seen if host.setup.member and host.setup.name == node.name
     }
     registered = _peer_urls_of_nodes(seen) if plan.is_stacked else {}
     for host in seen:
-        if host.setup.member or host.silent:
+        if host.setup.member or host.why_silent:
             continue
-        members = [(known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source)]
+        members = [(known.name, known.peer_urls, known.client_urls) for known in find_known_members(seen, draft.source)]
         members += [(name, (url,), ()) for name, url in registered.items()]
         for name, peer_urls, client_urls in members:
-            shared_addresses = host.called & {host_of(url) for url in peer_urls}
+            shared_addresses = host.known_names & {host_of(url) for url in peer_urls}
             if shared_addresses and name and name not in {node.name for node in (*answering, *plan.members)}:
                 node = _make_node(plan, name, peer_urls, client_urls)
                 answering[replace(node, host=host.place.host, ssh=host.place.ssh, paths=draft.paths)] = host
@@ -34,7 +34,7 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, Hos
     return answering
 
 
-def clients(plan: Plan, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
+def find_api_only_hosts(plan: Plan, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
     """Return the hosts that have an API server and no member, also the silent ones."""
     return {
         node: host
@@ -50,7 +50,7 @@ def lacks_nodes(seen: Sequence[HostFacts]) -> bool:
     return (
         serves
         and not any(host.registered.nodes for host in seen)
-        and any(not (host.setup.member or host.silent or host.api_only) for host in seen)
+        and any(not (host.setup.member or host.why_silent or host.is_api_only) for host in seen)
     )
 
 
@@ -65,9 +65,14 @@ def _peer_urls_of_nodes(seen: Sequence[HostFacts]) -> dict[str, str]:
     return {node.name: default_peer_url(node.internal) for node in nodes}
 
 
-def completed(
-    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostFacts], live: Sequence[Listed], facts: Facts
-) -> Cluster:
+def match_member_list(
+    cluster: ClusterFacts,
+    plan: Plan,
+    draft: Draft,
+    seen: Sequence[HostFacts],
+    live: Sequence[MemberListEntry],
+    facts: Facts,
+) -> ClusterFacts:
     """Add the members whose hosts were not read, and drop former ones. ``live``: the list of an etcd with quorum."""
     roster = tuple(live) or cluster.roster
     voters = sum(not entry.learner for entry in live) or cluster.voters
@@ -79,7 +84,7 @@ def completed(
     for member in (*cluster.members, *_find_silent_members(cluster, plan, draft, seen, bool(roster))):
         # Nobody has deleted its Node, so it is still wanted.
         was_reset = process_of(facts, member.name).was_reset and member.name in _peer_urls_of_nodes(seen)
-        is_former_member = roster and (member.bare or (member.silent and is_list_current))
+        is_former_member = roster and (member.bare or (member.is_silent and is_list_current))
         if entry := _find_list_entry(member, roster):
             matched.add(entry.id)
             members.append(_apply_list_entry(member, entry, seen, cluster, is_list_current))
@@ -89,12 +94,14 @@ def completed(
         if entry.id in matched or not entry.peer_urls:
             continue
         node = _make_node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)
-        if given := next((host for host in seen if node.host in host.called), None):
+        if given := next((host for host in seen if node.host in host.known_names), None):
             node = replace(node, host=given.place.host, ssh=given.place.ssh)
-            why = given.silent or "the host answers, but has no manifest or systemd service for etcd"
+            why = given.why_silent or "the host answers, but has no manifest or systemd service for etcd"
         else:
             why = NOT_NAMED
-        members.append(_apply_list_entry(Member(node, why=why, absent=True), entry, seen, cluster, is_list_current))
+        members.append(
+            _apply_list_entry(MemberFacts(node, why=why, absent=True), entry, seen, cluster, is_list_current)
+        )
     return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
 
 
@@ -107,23 +114,23 @@ def _make_node(plan: Plan, name: str, peer_urls: tuple[str, ...], client_urls: t
 
 
 def _find_silent_members(
-    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostFacts], has_roster: bool
-) -> Iterator[Member]:
+    cluster: ClusterFacts, plan: Plan, draft: Draft, seen: Sequence[HostFacts], has_roster: bool
+) -> Iterator[MemberFacts]:
     """Yield the silent hosts. Without a member list, also whatever old manifests and the snapshot name."""
     read = {member.name for member in cluster.members}
     nodes = [node for node in plan.members if node.name not in read]
     if not has_roster:
-        for known in members_of(seen, draft.source):
-            if known.peer_urls and host_of(known.peer_urls[0]) in draft.missing and known.name not in read:
+        for known in find_known_members(seen, draft.source):
+            if known.peer_urls and host_of(known.peer_urls[0]) in draft.missing_addresses and known.name not in read:
                 nodes.append(_make_node(plan, known.name, known.peer_urls, known.client_urls))
-        if all(member.broken for member in cluster.members):  # an empty cluster knows no other member
+        if all(member.is_broken for member in cluster.members):  # an empty cluster knows no other member
             placed = {node.host for node in (*nodes, *plan.api_only_hosts)}
-            nodes += [host.node for host in seen if host.silent and host.place.host not in placed]
-    reasons = {host.place.host: host.silent for host in seen}
-    return (Member(node, why=reasons.get(node.host) or NOT_NAMED) for node in nodes)
+            nodes += [host.node for host in seen if host.why_silent and host.place.host not in placed]
+    reasons = {host.place.host: host.why_silent for host in seen}
+    return (MemberFacts(node, why=reasons.get(node.host) or NOT_NAMED) for node in nodes)
 
 
-def _find_list_entry(member: Member, roster: Sequence[Listed]) -> Listed | None:
+def _find_list_entry(member: MemberFacts, roster: Sequence[MemberListEntry]) -> MemberListEntry | None:
     by_id = (entry for entry in roster if entry.id == member.id)
     by_url = (entry for entry in roster if set(entry.peer_urls) & set(member.node.peer_urls))
     by_name = (entry for entry in roster if entry.name == member.name)
@@ -131,14 +138,14 @@ def _find_list_entry(member: Member, roster: Sequence[Listed]) -> Listed | None:
 
 
 def _apply_list_entry(
-    member: Member, entry: Listed, seen: Sequence[HostFacts], cluster: Cluster, is_list_current: bool
-) -> Member:
+    member: MemberFacts, entry: MemberListEntry, seen: Sequence[HostFacts], cluster: ClusterFacts, is_list_current: bool
+) -> MemberFacts:
     """The members that were read may see the etcd of a host without a login."""
     serving = {other.name for other in cluster.members if other.serves}
-    statuses = [status for host in seen if host.setup.name in serving for status in host.roster.everyone]
+    statuses = [status for host in seen if host.setup.name in serving for status in host.roster.all_statuses]
     sighted = [status for status in statuses if status.member_id == entry.id and status.leader]
     has_run = entry.name or sighted or member.id == entry.id or not is_list_current
     member = replace(member, id=entry.id, learner=entry.learner, started=bool(has_run))
-    if member.silent and sighted:
+    if member.is_silent and sighted:
         return replace(member, serves=True, revision=sighted[0].revision)
-    return replace(member, data=Data.MISSING, absent=True) if member.silent and not has_run else member
+    return replace(member, data=MemberDataState.MISSING, absent=True) if member.is_silent and not has_run else member

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from runbook.members.recovery.disks import Disk
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.copy import Copy, CopyKind
 from runbook.sources.copies.ranking import Ranking, has_replaced
-from runbook.survey.facts.etcd import Cluster
+from runbook.survey.facts.etcd import ClusterFacts
 
 
 def was_saved_meanwhile(copy: Copy, serving: Copy, disks: Sequence[Disk]) -> bool:
@@ -20,12 +20,12 @@ def was_saved_meanwhile(copy: Copy, serving: Copy, disks: Sequence[Disk]) -> boo
     return not 0 < max(disk.revision_now() for disk in disks) < copy.revision
 
 
-def unexplained(member: Copy, ranking: Ranking) -> tuple[str, ...]:
+def find_unexplained_copies(member: Copy, ranking: Ranking) -> tuple[str, ...]:
     """Return the copies of this cluster with writes that the members lack, though no restore has given these up."""
     sources = []
     for copy in ranking.newer_than(member):
         # The search looks into no other hidden directory.
-        is_of_a_run = copy.kind is Kind.SET_ASIDE and "/." in copy.source
+        is_of_a_run = copy.kind is CopyKind.SET_ASIDE and "/." in copy.source
         is_ours = lineage.have_one_uid(copy, member) and not copy.misfits
         if is_ours and not (is_of_a_run or _has_given_up(member, copy)):
             sources.append(copy.source)
@@ -40,12 +40,12 @@ def _has_given_up(member: Copy, copy: Copy) -> bool:
     return has_replaced(member, copy) or bool(member.raft.restored_at and not lineage.fit_one_log(member, copy))
 
 
-def against_a_start(cluster: Cluster, member: Copy, ranking: Ranking) -> str:
+def why_restore_is_needed(cluster: ClusterFacts, member: Copy, ranking: Ranking) -> str:
     """Return why the cluster needs a restore, and not only a start; "" if it may start on the members' data."""
-    if cluster.quorum or not cluster.viable:
+    if cluster.has_quorum or not cluster.is_viable:
         return ""
     # A majority has every acknowledged write. Fewer members may only have fallen behind a silent one.
-    if sum(not (member.silent or member.broken) for member in cluster.voting) < cluster.majority:
+    if sum(not (member.is_silent or member.is_broken) for member in cluster.voting_members) < cluster.majority:
         return ""
     if ranking.chosen and ranking.chosen != member:
         return f"the members' data has gone back in time: {ranking.chosen.source} continues it"

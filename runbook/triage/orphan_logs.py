@@ -14,32 +14,38 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import as_copy, comparison
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.history import events
+from runbook.members.recovery.history import read_events
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened, readable
-from runbook.members.recovery.sources import from_snapshot
+from runbook.members.recovery.rebuild import open_database, refusing_damage
+from runbook.members.recovery.sources import build_from_snapshot
 from runbook.members.remote_reader import Unreadable
 from runbook.model.plan import Recovery
-from runbook.sources.copies.copy import Copy, Kind, Presence, Raft
-from runbook.survey.facts.etcd import Cluster, Data, OtherSource
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.disk_copies import Offer
-from runbook.triage.given_snapshot import plain_file
-from runbook.triage.member_data import members_in
+from runbook.sources.copies.copy import Copy, CopyKind, Presence, RaftPosition
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, OtherSource
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.disk_copies import CopyOffer
+from runbook.triage.given_snapshot import open_plain_file
+from runbook.triage.member_data import list_members
 from runbook.triage.ways.restoring import with_option
 
 _MAX_TRIES = 5
 """How many copies are opened for that. Each has a position within the log."""
 
 
-def of_members(cluster: Cluster, disks: Sequence[Disk]) -> list[Disk]:
+def find_member_logs(cluster: ClusterFacts, disks: Sequence[Disk]) -> list[Disk]:
     """Return the disks with a log of the cluster, the longest first."""
-    left_out = {member.name for member in cluster.members if member.data in (Data.EMPTY, Data.FOREIGN) or member.bare}
+    left_out = {
+        member.name
+        for member in cluster.members
+        if member.data in (MemberDataState.EMPTY, MemberDataState.FOREIGN) or member.bare
+    }
     logs = [disk for disk in disks if disk.log and disk.name not in left_out]
     return sorted(logs, key=lambda disk: disk.candidate().log_end, reverse=True)
 
 
-def applied(logs: Sequence[Disk], bases: Sequence[Offer], disks: Sequence[Disk], prefix: str) -> Offer | None:
+def apply_to_best_base(
+    logs: Sequence[Disk], bases: Sequence[CopyOffer], disks: Sequence[Disk], prefix: str
+) -> CopyOffer | None:
     """Return the first of the ``bases`` that a log continues, with that log; None if none adds a write to it."""
     within_reach = [
         base for base in bases if _as_snapshot_source(base) and any(_may_reach(log, base.copy) for log in logs)
@@ -51,12 +57,12 @@ def applied(logs: Sequence[Disk], bases: Sequence[Offer], disks: Sequence[Disk],
     return None
 
 
-def unused(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
+def warn_of_unused_logs(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
     """Yield a warning if logs have writes that the chosen copy lacks."""
     ahead = []
     for disk in logs:
         if chosen and disk.log and chosen.presence is not Presence.MEMBER and not as_copy.is_just_restored(disk):
-            last_revision = max((event.revision for event in events(disk, uncertain=True)), default=0)
+            last_revision = max((event.revision for event in read_events(disk, uncertain=True)), default=0)
             is_of_its_log = _knows_member(chosen, disk) and chosen.is_restored >= disk.log.restored
             goes_further = chosen.raft.index < disk.log.last_index and not 0 < last_revision <= chosen.revision
             if not is_of_its_log or goes_further:
@@ -76,20 +82,20 @@ def _may_reach(disk: Disk, copy: Copy) -> bool:
     return _knows_member(copy, disk) and (not index or disk.entries.first - 1 <= index <= disk.entries.last)
 
 
-def _as_snapshot_source(base: Offer) -> Source | None:
+def _as_snapshot_source(base: CopyOffer) -> SnapshotCandidate | None:
     """A directory's database is a snapshot without a checksum. A shipped log has its base as a copy of its own."""
-    if base.copy.kind is Kind.SET_ASIDE and (disk := base.disk):
+    if base.copy.kind is CopyKind.SET_ASIDE and (disk := base.disk):
         url = f"host://{disk.name}{disk.database_path}"
-        return Source(url, revision=disk.revision, is_database=True, members=members_in(disk.position))
-    return None if base.other else base.snapshot
+        return SnapshotCandidate(url, revision=disk.revision, is_database=True, members=list_members(disk.position))
+    return None if base.other_source else base.snapshot
 
 
-def _continue_with_log(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> Offer | None:
+def _continue_with_log(base: CopyOffer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> CopyOffer | None:
     snapshot = _as_snapshot_source(base)
     if not snapshot:
         return None
     with contextlib.ExitStack() as stack:
-        file = stack.enter_context(scratch.room(0)) if base.disk else plain_file(snapshot, disks, stack)
+        file = stack.enter_context(scratch.create_file(0)) if base.disk else open_plain_file(snapshot, disks, stack)
         if file and base.disk:
             base.disk.copy_database(file)
         for disk in logs:
@@ -100,19 +106,24 @@ def _continue_with_log(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk],
                 what = f"the log of {disk.name} continues {origin} up to revision {copy.revision}"
                 loses = f"only writes that the log of {disk.name} lacks; "
                 loses += "none if that member was up to date, and its log is whole"
-                copy = replace(copy, source=url, kind=Kind.BACKUP, by_clock=False, presence=Presence.MEMBER)
-                return Offer(copy, snapshot, OtherSource(url, copy.revision, what, loses))
+                copy = replace(copy, source=url, kind=CopyKind.BACKUP, by_clock=False, presence=Presence.MEMBER)
+                return CopyOffer(copy, snapshot, OtherSource(url, copy.revision, what, loses))
     return None
 
 
 def _replay_log(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | None:
     """Build the snapshot as a run would. After a restore by hand, a log of another history has the same IDs."""
-    with contextlib.suppress(Refused), scratch.room(0) as out, scratch.room(0) as spool, readable():
-        keyspace = Keyspace(opened(file), spool)
-        comparison.ends_as_the_log(keyspace, disk.entries)
+    with (
+        contextlib.suppress(Refused),
+        scratch.create_file(0) as out,
+        scratch.create_file(0) as spool,
+        refusing_damage(),
+    ):
+        keyspace = Keyspace(open_database(file), spool)
+        comparison.verify_end_against_log(keyspace, disk.entries)
         continued = as_copy.with_log(copy, keyspace, disk, prefix)
         del keyspace  # it has all keys in memory
-        from_snapshot(file, [disk], Recovery(base=copy.source), out)
+        build_from_snapshot(file, [disk], Recovery(base=copy.source), out)
         return continued
     return None
 
@@ -120,10 +131,12 @@ def _replay_log(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | 
 def _estimate_replay(copy: Copy, disk: Disk) -> Copy | None:
     """For a snapshot that cannot be read yet, go by the revisions that the log's requests show."""
     first = last = 0
-    for event in events(disk, uncertain=True):
+    for event in read_events(disk, uncertain=True):
         first = first or event.revision
         last = max(last, event.revision)
     if not (copy.revision and 0 < first <= copy.revision + 1):
         return None
     written = as_copy.last_write(disk) or copy.last_write
-    return replace(copy, revision=last, last_write=written, writes=None, raft=Raft(cluster_id=copy.raft.cluster_id))
+    return replace(
+        copy, revision=last, last_write=written, writes=None, raft=RaftPosition(cluster_id=copy.raft.cluster_id)
+    )

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from runbook.base.errors import UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.discovery import worker_logins
-from runbook.discovery.api_hosts import balancers
-from runbook.discovery.init import Request, ask_hosts
+from runbook.discovery.api_hosts import find_load_balancers
+from runbook.discovery.init import InitRequest, ask_hosts
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import login_addresses, with_ssh_config
 from runbook.model.login_options import format_destination
@@ -18,36 +18,36 @@ from runbook.model.network_address import host_of
 from runbook.planfile.locations import check_host as host_fault
 from runbook.planfile.rules import MAX_NODES
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import Source
-from runbook.view.preview.quoting import grouped
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.view.preview.quoting import group_by_line
 
-COPY = "In a copy of a cluster, Nodes and stored data name the hosts of the original."
+CLONE_WARNING = "In a copy of a cluster, Nodes and stored data name the hosts of the original."
 
 
 @dataclass(frozen=True)
-class Lead:
-    """A host that was not named. ``places`` are its addresses, and ``source`` says where they were found.
+class HostLead:
+    """A host that was not named. ``addresses`` are its addresses, and ``source`` says where they were found.
 
     ``is_current``: the live member list or a service's settings name it, so ``--discover`` covers it.
     """
 
     name: str
-    places: tuple[str, ...]
+    addresses: tuple[str, ...]
     source: str
     is_current: bool = False
 
     @property
-    def shown(self) -> str:
+    def label(self) -> str:
         """Its name and its address."""
-        return f"{self.name} ({self.places[0]})" if self.name not in ("", self.places[0]) else self.places[0]
+        return f"{self.name} ({self.addresses[0]})" if self.name not in ("", self.addresses[0]) else self.addresses[0]
 
 
-def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
+def find_leads(seen: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Iterator[HostLead]:
     """Yield every mention of a control plane or a member, the best sources first."""
     for host in seen:
         for member in host.roster.members:
             addresses = _hosts_of_urls(*member.peer_urls, *member.client_urls)
-            yield Lead(member.name, addresses, f"etcd's member list on {host.name}", is_current=True)
+            yield HostLead(member.name, addresses, f"etcd's member list on {host.name}", is_current=True)
     # A live list of several members outdates the files. A list of one may be that of a wiped host.
     files_count = not any(len(host.roster.members) > 1 for host in seen)
     if files_count:
@@ -57,52 +57,52 @@ def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
         yield from _find_leads_in_databases(seen, snapshot)
 
 
-def _find_leads_in_settings(seen: Sequence[HostFacts]) -> Iterator[Lead]:
+def _find_leads_in_settings(seen: Sequence[HostFacts]) -> Iterator[HostLead]:
     for host in seen:
         for name, urls in host.setup.initial_cluster.items():
-            yield Lead(name, _hosts_of_urls(*urls), f"etcd's settings on {host.name}", is_current=True)
-        for url in host.foreign:
-            if host_of(url) not in balancers(seen):
-                yield Lead("", _hosts_of_urls(url), f"--etcd-servers on {host.name}", is_current=True)
+            yield HostLead(name, _hosts_of_urls(*urls), f"etcd's settings on {host.name}", is_current=True)
+        for url in host.remote_etcd_servers:
+            if host_of(url) not in find_load_balancers(seen):
+                yield HostLead("", _hosts_of_urls(url), f"--etcd-servers on {host.name}", is_current=True)
 
 
-def _find_leads_in_kubernetes(seen: Sequence[HostFacts]) -> Iterator[Lead]:
+def _find_leads_in_kubernetes(seen: Sequence[HostFacts]) -> Iterator[HostLead]:
     for host in seen:
         for node in host.registered.nodes:
             if node.control_plane:
-                yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {host.name}")
+                yield HostLead(node.name, (node.internal, *node.addresses), f"the Nodes on {host.name}")
         for address in host.roster.api_addresses:
-            yield Lead("", (address,), f"etcd's data on {host.name}")
+            yield HostLead("", (address,), f"etcd's data on {host.name}")
 
 
-def _find_leads_in_databases(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
+def _find_leads_in_databases(seen: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Iterator[HostLead]:
     for host in seen:
-        for member in host.roster.written:
-            yield Lead(
+        for member in host.roster.stored_members:
+            yield HostLead(
                 member.name, _hosts_of_urls(*member.peer_urls, *member.client_urls), f"etcd's data on {host.name}"
             )
     for member in snapshot.members:
-        yield Lead(member.name, _hosts_of_urls(*member.peer_urls, *member.client_urls), "the snapshot")
+        yield HostLead(member.name, _hosts_of_urls(*member.peer_urls, *member.client_urls), "the snapshot")
 
 
 def _hosts_of_urls(*urls: str) -> tuple[str, ...]:
     return tuple(map(host_of, urls))
 
 
-class Finder:
+class HostFinder:
     """Widens a request. ``discover`` is the option; ``agrees`` asks a person, and is None if there is nobody."""
 
     def __init__(self, *, discover: bool = False, agrees: Callable[[str], bool] | None = None) -> None:
         self._discover = discover
         self._agrees = agrees
-        self._visited: list[Lead] = []
-        self._not_visited: list[Lead] = []
+        self._visited: list[HostLead] = []
+        self._not_visited: list[HostLead] = []
 
-    def ask_hosts(self, request: Request) -> tuple[Request, tuple[HostFacts, ...], Source]:
+    def ask_hosts(self, request: InitRequest) -> tuple[InitRequest, tuple[HostFacts, ...], SnapshotCandidate]:
         """Ask the named hosts and those that they lead to. Also return the request that names them all."""
         seen, snapshot = ask_hosts(request)
-        while not any(host.setup.holder for host in seen):
-            wider = self.widened(request, seen, leads(seen, snapshot))
+        while not any(host.setup.lock_holder for host in seen):
+            wider = self.widen_request(request, seen, find_leads(seen, snapshot))
             if not wider:
                 break
             try:
@@ -116,10 +116,14 @@ class Finder:
                         request = one_more
         return request, seen, snapshot
 
-    def widened(self, request: Request, seen: Sequence[HostFacts], host_leads: Iterable[Lead]) -> Request | None:
+    def widen_request(
+        self, request: InitRequest, seen: Sequence[HostFacts], host_leads: Iterable[HostLead]
+    ) -> InitRequest | None:
         """Return the request with the new hosts that may be visited; None if there are none."""
         answering = [
-            (host_argument, host) for host_argument, host in zip(request.hosts, seen, strict=True) if not host.silent
+            (host_argument, host)
+            for host_argument, host in zip(request.hosts, seen, strict=True)
+            if not host.why_silent
         ]
         host_leads = list(host_leads)
         if self._discover:  # a better source may name a host that was left out
@@ -145,25 +149,27 @@ class Finder:
             return None
         return replace(request, hosts=(*request.hosts, *(host_arguments[lead] for lead in chosen)), ssh=ssh)
 
-    def _select_new(self, host_leads: Sequence[Lead], seen: Sequence[HostFacts]) -> list[Lead]:
+    def _select_new(self, host_leads: Sequence[HostLead], seen: Sequence[HostFacts]) -> list[HostLead]:
         """Return each machine once, and none that was named or offered."""
         known = {
-            name for host in seen for name in (host.setup.name, *host.called, *_hosts_of_urls(*host.setup.peer_urls))
+            name
+            for host in seen
+            for name in (host.setup.name, *host.known_names, *_hosts_of_urls(*host.setup.peer_urls))
         }
-        known |= {name for lead in (*self._visited, *self._not_visited) for name in (lead.name, *lead.places)}
+        known |= {name for lead in (*self._visited, *self._not_visited) for name in (lead.name, *lead.addresses)}
         known |= {
-            address for host in seen if host.silent for address in login_addresses(host.place.host, host.place.ssh)
+            address for host in seen if host.why_silent for address in login_addresses(host.place.host, host.place.ssh)
         }
         new = []
         for lead in host_leads:
             addresses = tuple(
                 address
-                for address in lead.places
+                for address in lead.addresses
                 if address and not (host_fault(address) or this_machine.is_loopback(address))
             )
             names = {lead.name, *addresses} - {""}
             if addresses and not names & known:
-                new.append(replace(lead, places=addresses))
+                new.append(replace(lead, addresses=addresses))
             known |= names
         return new[: max(0, MAX_NODES - len(seen))]
 
@@ -177,32 +183,32 @@ class Finder:
             yield "hosts-not-visited", f"triage did not log in to {_describe_by_source(self._not_visited)}; {how}"
 
 
-def _describe_by_source(host_leads: Sequence[Lead]) -> str:
-    groups = grouped((lead.shown, lead.source) for lead in host_leads)
+def _describe_by_source(host_leads: Sequence[HostLead]) -> str:
+    groups = group_by_line((lead.label, lead.source) for lead in host_leads)
     return "; ".join(f"{listed(hosts)}, known from {source}" for hosts, source in groups)
 
 
-def _format_with_same_login(lead: Lead, host_argument: str, model_host: HostFacts) -> str:
+def _format_with_same_login(lead: HostLead, host_argument: str, model_host: HostFacts) -> str:
     """Return the host as a word, with the login of the host that was named by ``host_argument``.
 
     The SSH configuration or known_hosts may know the host only by its name. Another cluster may use the same name, so
     it counts only if it leads to the same address.
     """
     login = model_host.place.ssh.for_others()
-    host = lead.places[0]
+    host = lead.addresses[0]
     is_known = lead.name and not host_fault(lead.name) and worker_logins.has_key(lead.name, login)
-    if is_known and login_addresses(lead.name, login) & {*lead.places}:
+    if is_known and login_addresses(lead.name, login) & {*lead.addresses}:
         host = lead.name
     configured = with_ssh_config(host, replace(login, port=0), keep_user="@" in host_argument)
     port = login.port if configured.port == 22 and not this_machine.is_loopback(model_host.place.host) else 22
     return format_destination(host, configured.user, 0 if port == 22 else port)
 
 
-def _format_prompt(host_arguments: dict[Lead, str]) -> str:
+def _format_prompt(host_arguments: dict[HostLead, str]) -> str:
     rows = [
         (host_argument, printable(lead.name), f"from {lead.source}") for lead, host_argument in host_arguments.items()
     ]
     lines = ["Triage has learned of other hosts:", *(f"  {row}" for row in columns(rows))]
     if not all(lead.is_current for lead in host_arguments):
-        lines.append(COPY)
+        lines.append(CLONE_WARNING)
     return "\n".join([*lines, "Log in and read them too? Nothing is changed there."])

@@ -13,26 +13,26 @@ from runbook.base import age_keys
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER
 from runbook.discovery import stored_snapshot
 from runbook.members.followed import restoring, segment
-from runbook.members.followed.as_copies import End, end_of, file_of, read_snapshot
+from runbook.members.followed.as_copies import IntactLog, backup_of, follow_log, read_snapshot
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, lineage
-from runbook.sources.copies.copy import Copy, State, of_sidecar, on_hosts, without_kubeadm
-from runbook.sources.copies.reading import Read
-from runbook.sources.foreign.belonging import OTHER_CA, Wanted
+from runbook.sources.copies.copy import Copy, CopyState, copy_from_sidecar, with_misfits, without_kubeadm
+from runbook.sources.copies.reading import ReadBackup
+from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
 from runbook.sources.opening import held_copy
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, cluster_of, is_name
 from runbook.survey.facts.etcd import OtherSource
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.disk_copies import Offer
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.disk_copies import CopyOffer
 from runbook.triage.snapshot_series import SnapshotSeries
 from runbook.triage.ways.restoring import with_option
 
-SMALL = 16 << 20
+SMALL_SNAPSHOT_BYTES = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
 _NEWEST_SIDECARS = 100
 """So many metadata files are read. Among older ones, only the last restore is sought."""
@@ -40,35 +40,39 @@ _OTHER_CA = "its metadata file names another CA than the hosts have"
 
 
 @dataclass(frozen=True)
-class OwnStore:
+class RunbookStore:
     """``given`` is the ``--snapshot``, if that names this very store."""
 
     store: Store
-    wanted: Wanted
-    given: Source | None = None
+    wanted: WantedCluster
+    given: SnapshotCandidate | None = None
     with_log: bool = True
     withheld: str = ""
 
-    def offers(self, known: Sequence[Copy]) -> Iterator[Offer]:
+    def offers(self, known: Sequence[Copy]) -> Iterator[CopyOffer]:
         """Yield its copies. A large one that a ``known`` copy continues stays unread. Raises StoreTrouble."""
         now = datetime.now(UTC)
         listed = catalogue.read_newest(self.store, now, at_least=_NEWEST_SIDECARS)
-        name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
-        good = selection.usable(self.store, listed, None, now, name)
+        name = (self.given and self.given.cluster) or cluster_names.find_name_by_cas(
+            listed.items, self.wanted.fingerprints
+        )
+        good = selection.find_usable(self.store, listed, None, now, name)
         newest = good[0]
-        selection.refuse_gap(self.store, listed, newest, None)
-        if newest.stored.size <= SMALL:
+        selection.require_no_gap(self.store, listed, newest, None)
+        if newest.stored.size <= SMALL_SNAPSHOT_BYTES:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
-        ends = series.ends()
-        is_alone = not in_store.Shelf.of(self.store).backups  # otherwise ?latest may mean another tool's file
+        ends = series.find_history_ends()
+        is_alone = not in_store.StoreFiles.from_store(
+            self.store
+        ).backups  # otherwise ?latest may mean another tool's file
         first = series.offer(newest)
         if self.given and first.snapshot and is_alone:
             series.offers[newest.name] = self._offer_as_given(first.copy, first.snapshot, newest)
         yield from series.offers.values()
         for last in ends:
             # Every log that may continue the snapshot is offered. The ranking says whether it does.
-            (base,) = restoring.bases(
+            (base,) = restoring.find_bases(
                 self.store, name, "", listed=series.up_to(last, listed), continues=lambda *_: True
             )
             if base.segments:
@@ -78,53 +82,60 @@ class OwnStore:
                     yield from self._offer_shipped_log(base, series.offer(last), known, is_latest)
                 else:
                     yield base_offer
-        suspects = _find_last_of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
+        suspects = _find_last_of_other_clusters(cluster_names.snapshots_of_cluster(listed.items, name) or ())
         yield from map(series.judge, suspects)
         yield from self._offer_passed_over([item for item in listed.items if item.sidecar not in suspects], series)
         yield from self._offer_unread(listed, newest.cluster)
 
-    def _offer_unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[Offer]:
+    def _offer_unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[CopyOffer]:
         """Yield one entry for the snapshots whose metadata files were not read."""
         names = {entry.name for entry in self.store.entries() if is_name(entry.name)}
         names -= {item.name for item in listed.items}
         if unread_names := [name for name in names if cluster_of(name) == cluster]:
             why = f"by its name, it is older than the store's newest {_NEWEST_SIDECARS} snapshots"
-            yield Offer(
-                Copy(f"{self.store.url}/{max(unread_names)}", state=State.UNREAD, unusable=why, count=len(unread_names))
+            yield CopyOffer(
+                Copy(
+                    f"{self.store.url}/{max(unread_names)}",
+                    state=CopyState.UNREAD,
+                    unusable=why,
+                    count=len(unread_names),
+                )
             )
 
-    def _offer_passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
+    def _offer_passed_over(
+        self, items: Sequence[catalogue.CatalogueItem], series: SnapshotSeries
+    ) -> Iterator[CopyOffer]:
         """Yield each snapshot that is not good, and one entry for the good ones that were not needed."""
         for item in items:
-            if item.good:
+            if item.is_good:
                 continue
             state = _state_of_unusable(item)
             remark = "it may have newer writes" if _may_be_newer(item, series.good[0]) else ""
             why = item.why or "it is not verified"
-            yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=why, remark=remark))
+            yield CopyOffer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=why, remark=remark))
         if older := [sidecar for sidecar in series.good if sidecar.name not in series.offers]:
             why = "a later snapshot in its store continues it"
-            yield Offer(replace(of_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
+            yield CopyOffer(replace(copy_from_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
 
     def _url(self, sidecar: Sidecar) -> str:
-        return file_of(self.store, sidecar).url()
+        return backup_of(self.store, sidecar).url()
 
-    def _offer_snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
+    def _offer_snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> CopyOffer:
         """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""
         url = self._url(sidecar)
-        copy = of_sidecar(url, sidecar)
-        source = stored_snapshot.of_sidecar(url, sidecar)
-        objection = self.wanted.other_uid(copy.uid)
+        copy = copy_from_sidecar(url, sidecar)
+        source = stored_snapshot.describe_sidecar(url, sidecar)
+        objection = self.wanted.find_objection_to_uid(copy.uid)
         is_certain = bool(copy.uid and self.wanted.uids)
         if not (objection or _is_overtaken(copy, known)) and (read_file := self._read(sidecar)):
             copy = read_file.copy
             if read_file.opened:
-                opened_source = stored_snapshot.source_of(read_file.opened)
+                opened_source = stored_snapshot.describe_opened(read_file.opened)
                 source = replace(source, members=opened_source.members, damage=opened_source.damage)
                 is_certain = self.wanted.is_certain(read_file.opened.content)
-                objection = self.wanted.objection(read_file.opened.content)
+                objection = self.wanted.find_objection(read_file.opened.content)
         doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
-        copy = on_hosts(copy, self.wanted)
+        copy = with_misfits(copy, self.wanted)
         if sidecar.suspect:
             copy = replace(
                 copy,
@@ -135,76 +146,76 @@ class OwnStore:
         else:
             copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
         copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
-        owner_warnings = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
+        owner_warnings = in_store.warn_of_strange_owner(self.store, sidecar.name) if self.given else ()
         doubts = [source.damage, *(warning.saw for warning in owner_warnings)]
         source = replace(source, cluster=cluster, damage="; ".join(filter(None, doubts)))
-        return Offer(copy, source if copy.unusable in ("", OTHER_CA) else None)
+        return CopyOffer(copy, source if copy.unusable in ("", OTHER_CA) else None)
 
-    def _offer_as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
+    def _offer_as_given(self, copy: Copy, source: SnapshotCandidate, newest: Sidecar) -> CopyOffer:
         """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
         url = f"{self.store.url}?{LATEST}"
-        held_copy.also_known_as(source.url, url)
-        hints = stored_snapshot.of_sidecar(url, newest, is_latest=True).hints
-        return Offer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
+        held_copy.add_alias(source.url, url)
+        hints = stored_snapshot.describe_sidecar(url, newest, is_latest=True).hints
+        return CopyOffer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
 
     def _offer_shipped_log(
-        self, base: restoring.Base, newest: Offer, known: Sequence[Copy], is_latest: bool
-    ) -> Iterator[Offer]:
+        self, base: restoring.BaseSnapshot, newest: CopyOffer, known: Sequence[Copy], is_latest: bool
+    ) -> Iterator[CopyOffer]:
         """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
         end = self._find_log_end(base, known)
         is_latest = is_latest and lineage.continues_its_log(end.copy, newest.copy)
         url = f"{self.store.url}?latest" if is_latest else f"{self.store.url}?latest&name={base.sidecar.name}"
-        loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
+        loses = f"every change since {rfc3339(end.shipped_at)}, where the shipped log ends"
         if end.fault:
             loses += f", because {end.fault}"
-            yield Offer(Copy(url, state=State.DAMAGED, unusable=end.fault))
+            yield CopyOffer(Copy(url, state=CopyState.DAMAGED, unusable=end.fault))
         if end.copy.revision <= newest.copy.revision:
             return
         if end.fault or not is_latest:
             url = with_option(url, f"until={end.copy.revision}")
         withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
         copy = replace(end.copy, source=url, evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
-        copy = replace(on_hosts(copy, self.wanted), unusable=newest.copy.unusable)
+        copy = replace(with_misfits(copy, self.wanted), unusable=newest.copy.unusable)
         what = f"the shipped log continues the snapshot up to revision {copy.revision}"
-        yield Offer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
+        yield CopyOffer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
 
-    def _find_log_end(self, base: restoring.Base, known: Sequence[Copy]) -> End:
+    def _find_log_end(self, base: restoring.BaseSnapshot, known: Sequence[Copy]) -> IntactLog:
         with contextlib.suppress(Unsealable, StoreTrouble):
             last = segment.newest_header(self.store, base.segments)
             if last and _is_overtaken(base.copy_at(last), known):
-                return End(base.copy_at(last), last.at)
-        return end_of(base, self._read(base.sidecar), _load_age_identities(base.sidecar))
+                return IntactLog(base.copy_at(last), last.at)
+        return follow_log(base, self._read(base.sidecar), _load_age_identities(base.sidecar))
 
-    def _read(self, sidecar: Sidecar) -> Read | None:
+    def _read(self, sidecar: Sidecar) -> ReadBackup | None:
         return read_snapshot(self.store, sidecar, _load_age_identities(sidecar))
 
 
-def _state_of_unusable(item: catalogue.Item) -> State:
-    if item.suspect:
-        return State.VERIFIED
-    return State.DAMAGED if item.sidecar and item.why else State.UNREAD
+def _state_of_unusable(item: catalogue.CatalogueItem) -> CopyState:
+    if item.is_suspect:
+        return CopyState.VERIFIED
+    return CopyState.DAMAGED if item.sidecar and item.why else CopyState.UNREAD
 
 
 def _load_age_identities(sidecar: Sidecar) -> Sequence[Any]:
     with contextlib.suppress(age_keys.NoKey, OSError):
-        return age_keys.of_environment() if sidecar.stored.recipients else ()
+        return age_keys.identities_from_environment() if sidecar.stored.recipients else ()
     return ()
 
 
-def _may_be_newer(item: catalogue.Item, newest: Sidecar) -> bool:
+def _may_be_newer(item: catalogue.CatalogueItem, newest: Sidecar) -> bool:
     """Return True unless a snapshot that is passed over is empty, another cluster's, or older than the newest one."""
     if cluster_of(item.name) != newest.cluster:
         return False
     if not item.sidecar:
         return item.name > newest.name
-    return item.sidecar.suspect not in (EMPTY, NOT_KUBERNETES) and item.sidecar.order > newest.order
+    return item.sidecar.suspect not in (EMPTY, NOT_KUBERNETES) and item.sidecar.sort_key > newest.sort_key
 
 
-def _find_last_of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:
+def _find_last_of_other_clusters(items: Sequence[catalogue.CatalogueItem]) -> list[Sidecar]:
     """Return the last suspect snapshot of each other cluster. The hosts may have been built anew under the schedule."""
-    sidecars = [item.sidecar for item in items if item.sidecar and item.suspect and item.sidecar.suspect == OTHER]
-    sidecars.sort(key=lambda sidecar: sidecar.order, reverse=True)
-    return selection.ends(sidecars) if sidecars else []
+    sidecars = [item.sidecar for item in items if item.sidecar and item.is_suspect and item.sidecar.suspect == OTHER]
+    sidecars.sort(key=lambda sidecar: sidecar.sort_key, reverse=True)
+    return selection.find_history_ends(sidecars) if sidecars else []
 
 
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:

@@ -32,7 +32,7 @@ from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
 from runbook.survey.facts.gaps import Blocker
 from runbook.triage.decision import WAYS, with_fence_first
-from runbook.triage.grouping import merged
+from runbook.triage.grouping import merge_sentences
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import Investigate
@@ -49,15 +49,15 @@ _ADVICE_IN_DOUBT = (
 
 @dataclass(frozen=True)
 class PlanChecks:
-    """Checks the plans of one ``way``. All copies add what blocks to the same ``found``."""
+    """Checks the plans of one ``plan_name``. All copies add what blocks to the same ``found_blockers``."""
 
     facts: Facts
     tell: Callable[[str], object] = str
-    way: str = ""
+    plan_name: str = ""
     is_brief: bool = False
-    found: list[Blocker] = field(default_factory=list)
+    found_blockers: list[Blocker] = field(default_factory=list)
 
-    def blockers(self, text: str, file: Path, snapshot_size: int = 0) -> list[Blocker]:
+    def find_blockers(self, text: str, file: Path, snapshot_size: int = 0) -> list[Blocker]:
         """Return why `run` would refuse this plan. Raises RunbookError if it is invalid.
 
         Only hosts that have answered triage are asked: the run does without the others, and their login needs consent.
@@ -79,24 +79,26 @@ class PlanChecks:
             findings = inspect(checks, plan, inputs, hosts, targets, RealClock(), known=self.facts)
             findings = drop_follow_on_findings(findings)
         blocking = [self._make_blocker(finding) for finding in findings if finding.is_blocking]
-        self.found.extend(blocking)
+        self.found_blockers.extend(blocking)
         return blocking
 
     def _should_run(self, check: Check, plan: Plan, *, is_remote: bool) -> bool:
         needs_snapshot = check.fetches_snapshot and not isinstance(check, _ALSO_OF_HOSTS)
         if check.severity is Severity.WARNS or check.needs_download or (needs_snapshot and is_remote):
             return False
-        if isinstance(check, Bump) and plan.restore.cluster.bump_may_grow:
+        if isinstance(check, Bump) and plan.as_restore.cluster.bump_may_grow:
             return False  # such a bump is never too small, so the disks need not be read again
         return check.applies(plan) and (type(check) in _BRIEF_CHECKS or not self.is_brief)
 
     def _make_blocker(self, finding: Finding) -> Blocker:
         advice = finding.for_triage or TriageAdvice(finding.do, finding.do)
         risk = finding.if_ignored if finding.is_ignorable else None
-        return Blocker(self.way, finding.reference, finding.host, finding.saw, advice.instead, advice.commands, risk)
+        return Blocker(
+            self.plan_name, finding.reference, finding.host, finding.saw, advice.instead, advice.commands, risk
+        )
 
 
-def has_guard(blockers: Sequence[Blocker]) -> bool:
+def has_unignorable(blockers: Sequence[Blocker]) -> bool:
     """Return True if one of them cannot be ignored. Only then is a plan not written."""
     return any(blocker.if_ignored is None for blocker in blockers)
 
@@ -104,14 +106,16 @@ def has_guard(blockers: Sequence[Blocker]) -> bool:
 def with_blockers(way: Way, situation: Situation, name: str) -> Way:
     """Put the work that the checks ask for before the way's steps, or close it. ``name`` is that of its plan."""
     blockers = tuple(dict.fromkeys(blocker for blocker in situation.facts.blockers or () if blocker.way == name))
-    if doubts := merged((blocker.host, str(blocker)) for blocker in blockers if not (blocker.do or blocker.if_ignored)):
+    if doubts := merge_sentences(
+        (blocker.host, str(blocker)) for blocker in blockers if not (blocker.do or blocker.if_ignored)
+    ):
         return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=blockers)
     return replace(way, steps=(*_steps_to_unblock(blockers), *way.steps), blocked_by=blockers)
 
 
 def _steps_to_unblock(blockers: Sequence[Blocker]) -> list[NextStep]:
     commands = dict.fromkeys(command for blocker in blockers for command in blocker.commands)
-    remedies = merged(
+    remedies = merge_sentences(
         (blocker.host, f"{blocker}: {blocker.do}" if blocker.do else str(blocker)) for blocker in blockers
     )
     return [*map(by_hand, remedies), *map(NextStep, commands), *_hints_to_ignore(blockers)]
@@ -119,7 +123,7 @@ def _steps_to_unblock(blockers: Sequence[Blocker]) -> list[NextStep]:
 
 def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
     """These are sentences, so that a program which types triage's commands ignores nothing."""
-    if has_guard(blockers):
+    if has_unignorable(blockers):
         return []
     risks = {blocker.id: blocker.if_ignored for blocker in blockers}
     return [
@@ -128,7 +132,7 @@ def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
     ]
 
 
-def after_checks(ways: Sequence[Way], situation: Situation) -> list[Way]:
+def order_after_checks(ways: Sequence[Way], situation: Situation) -> list[Way]:
     """Return the ways in their final order. A refusal never promotes the next one, which may lose more."""
     first, *others = (with_blockers(way, situation, way.id) for way in ways)
     ordered = [first, *others]

@@ -14,37 +14,37 @@ from runbook.base.files import replace_file
 from runbook.base.text import listed
 from runbook.discovery import repair_writer
 from runbook.discovery.draft import Draft
-from runbook.discovery.output_file import free_name, write
+from runbook.discovery.output_file import find_free_name, write
 from runbook.model import repair_order
 from runbook.model.repair import Repair
 from runbook.runs.directory import state_dir
 from runbook.survey import saved
 from runbook.survey.cause import Layer
 from runbook.survey.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
-from runbook.survey.facts.etcd import Cluster, Member
+from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
 from runbook.triage.decision import WAYS
-from runbook.triage.deletions import keeper
-from runbook.triage.plan_checks import PlanChecks, has_guard
+from runbook.triage.deletions import choose_history_keeper
+from runbook.triage.plan_checks import PlanChecks, has_unignorable
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 
-Digest = Callable[[Path], str]
+DigestFunction = Callable[[Path], str]
 """Returns the digest that `preview` prints for a plan file."""
 
 
 @dataclass(frozen=True)
-class Writer:
+class PlanWriter:
     """Writes plans into ``out``, or else into the state directory."""
 
     situation: Situation
     draft: Draft
     out: Path | None
-    digest: Digest
+    digest: DigestFunction
     checks: PlanChecks | None = None
 
     def with_plan(self, way: Way) -> Way:
         """Give a way that repairs its plan and its steps. Without anything to run, there is no plan."""
-        return self.with_work(way, WAYS[way.id].work(self.situation), way.id)
+        return self.with_work(way, WAYS[way.id].plan_work(self.situation), way.id)
 
     def with_work(self, way: Way, work: Work, name: str) -> Way:
         """The same for this work. ``name`` is that of the plan's file."""
@@ -57,40 +57,42 @@ class Writer:
         """Write these repairs, make them the way's plan, and add the step that runs it."""
         if not repairs:
             return way
-        repairs = keeping_history(self.situation, repairs)
+        repairs = with_history_kept(self.situation, repairs)
         now = datetime.now(UTC)
         try:
-            file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
-            file = free_name(file)
-            text = render(
+            file = (
+                self.out / f"{name}.yaml" if self.out else make_plans_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
+            )
+            file = find_free_name(file)
+            text = render_plan(
                 repairs, self.situation.cluster, self.draft, way.why, now, _causes_keeping_nodes_down(self.situation)
             )
-            if self.checks and has_guard(blockers := self.checks.blockers(text, file)):
+            if self.checks and has_unignorable(blockers := self.checks.find_blockers(text, file)):
                 return _save_refused_plan(replace(way, blocked_by=tuple(blockers)), text, file)
             write(file, text, False, str)
             digest = self.digest(file)
         except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
-            failed = by_hand(f"no plan could be written ({reason(error)}): name a directory with -o")
+            failed = by_hand(f"no plan could be written ({describe_write_error(error)}): name a directory with -o")
             return replace(way, steps=(*way.steps, failed))
         run = NextStep(f"runbook run {shlex.quote(str(file))}", note)
         return replace(way, plan=str(file), digest=digest, steps=(*way.steps, run))
 
     def save_facts(self, *, keeps_older: bool) -> Path:
         """Write the facts beside the plans. Raises OSError and RunbookError."""
-        file = (self.out or own_directory()) / saved.NAME
-        file = file.with_name(free_name(file).name) if keeps_older else file
-        replace_file(file, saved.text_of(self.situation.facts).encode())
+        file = (self.out or make_plans_directory()) / saved.FILE_NAME
+        file = file.with_name(find_free_name(file).name) if keeps_older else file
+        replace_file(file, saved.serialize(self.situation.facts).encode())
         return file
 
 
 def _save_refused_plan(way: Way, text: str, file: Path) -> Way:
     """Keep the text under another name. A check may ask for a change in it, and no `init` writes a repair."""
-    file = free_name(file.with_suffix(".refused"))
+    file = find_free_name(file.with_suffix(".refused"))
     write(file, text, False, str)
     return replace(way, steps=(*way.steps, by_hand(f"if the plan itself must change, edit and run {file}")))
 
 
-def reason(error: OSError | RunbookError) -> str:
+def describe_write_error(error: OSError | RunbookError) -> str:
     """Return why a file could not be written."""
     return error.message if isinstance(error, RunbookError) else error.strerror or str(error)
 
@@ -107,36 +109,36 @@ def _causes_keeping_nodes_down(situation: Situation) -> str:
     )
 
 
-def keeping_history(situation: Situation, repairs: Sequence[Repair]) -> Sequence[Repair]:
+def with_history_kept(situation: Situation, repairs: Sequence[Repair]) -> Sequence[Repair]:
     """Return the repairs so that they first save what undoes a recent deletion: an API server that runs compacts.
 
     A fence starts nothing, and the other entries begin with a snapshot anyway.
     """
     first = next((repair for repair in repairs if not repair.fences_host), None)
     return [
-        replace(repair, keep_history=keeper(situation))
+        replace(repair, keep_history=choose_history_keeper(situation))
         if repair is first and "keepHistory" in repair.options
         else repair
         for repair in repairs
     ]
 
 
-def own_directory() -> Path:
+def make_plans_directory() -> Path:
     """Return the place for plans without ``-o``."""
     (directory := state_dir() / "plans").mkdir(mode=0o700, exist_ok=True)
     return directory
 
 
-def render(
-    repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, written_at: datetime, nodes_down: str = ""
+def render_plan(
+    repairs: Sequence[Repair], cluster: ClusterFacts, draft: Draft, why: str, written_at: datetime, nodes_down: str = ""
 ) -> str:
     """Return the plan's text. The first node is the one through which the repair talks to etcd."""
     known = {node.name: node for node in draft.nodes}
-    members = sorted(_needed(repairs, cluster), key=lambda member: member not in cluster.sound)
-    silent = {member.node.host for member in (*cluster.members, *cluster.clients) if member.silent}
+    members = sorted(_select_plan_members(repairs, cluster), key=lambda member: member not in cluster.healthy_voters)
+    silent = {member.node.host for member in (*cluster.members, *cluster.clients) if member.is_silent}
     api_hosts = [node for node in draft.api_hosts if node.host not in silent]  # a repair need not stop an API server
     repair_draft = replace(
-        draft, nodes=[known.get(member.name, member.node) for member in members], api_hosts=api_hosts, said={}
+        draft, nodes=[known.get(member.name, member.node) for member in members], api_hosts=api_hosts, comments={}
     )
     comment = (
         f"Repairs etcd. Written by `runbook triage` {__version__}, {written_at:%Y-%m-%d %H:%M} UTC, because {why}."
@@ -144,20 +146,20 @@ def render(
     return repair_writer.render(repairs, repair_draft, comment, stacked=cluster.stacked, nodes_down=nodes_down)
 
 
-def _needed(repairs: Sequence[Repair], cluster: Cluster) -> list[Member]:
+def _select_plan_members(repairs: Sequence[Repair], cluster: ClusterFacts) -> list[MemberFacts]:
     """A newcomer must know every member, also one whose host was not read. Otherwise only hosts with a login count."""
     targets = {repair.target for repair in repairs}
     adds_member = any(repair.adds_member for repair in repairs)
     targets |= set(repair_order.required_nodes(repairs))
-    with_login = [member for member in cluster.members if not (member.silent or member.bare)]
+    with_login = [member for member in cluster.members if not (member.is_silent or member.bare)]
     if repairs[0].fences_host:  # its check looks for the real data, which may be on a damaged disk
         targets |= {member.name for member in with_login}
 
-    def is_needed(member: Member) -> bool:
+    def is_needed(member: MemberFacts) -> bool:
         member_id = f"{member.id:x}"
         if member.name in targets and member.name != member_id:
             return True
-        stays = member_id not in targets and not (member.bare or member.broken)
-        return stays and (adds_member or not member.silent)
+        stays = member_id not in targets and not (member.bare or member.is_broken)
+        return stays and (adds_member or not member.is_silent)
 
     return list(filter(is_needed, cluster.members)) or with_login  # no plan is valid without a member

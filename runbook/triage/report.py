@@ -15,59 +15,63 @@ from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import Cluster, History, Member
+from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberFacts
 from runbook.survey.facts.services import Services
 from runbook.survey.facts.snapshot import FoundCopy
-from runbook.survey.service_settings import lost_addresses
+from runbook.survey.service_settings import find_lost_addresses
 from runbook.survey.service_view import ServiceView
 from runbook.triage import evidence
-from runbook.triage.choices import Choice
-from runbook.triage.decision import restore_is_no_cure
-from runbook.triage.newer_copies import Newer, way_of
+from runbook.triage.choices import HistoryChoice
+from runbook.triage.decision import is_restore_needless
+from runbook.triage.newer_copies import NewerOption, find_way_for_copy
 from runbook.triage.situation import Situation
-from runbook.triage.unnamed_hosts import to_name
-from runbook.triage.verdict import Answer
-from runbook.triage.warnings import of_problems
+from runbook.triage.unnamed_hosts import find_hosts_to_name
+from runbook.triage.verdict import VerdictScreen
+from runbook.triage.warnings import find_problem_warnings
 from runbook.triage.way import Way
 
-FAULT = 9
-ONLY_RISKS = 10
+EXIT_FAULT = 9
+EXIT_ONLY_RISKS = 10
 """The exit codes for monitoring."""
 _MEMBER_KEYS = ("name", "data", "why", "revision", "answers", "serves")
 _EVIDENCE_KEYS = ("fault", "learner", "started", "hash", "verified_by")
 
 
 @dataclass(frozen=True)
-class Report:
+class TriageReport:
     """The first way is the recommended one. Each warning has an ID and a text."""
 
     situation: Situation
     ways: tuple[Way, ...]
     warnings: tuple[tuple[str, str], ...]
-    histories: tuple[Choice, ...] = ()
+    histories: tuple[HistoryChoice, ...] = ()
     facts_file: str = ""
-    newer: tuple[Newer, ...] = ()
+    newer_options: tuple[NewerOption, ...] = ()
 
     @property
     def monitoring_code(self) -> int:
         """The exit code with ``--exit-code``. A cluster that could not be judged does not count as healthy."""
         if self.situation.faults:
-            return FAULT
+            return EXIT_FAULT
         if self.situation.analysis.problems or self.ways[0].id is not Cure.NOTHING:
-            return ONLY_RISKS
+            return EXIT_ONLY_RISKS
         return 0
 
     def document(self, exit_code: int = 0) -> dict[str, Any]:
         """Return the report for programs; see ``schemas/triage.schema.json``."""
         situation = self.situation
         cluster = self.situation.cluster
-        warnings = (*self.warnings, *(option.warning for option in self.newer), *of_problems(situation))
+        warnings = (
+            *self.warnings,
+            *(option.warning for option in self.newer_options),
+            *find_problem_warnings(situation),
+        )
         return {
             "recommended": self.ways[0].id,
-            "do_not_restore": restore_is_no_cure(situation),
+            "do_not_restore": is_restore_needless(situation),
             "problems": [_problem_document(situation.analysis, problem) for problem in situation.analysis.problems],
             "not_checked": [asdict(gap) for gap in situation.analysis.not_checked],
-            "quorum": cluster.quorum,
+            "quorum": cluster.has_quorum,
             "alarms": cluster.alarms,
             "members": [_member_document(situation, member) for member in cluster.members],
             **(
@@ -75,7 +79,7 @@ class Report:
                 if cluster.clients
                 else {}
             ),
-            "unnamed_hosts": to_name(cluster),
+            "unnamed_hosts": find_hosts_to_name(cluster),
             "compared_revision": cluster.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in cluster.set_aside],
             "copies": [self._copy_document(copy) for copy in cluster.copies],
@@ -91,9 +95,9 @@ class Report:
         }
 
     def _copy_document(self, copy: FoundCopy) -> dict[str, Any]:
-        newer = {option.copy: option.way for option in self.newer}
+        newer = {option.copy: option.way for option in self.newer_options}
         all_ways = (*self.ways, *(choice.way for choice in self.histories))
-        way = newer.get(copy) or way_of(self.situation.cluster, copy, all_ways)
+        way = newer.get(copy) or find_way_for_copy(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
         document |= {"revision": copy.revision or None, "last_write": rfc3339(copy.last_write) or None}
         document["newer"] = copy in newer
@@ -105,17 +109,19 @@ class Report:
 
     def text(self, screen: Screen = UNLIMITED, *, explain: bool = False) -> str:
         """Return the report for people: one screen, or with ``explain`` everything."""
-        answer = Answer(self.situation, self.ways, self.histories, self.warnings, screen, newer=self.newer)
-        return visible("\n".join(answer.explained(self.facts_file) if explain else answer.fitted()))
+        answer = VerdictScreen(
+            self.situation, self.ways, self.histories, self.warnings, screen, newer_options=self.newer_options
+        )
+        return visible("\n".join(answer.explain(self.facts_file) if explain else answer.fit_to_screen()))
 
 
 def _problem_document(analysis: Analysis, problem: Problem) -> dict[str, Any]:
     return {key: getattr(problem, key) for key in ("id", "host", "severity", "evidence", "remedy", "service")} | {
         "title": problem.cause.title,
         "follows_from": [
-            {"id": root.id, "host": root.host} for root in analysis.roots if problem in analysis.below(root)
+            {"id": root.id, "host": root.host} for root in analysis.roots if problem in analysis.consequences_of(root)
         ],
-        "steps": [vars(step) | {"command": invocation.typed(step.command)} for step in problem.steps],
+        "steps": [vars(step) | {"command": invocation.command_to_type(step.command)} for step in problem.steps],
     }
 
 
@@ -133,39 +139,39 @@ def _way_document(way: Way) -> dict[str, Any]:
     return document | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
 
 
-def _history_document(cluster: Cluster, history: History) -> dict[str, Any]:
+def _history_document(cluster: ClusterFacts, history: CompetingHistory) -> dict[str, Any]:
     keys = ("hosts", "revision", "last_write", "age_seconds", "newest_object", "unread")
-    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.serves(cluster, history)}
+    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.has_quorum(cluster, history)}
     for key, objects in (("only", history.only), ("different", history.different)):
         document[key] = objects and (asdict(objects) | {"kinds": dict(objects.kinds)})
     return document
 
 
-def _member_document(situation: Situation, member: Member) -> dict[str, Any]:
+def _member_document(situation: Situation, member: MemberFacts) -> dict[str, Any]:
     host = situation.facts.host(member.name) or HostFacts(member.node)
     services = host.services or Services()
     exits = [(pod, crash.cause.id, crash.line) for pod, crash in situation.crashes(member).items()]
     exits += [
         (problem.service, problem.id, problem.evidence)
-        for problem in situation.on(member)
+        for problem in situation.problems_on(member)
         if problem.cause is NO_CONTAINER
     ]
-    etcd = services.of(ETCD)
+    etcd = services.named(ETCD)
     return {key: getattr(member, key) for key in (*_MEMBER_KEYS, *_EVIDENCE_KEYS)} | {
         "host": member.node.host,
         "api_ready": bool(host.api and host.api.ready),
         "stopped": (*situation.process(member).stopped_daemons, *services.stopped),
         "expired": host.certificates.expired if host.certificates else (),
-        "full": situation.disks(member).full,
+        "full": situation.disks(member).is_etcd_disk_full,
         "fenced": services.fenced,
         "clock": host.machine.clock if host.machine else 0,
-        "lost_addresses": lost_addresses(ServiceView(situation.facts, host, services, etcd)) if etcd else [],
+        "lost_addresses": find_lost_addresses(ServiceView(situation.facts, host, services, etcd)) if etcd else [],
         "dangers": services.dangers,
         "no_manifest": services.unconfigured,
         "exits": [{"pod": pod, "cause": cause, "line": redact(line)} for pod, cause, line in exits],
     }
 
 
-def _api_host_document(situation: Situation, member: Member) -> dict[str, Any]:
+def _api_host_document(situation: Situation, member: MemberFacts) -> dict[str, Any]:
     keys = ("name", "host", "why", "api_ready", "stopped", "expired", "clock", "no_manifest", "exits")
     return {key: value for key, value in _member_document(situation, member).items() if key in keys}

@@ -11,11 +11,11 @@ from urllib.parse import unquote
 
 from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
-from runbook.base.text import listed, some
-from runbook.cluster.repair_files import RESET
+from runbook.base.text import list_first_few, listed
+from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.discovery.draft import preview_command, run_command
-from runbook.discovery.init import Made, Request, plan_from
-from runbook.discovery.output_file import free_name, write
+from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan_from
+from runbook.discovery.output_file import find_free_name, write
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
 from runbook.model.network_address import host_and_port, is_self_address, parse_ip_address
@@ -25,20 +25,22 @@ from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN
-from runbook.survey.facts.etcd import Cluster, Data, Member, names
-from runbook.survey.facts.snapshot import Source
-from runbook.survey.moved_hosts import MovedHost, moved_hosts
-from runbook.triage.deletions import to_undo
-from runbook.triage.newer_copies import Newer
-from runbook.triage.plan_checks import has_guard
-from runbook.triage.repair_plans import Writer, own_directory, reason
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.survey.moved_hosts import MovedHost, find_moved_hosts
+from runbook.triage.deletions import select_deletions_to_undo
+from runbook.triage.newer_copies import NewerOption
+from runbook.triage.plan_checks import has_unignorable
+from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 from runbook.triage.ways import restoring
-from runbook.triage.ways.readdress import once_moved
+from runbook.triage.ways.readdress import situation_after_move
 
 
-def with_plan(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str = "") -> Way:
+def with_plan(
+    way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str = ""
+) -> Way:
     """Add the steps, and write the plan under a free name.
 
     If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.
@@ -46,7 +48,7 @@ def with_plan(way: Way, writer: Writer, request: Request, seen: Sequence[HostFac
     """
     cluster = writer.situation.cluster
     if not way.source:
-        search_note = _searched(cluster)
+        search_note = _describe_search(cluster)
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
         if directories := listed(unusable):
             search_note += f"; data that was set aside, but is not usable: {directories}"
@@ -56,7 +58,7 @@ def with_plan(way: Way, writer: Writer, request: Request, seen: Sequence[HostFac
         others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
         knows_members = cluster.roster or len(cluster.members) > 1
         return replace(way, steps=(find,) if knows_members else (others, find))
-    key = _step_to_fetch_key(restoring.source_of(cluster, way), way) or _step_to_fetch_key(cluster.snapshot, way)
+    key = _step_to_fetch_key(restoring.find_source(cluster, way), way) or _step_to_fetch_key(cluster.snapshot, way)
     if key:  # without it, the other members may be unknown too
         return replace(way, steps=(key,))
     try:
@@ -66,7 +68,7 @@ def with_plan(way: Way, writer: Writer, request: Request, seen: Sequence[HostFac
 
 
 def with_blocked_plan(
-    way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str
+    way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str
 ) -> Way | None:
     """Like :func:`with_plan`, but only if checks refuse the plan, and all of them can be ignored."""
     situation = writer.situation
@@ -75,26 +77,28 @@ def with_blocked_plan(
         return None
     try:
         plan = _draft_plan(way, situation.cluster, request, _select_hosts(situation, request, seen), setting, plan_name)
-        blockers = replace(writer.checks, found=[]).blockers(plan.made.text, plan.file, plan.size)
+        blockers = replace(writer.checks, found_blockers=[]).find_blockers(plan.made.text, plan.file, plan.size)
     except RunbookError:
         return None
-    if not blockers or has_guard(blockers):
+    if not blockers or has_unignorable(blockers):
         return None
-    writer.checks.found.extend(blockers)
+    writer.checks.found_blockers.extend(blockers)
     return with_plan(way, replace(writer, checks=None), request, seen, plan_name)
 
 
-def _searched(cluster: Cluster) -> str:
+def _describe_search(cluster: ClusterFacts) -> str:
     """Say where the search has been, and what it saw."""
     if not cluster.searched:
         return f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
-    saw = some([f"{searched.place} ({searched.saw})" for searched in cluster.searched if searched.saw], 3)
-    text = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.WHERE}"
+    saw = list_first_few([f"{searched.place} ({searched.saw})" for searched in cluster.searched if searched.saw], 3)
+    text = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.SEARCHED_PLACES}"
     result = f"only {saw}" if saw else "nothing"
     return f"{text}, and saw {result}"
 
 
-def for_newer(newer_copy: Newer, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str) -> Newer:
+def with_plan_for_newer(
+    newer_copy: NewerOption, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str
+) -> NewerOption:
     """Add the plan for a copy that no other way restores. From a host that no plan can have, a person fetches it."""
     if not newer_copy.way:
         return newer_copy
@@ -137,7 +141,7 @@ class _RestoreHosts:
     """Who takes part. ``kept`` is by the words of ``--host``, and ``gone`` has the addresses that no plan can have."""
 
     kept: dict[str, HostFacts]
-    silent: list[Member]
+    silent: list[MemberFacts]
     gone: set[str]
     leaves_silent_out: bool
 
@@ -152,24 +156,24 @@ class _DraftedPlan:
     """A plan's text, and the `init` that writes the same."""
 
     file: Path
-    init: Request
+    init: InitRequest
     hosts: Sequence[HostFacts]
-    made: Made
+    made: GeneratedPlan
     size: int
     """Of its snapshot, in bytes."""
 
     def typed(self, file: Path) -> str:
         """Return the command that writes it to this file."""
-        return replace(self.init, out=file).typed().removesuffix(" --force")
+        return replace(self.init, out=file).command_line().removesuffix(" --force")
 
 
-def _plan_restore(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts], plan_name: str) -> Way:
+def _plan_restore(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str) -> Way:
     situation = writer.situation
     plan_name = plan_name or way.id
     setting = _decide_setting(way, writer, seen)
     next_triage = by_hand(f"then run triage again{'' if setting.out else ' with -o'}, which writes the plan")
     work_first = (*map(by_hand, setting.preparation.by_hand), next_triage)
-    extracts = setting.out and way.id is Cure.POINT and not situation.cluster.lacks_object
+    extracts = setting.out and way.id is Cure.POINT and not situation.cluster.lacks_needed_object
     if setting.preparation.by_hand and not extracts:  # the plan's checks would refuse it
         return replace(way, steps=work_first)
     hosts = _select_hosts(situation, request, seen)
@@ -187,7 +191,7 @@ def _plan_restore(way: Way, writer: Writer, request: Request, seen: Sequence[Hos
     )
     if way.blocked_by:
         return replace(way, steps=(*way.steps, next_triage))
-    if request.moved and not is_written:  # `init` would write a plan for the old addresses
+    if request.moved_hosts and not is_written:  # `init` would write a plan for the old addresses
         return way
     writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
     return replace(
@@ -201,32 +205,32 @@ def _plan_restore(way: Way, writer: Writer, request: Request, seen: Sequence[Hos
     )
 
 
-def _decide_setting(way: Way, writer: Writer, seen: Sequence[HostFacts]) -> _RestoreSetting:
+def _decide_setting(way: Way, writer: PlanWriter, seen: Sequence[HostFacts]) -> _RestoreSetting:
     situation = writer.situation
     out = writer.out
     # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
     at_once = not out and any(host.place.ssh.is_local for host in seen)
-    needs_triage = restoring.source_of(situation.cluster, way).is_database  # `init` never vouches for such a file
+    needs_triage = restoring.find_source(situation.cluster, way).is_database  # `init` never vouches for such a file
     if at_once or (needs_triage and not out):
         with contextlib.suppress(OSError, RunbookError):
-            out = own_directory()
+            out = make_plans_directory()
     starts_kubelets = bool(out) and restoring.can_start_kubelets(situation)
-    preparation = restoring.preparation(
+    preparation = restoring.plan_preparation(
         situation, starts_kubelets=starts_kubelets and restoring.may_start_kubelets(situation)
     )
     return _RestoreSetting(out, at_once, starts_kubelets, preparation)
 
 
-def _select_hosts(situation: Situation, request: Request, seen: Sequence[HostFacts]) -> _RestoreHosts:
-    silent = [member for member in situation.cluster.members if member.silent and member.started]
-    gone = {member.node.host for member in restoring.gone(situation)}
-    leaves_silent_out = bool(restoring.left_out(situation))
+def _select_hosts(situation: Situation, request: InitRequest, seen: Sequence[HostFacts]) -> _RestoreHosts:
+    silent = [member for member in situation.cluster.members if member.is_silent and member.started]
+    gone = {member.node.host for member in restoring.find_gone_members(situation)}
+    leaves_silent_out = bool(restoring.find_left_out_members(situation))
     awaited = set() if leaves_silent_out else {member.node.host for member in silent}
     api_hosts = {member.node.host for member in situation.cluster.clients}  # a restore must stop each of them
     kept = {}
     for host_argument, host in zip(request.hosts, seen, strict=True):
         address = host.place.host
-        if host.silent and address not in awaited | api_hosts:
+        if host.why_silent and address not in awaited | api_hosts:
             continue
         if host.setup.unit and address in gone:
             continue
@@ -237,9 +241,14 @@ def _select_hosts(situation: Situation, request: Request, seen: Sequence[HostFac
 
 
 def _draft_plan(
-    way: Way, cluster: Cluster, request: Request, hosts: _RestoreHosts, setting: _RestoreSetting, plan_name: str
+    way: Way,
+    cluster: ClusterFacts,
+    request: InitRequest,
+    hosts: _RestoreHosts,
+    setting: _RestoreSetting,
+    plan_name: str,
 ) -> _DraftedPlan:
-    file = free_name((setting.out or Path()) / f"{plan_name}.yaml")
+    file = find_free_name((setting.out or Path()) / f"{plan_name}.yaml")
     init = replace(
         request,
         verb="init",
@@ -247,29 +256,32 @@ def _draft_plan(
         snapshot=way.source,
         out=file,
         start_kubelet=setting.starts_kubelets,
-        after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data,
+        may_follow_restore=way.id is Cure.POINT and not cluster.serves_its_data,
     )
-    plan_hosts = request.for_plans.added_to(list(hosts.kept.values()))
-    source = restoring.source_of(cluster, way)
-    generated = plan_from(init, plan_hosts, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
+    plan_hosts = request.plan_facts.add_to(list(hosts.kept.values()))
+    source = restoring.find_source(cluster, way)
+    generated = make_plan_from(init, plan_hosts, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
     return _DraftedPlan(file, init, plan_hosts, generated, source.size)
 
 
-def _write_if_fit(plan: _DraftedPlan, writer: Writer, setting: _RestoreSetting) -> bool:
+def _write_if_fit(plan: _DraftedPlan, writer: PlanWriter, setting: _RestoreSetting) -> bool:
     """Run the plan's checks, and write it if it can run now."""
     checks = writer.checks
     if checks and setting.preparation != Work():  # the others would only find what is to be prepared
         checks = replace(checks, is_brief=True)
-    if checks and has_guard(checks.blockers(plan.made.text, plan.file, plan.size)):
+    if checks and has_unignorable(checks.find_blockers(plan.made.text, plan.file, plan.size)):
         return False
-    if not setting.out or restoring.preparation(writer.situation, starts_kubelets=setting.starts_kubelets) != Work():
+    if (
+        not setting.out
+        or restoring.plan_preparation(writer.situation, starts_kubelets=setting.starts_kubelets) != Work()
+    ):
         return False
     write(plan.file, plan.made.text, False, plan.typed)
     return True
 
 
-def _with_extract(way: Way, cluster: Cluster, plan: _DraftedPlan) -> Way:
-    namespace = to_undo(cluster.deletions)[-1].namespace
+def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
+    namespace = select_deletions_to_undo(cluster.deletions)[-1].namespace
     hosts_file = plan.file if way.plan else plan.file.with_name(f"{namespace}-hosts.yaml")
     words = (
         "runbook",
@@ -286,8 +298,8 @@ def _with_extract(way: Way, cluster: Cluster, plan: _DraftedPlan) -> Way:
     return replace(way, extract=shlex.join(words), before_extract="" if way.plan else plan.typed(hosts_file))
 
 
-def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: Made) -> Iterator[NextStep]:
-    silent = names(hosts.silent)
+def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: GeneratedPlan) -> Iterator[NextStep]:
+    silent = list_names(hosts.silent)
     if hosts.leaves_silent_out:
         yield by_hand(f"keep {silent} powered off until reinstalled: the old etcd must never start again")
     if hosts.shrinks and not situation.cluster.stacked:
@@ -301,8 +313,8 @@ def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: Mad
 
 def _steps_to_run(way: Way, situation: Situation, plan: _DraftedPlan, setting: _RestoreSetting) -> Iterator[NextStep]:
     at_once = setting.at_once
-    if way.id is Cure.POINT and situation.cluster.quorum and way.source.startswith("member://"):
-        at_once |= situation.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
+    if way.id is Cure.POINT and situation.cluster.has_quorum and way.source.startswith("member://"):
+        at_once |= situation.facts.largest_database >= early_copy.LARGE_BYTES  # etcd could compact during a preview
     name = shlex.quote(str(plan.file))
     if not at_once:
         yield NextStep(preview_command(plan.made.draft, plan.hosts, name), "shows what is lost; changes nothing")
@@ -319,20 +331,20 @@ def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[Nex
     if unfit := hosts.gone - {
         member.node.host for member in situation.cluster.members if situation.process(member).was_reset
     }:
-        yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}")
+        yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET_ADVICE}")
     yield by_hand("to add members again, run the repair plan that the restore names, or triage again")
 
 
-def _step_to_fetch_key(snapshot: Source, way: Way) -> NextStep | None:
+def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way) -> NextStep | None:
     """Return the step for a source that this machine cannot decrypt."""
     if not (snapshot.recipients and way.source.startswith(snapshot.url)):
         return None
-    why = age_keys.missing_from_environment(snapshot.recipients)
+    why = age_keys.describe_missing_identity(snapshot.recipients)
     if not why:
         return None
-    how = f"type `export {age_keys.IDENTITY}=FILE`, and run triage again"
+    how = f"type `export {age_keys.IDENTITY_VARIABLE}=FILE`, and run triage again"
     if invocation.has_sudo():
-        how = f"and run triage again with `{age_keys.IDENTITY}=FILE` after sudo"
+        how = f"and run triage again with `{age_keys.IDENTITY_VARIABLE}=FILE` after sudo"
     text = f"the snapshot is encrypted for {listed(snapshot.recipients)}, but {why}"
     return by_hand(f"{text}: fetch the private key, {how}; it then writes the plan")
 
@@ -341,10 +353,10 @@ def _shield_workers(situation: Situation) -> Iterator[NextStep]:
     """Yield the work that keeps kubelets from an empty cluster which may start. One that runs has its own warning."""
     may_start = (
         member
-        for member in restoring.hosts_of(situation)
-        if member.data is Data.MISSING and not situation.process(member).is_fenced
+        for member in restoring.find_hosts_to_restore(situation)
+        if member.data is MemberDataState.MISSING and not situation.process(member).is_fenced
     )
-    if wiped := names(list(may_start)):
+    if wiped := list_names(list(may_start)):
         hosts = wiped if situation.cluster.stacked else "all API servers"
         yield by_hand(
             f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
@@ -352,18 +364,20 @@ def _shield_workers(situation: Situation) -> Iterator[NextStep]:
         )
 
 
-def for_move(way: Way, writer: Writer, request: Request, seen: Sequence[HostFacts]) -> Way:
+def with_plan_for_move(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts]) -> Way:
     """Add the steps, and write the plan. No `runbook init` could write it, so it is written without ``-o`` too."""
     facts = writer.situation.facts
-    moved = tuple(moved_hosts(facts))
-    request = replace(request, moved=moved)
+    moved = tuple(find_moved_hosts(facts))
+    request = replace(request, moved_hosts=moved)
     try:
         if way.source:
-            writer = replace(writer, situation=once_moved(writer.situation), out=writer.out or own_directory())
+            writer = replace(
+                writer, situation=situation_after_move(writer.situation), out=writer.out or make_plans_directory()
+            )
             way = with_plan(way, writer, request, seen)
         else:
-            with_etcd = request.for_plans.added_to([host for host in seen if host.setup.member or host.silent])
-            draft = plan_from(replace(request, verb="init", plans=None), with_etcd, Source()).draft
+            with_etcd = request.plan_facts.add_to([host for host in seen if host.setup.member or host.why_silent])
+            draft = make_plan_from(replace(request, verb="init", plans=None), with_etcd, SnapshotCandidate()).draft
             # Workers that use a load balancer's address need no change, and so no login.
             endpoints = _find_api_endpoints(facts)
             if all(parse_ip_address(host) for host in endpoints) and endpoints.isdisjoint(
@@ -372,13 +386,13 @@ def for_move(way: Way, writer: Writer, request: Request, seen: Sequence[HostFact
                 draft.workers = []
             way = replace(writer, draft=replace(draft, source=writer.draft.source)).with_plan(way)
     except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
-        return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
+        return replace(way, steps=(by_hand(f"no plan could be written: {describe_write_error(error)}"),))
     return replace(way, steps=(*_steps_before_move(facts, moved), *way.steps))
 
 
 def _find_api_endpoints(facts: Facts) -> set[str]:
     """Return the hosts of the servers in the admins' kubeconfigs."""
-    files = (host.certificates.of(ADMIN) for host in facts.hosts if host.certificates)
+    files = (host.certificates.with_role(ADMIN) for host in facts.hosts if host.certificates)
     servers = (host_and_port(file.server, 0) for file in files if file)
     hosts = {host for host, _ in filter(None, servers) if not is_self_address(host)}
     return hosts or {""}

@@ -7,50 +7,55 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import invocation
-from runbook.base.errors import Again, HostLocked, NextStep, Refused, RunbookError
-from runbook.cluster.tested_versions import untested
+from runbook.base.errors import HostLocked, NextStep, Refused, RepeatCommand, RunbookError
+from runbook.cluster.tested_versions import describe_untested
 from runbook.discovery import api_hosts, failed_logins
 from runbook.discovery.draft import Draft
-from runbook.discovery.init import Request, ask_hosts, hosts_from
+from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
 from runbook.model.login_options import HostArgument
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.etcd import Cluster
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import ClusterFacts
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import membership, restores, unnamed_hosts
-from runbook.triage.choices import Choice, choices, only_choice
+from runbook.triage.choices import HistoryChoice, find_only_choice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
-from runbook.triage.examine import Options, Tell, examine, examine_without_plan, refuse_locked
-from runbook.triage.former_manifests import FormerManifests
-from runbook.triage.newer_copies import Newer, newer
-from runbook.triage.other_hosts import Finder
-from runbook.triage.plan_checks import PlanChecks, after_checks, has_guard, with_blockers
-from runbook.triage.repair_plans import Digest, Writer, reason
-from runbook.triage.report import Report
+from runbook.triage.examine import ProgressCallback, TriageOptions, examine, examine_without_plan, require_unlocked
+from runbook.triage.former_manifests import FormerManifestSearch
+from runbook.triage.newer_copies import NewerOption, find_newer_options
+from runbook.triage.other_hosts import HostFinder
+from runbook.triage.plan_checks import PlanChecks, has_unignorable, order_after_checks, with_blockers
+from runbook.triage.repair_plans import DigestFunction, PlanWriter, describe_write_error
+from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation
 from runbook.triage.unfit_hosts import with_blocked_restores
-from runbook.triage.verdict import offered
-from runbook.triage.warnings import warnings
+from runbook.triage.verdict import select_offered_ways
+from runbook.triage.warnings import find_warnings
 from runbook.triage.way import Way, by_hand
-from runbook.triage.ways.investigate import afterwards, investigation
+from runbook.triage.ways.investigate import list_investigation_steps, list_restarts_afterwards
 
 _CHECKED_COPIES = 5
 """Triage checks the plans of so many newer copies. Each check logs in to all hosts, and `run` repeats it anyway."""
 
 
-def run(
-    request: Request, options: Options, out: Path | None, digest: Digest, tell: Tell = str, finder: Finder | None = None
-) -> Report:
+def run_triage(
+    request: InitRequest,
+    options: TriageOptions,
+    out: Path | None,
+    digest: DigestFunction,
+    tell: ProgressCallback = str,
+    finder: HostFinder | None = None,
+) -> TriageReport:
     """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked."""
     tell("the first answers of the hosts")
-    finder = finder or Finder()
+    finder = finder or HostFinder()
     request, first_answers, snapshot = finder.ask_hosts(replace(request, plans=out))
-    facts, draft, seen = _examined(request, first_answers, snapshot, options, tell)
-    situation = Situation.of(facts)
-    if wider_request := finder.widened(request, seen, unnamed_hosts.leads(situation.cluster)):
-        return run(wider_request, options, out, digest, tell, finder)
-    former_manifests = FormerManifests(request, seen, snapshot.url)
-    situation = former_manifests.added_to(situation, draft, tell)
+    facts, draft, seen = _collect_facts(request, first_answers, snapshot, options, tell)
+    situation = Situation.from_facts(facts)
+    if wider_request := finder.widen_request(request, seen, unnamed_hosts.find_leads(situation.cluster)):
+        return run_triage(wider_request, options, out, digest, tell, finder)
+    former_manifests = FormerManifestSearch(request, seen, snapshot.url)
+    situation = former_manifests.search(situation, draft, tell)
     next_triage = _next_triage(request, situation.cluster, draft.ssh.user)
     if any(map(failed_logins.lacks_users_keys, seen)):
         next_triage = _next_triage_without_sudo(request, seen)
@@ -59,32 +64,32 @@ def run(
         request=request,
         seen=seen,
         decided=decide(situation),
-        writer=Writer(situation, draft, out, digest),
+        writer=PlanWriter(situation, draft, out, digest),
         checks=PlanChecks(situation.facts, tell),
         former_manifests=former_manifests,
         next_triage=next_triage,
     )
     ways, histories = planner.plan_ways()
     newer_copies = planner.plan_newer_copies(ways)
-    notes = [*warnings(planner.situation), *finder.notes(), *_suggest_extracts(ways)]
+    notes = [*find_warnings(planner.situation), *finder.notes(), *_suggest_extracts(ways)]
     facts_file = ""
     try:
         facts_file = str(planner.writer.save_facts(keeps_older=bool(out) and not options.monitor))
     except (OSError, RunbookError) as error:
-        notes.append(("facts-not-saved", f"the facts could not be saved: {reason(error)}"))
-    return Report(planner.situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
+        notes.append(("facts-not-saved", f"the facts could not be saved: {describe_write_error(error)}"))
+    return TriageReport(planner.situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
 
 
 @dataclass
 class _Planner:
     """Gives the ways their plans and steps. ``decided`` begins with the recommended one."""
 
-    request: Request
+    request: InitRequest
     seen: Sequence[HostFacts]
     decided: Sequence[Way]
-    writer: Writer
+    writer: PlanWriter
     checks: PlanChecks
-    former_manifests: FormerManifests
+    former_manifests: FormerManifestSearch
     next_triage: NextStep
 
     @property
@@ -92,42 +97,42 @@ class _Planner:
         """After :meth:`plan_ways`, its facts also say what blocks each plan."""
         return self.writer.situation
 
-    def plan_ways(self) -> tuple[list[Way], tuple[Choice, ...]]:
+    def plan_ways(self) -> tuple[list[Way], tuple[HistoryChoice, ...]]:
         """Return the ways in their final order, and a choice for each competing history."""
         best = self._plan_way(self.decided[0], is_shown=True)
         must_wait = self._must_wait(best)
-        shown = offered(self.situation, self.decided)
+        shown = select_offered_ways(self.situation, self.decided)
         if must_wait:
             shown += [way for way in self.decided if way.id is Cure.FENCE]
         ways = [best, *(self._plan_way(way, is_shown=way in shown) for way in self.decided[1:])]
-        histories = tuple(replace(choice, way=self._plan_choice(choice)) for choice in choices(self.situation))
+        histories = tuple(replace(choice, way=self._plan_choice(choice)) for choice in list_choices(self.situation))
         ways, histories = with_blocked_restores(self.situation, ways, histories, self._plan_blocked_restore)
 
         self.writer = replace(self.writer, situation=self._situation_with_blockers())
-        ways = after_checks(ways, self.situation)
+        ways = order_after_checks(ways, self.situation)
         if must_wait:
             ways = with_fence_first(ways)
         return ways, _add_blockers_to_histories(histories, self.situation)
 
-    def plan_newer_copies(self, ways: Sequence[Way]) -> tuple[Newer, ...]:
+    def plan_newer_copies(self, ways: Sequence[Way]) -> tuple[NewerOption, ...]:
         """Return the copies with writes that the recommended way gives up, each with its plan."""
-        copies = newer(self.situation.cluster, ways)
+        copies = find_newer_options(self.situation.cluster, ways)
         return tuple(self._plan_newer_copy(copy, number) for number, copy in enumerate(copies, 1))
 
     def _must_wait(self, best: Way) -> bool:
         """Return True if the recommended way cannot run at once."""
         prepares_first = best.id in RESTORES and best.digest
-        return bool(prepares_first or self.checks.found or not any(step.verb == "run" for step in best.steps))
+        return bool(prepares_first or self.checks.found_blockers or not any(step.verb == "run" for step in best.steps))
 
     def _situation_with_blockers(self) -> Situation:
-        facts = replace(self.situation.facts, blockers=tuple(self.checks.found))
+        facts = replace(self.situation.facts, blockers=tuple(self.checks.found_blockers))
         return replace(self.situation, facts=facts)
 
-    def _make_writer(self, plan_name: str, *, is_shown: bool) -> Writer:
+    def _make_writer(self, plan_name: str, *, is_shown: bool) -> PlanWriter:
         """A plan that the verdict does not show gets only brief checks, and none beside a healthy cluster."""
         if self.decided[0].id is Cure.NOTHING and not is_shown:
             return self.writer
-        return replace(self.writer, checks=replace(self.checks, way=plan_name, is_brief=not is_shown))
+        return replace(self.writer, checks=replace(self.checks, plan_name=plan_name, is_brief=not is_shown))
 
     def _plan_way(self, way: Way, *, is_shown: bool) -> Way:
         if not way.open or way.id is Cure.NOTHING:
@@ -140,15 +145,15 @@ class _Planner:
         if way.id is Cure.REVERT:
             way = self.former_manifests.with_plan(way, writer)
         elif way.id is Cure.READDRESS:
-            way = restores.for_move(way, writer, self.request, self.seen)
-        elif way.id is Cure.REPLACE and (choice := only_choice(self.situation)):
+            way = restores.with_plan_for_move(way, writer, self.request, self.seen)
+        elif way.id is Cure.REPLACE and (choice := find_only_choice(self.situation)):
             way = replace(writer, situation=choice.situation).with_work(way, choice.work, way.id)
         else:
             way = writer.with_plan(way)
         return replace(way, steps=(*way.steps, self.next_triage))
 
-    def _plan_choice(self, choice: Choice) -> Way:
-        plan_name = choice.name
+    def _plan_choice(self, choice: HistoryChoice) -> Way:
+        plan_name = choice.plan_name
         writer = self._make_writer(plan_name, is_shown=True)
         if not choice.way.open:
             return choice.way
@@ -161,19 +166,19 @@ class _Planner:
         writer = replace(self._make_writer(plan_name, is_shown=True), situation=if_fit)
         return restores.with_blocked_plan(way, writer, self.request, self.seen, plan_name)
 
-    def _plan_newer_copy(self, newer_copy: Newer, number: int) -> Newer:
+    def _plan_newer_copy(self, newer_copy: NewerOption, number: int) -> NewerOption:
         if not newer_copy.way or newer_copy.way.steps:
             return newer_copy
         plan_name = f"newer-{number}"
         writer = self._make_writer(plan_name, is_shown=False) if number <= _CHECKED_COPIES else self.writer
-        newer_copy = restores.for_newer(newer_copy, writer, self.request, self.seen, plan_name)
+        newer_copy = restores.with_plan_for_newer(newer_copy, writer, self.request, self.seen, plan_name)
         if not newer_copy.way:
             return newer_copy
         return replace(newer_copy, way=with_blockers(newer_copy.way, self._situation_with_blockers(), plan_name))
 
 
-def _add_blockers_to_histories(histories: Sequence[Choice], situation: Situation) -> tuple[Choice, ...]:
-    return tuple(replace(choice, way=with_blockers(choice.way, situation, choice.name)) for choice in histories)
+def _add_blockers_to_histories(histories: Sequence[HistoryChoice], situation: Situation) -> tuple[HistoryChoice, ...]:
+    return tuple(replace(choice, way=with_blockers(choice.way, situation, choice.plan_name)) for choice in histories)
 
 
 def _suggest_extracts(ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
@@ -186,25 +191,27 @@ def _suggest_extracts(ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
             yield "extract-instead", f"to save a deleted namespace without a restore, type {commands}"
 
 
-def replay(facts: Facts, file: Path) -> Report:
+def replay(facts: Facts, file: Path) -> TriageReport:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
-    situation = Situation.of(facts)
+    situation = Situation.from_facts(facts)
     if facts.blockers is None and decide(situation)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
         gap = NotChecked("plan-checks", "", "whether the plan's checks accept it: these facts do not say")
-        situation = Situation.of(replace(facts, not_checked=(*facts.not_checked, gap)))
+        situation = Situation.from_facts(replace(facts, not_checked=(*facts.not_checked, gap)))
     live_triage = by_hand("for a plan, run triage with --host instead of --facts")
 
     def offer_blocked_restore(way: Way, _: Situation, plan_name: str) -> Way | None:
         blockers = [blocker for blocker in facts.blockers or () if blocker.way == plan_name]
-        return replace(way, steps=(live_triage,)) if blockers and not has_guard(blockers) else None
+        return replace(way, steps=(live_triage,)) if blockers and not has_unignorable(blockers) else None
 
-    histories = tuple(_replay_choice(choice, live_triage) for choice in choices(situation))
+    histories = tuple(_replay_choice(choice, live_triage) for choice in list_choices(situation))
     decided = [_replay_way(way, situation, live_triage) for way in decide(situation)]
     decided, histories = with_blocked_restores(situation, decided, histories, offer_blocked_restore)
     histories = _add_blockers_to_histories(histories, situation)
-    ways = tuple(after_checks(decided, situation))
-    notes = tuple(warnings(situation))
-    return Report(situation, ways, notes, histories, str(file), tuple(newer(situation.cluster, ways)))
+    ways = tuple(order_after_checks(decided, situation))
+    notes = tuple(find_warnings(situation))
+    return TriageReport(
+        situation, ways, notes, histories, str(file), tuple(find_newer_options(situation.cluster, ways))
+    )
 
 
 def _replay_way(way: Way, situation: Situation, live_triage: NextStep) -> Way:
@@ -212,49 +219,57 @@ def _replay_way(way: Way, situation: Situation, live_triage: NextStep) -> Way:
     if not way.open or way.id is Cure.NOTHING:
         return way
     if way.id is Cure.INVESTIGATE:
-        return replace(way, steps=tuple(dict.fromkeys(investigation(situation))))
-    work = WAYS[way.id].work(situation)
+        return replace(way, steps=tuple(dict.fromkeys(list_investigation_steps(situation))))
+    work = WAYS[way.id].plan_work(situation)
     return replace(way, steps=(*map(by_hand, work.by_hand), live_triage))
 
 
-def _replay_choice(choice: Choice, live_triage: NextStep) -> Choice:
+def _replay_choice(choice: HistoryChoice, live_triage: NextStep) -> HistoryChoice:
     if not choice.way.open:
         return choice
     return replace(choice, way=replace(choice.way, steps=(live_triage,)))
 
 
-def survey(request: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostFacts]]:
+def survey(
+    request: InitRequest, options: TriageOptions, tell: ProgressCallback
+) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     """Return all facts, the draft of a plan, and the hosts' first answers. Raises Refused and HostLocked."""
     tell("the first answers of the hosts")
-    return _examined(request, *ask_hosts(request), options, tell)
+    return _collect_facts(request, *ask_hosts(request), options, tell)
 
 
-def _examined(
-    request: Request, seen: Sequence[HostFacts], snapshot: Source, options: Options, tell: Tell
+def _collect_facts(
+    request: InitRequest,
+    seen: Sequence[HostFacts],
+    snapshot: SnapshotCandidate,
+    options: TriageOptions,
+    tell: ProgressCallback,
 ) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(request)
     try:
-        refuse_locked(seen)
+        require_unlocked(seen)
     except HostLocked as error:
         if not options.despite_locks:
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
     hosts_for_plan = _select_hosts_for_plan(seen)
     try:
-        draft = hosts_from(request, hosts_for_plan, snapshot)
+        draft = draft_hosts(request, hosts_for_plan, snapshot)
     except Refused as error:
-        if all(host.silent for host in seen) or error.reference == "distribution-unsupported":  # nothing can be read
+        if (
+            all(host.why_silent for host in seen) or error.reference == "distribution-unsupported"
+        ):  # nothing can be read
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
     facts = examine(draft, seen, options, tell)
-    cluster = facts.etcd or Cluster()
+    cluster = facts.etcd or ClusterFacts()
     return replace(facts, etcd=replace(cluster, notes=tuple(_find_warnings(cluster, draft, seen)))), draft, seen
 
 
 def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
     """A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others."""
-    has_external_etcd = any(host.setup.unit for host in seen) or api_hosts.is_external(seen)
+    has_external_etcd = any(host.setup.unit for host in seen) or api_hosts.has_external_etcd(seen)
     has_stacked_host = any(host.setup.member and host.setup.api and not host.setup.unit for host in seen)
     needs_api_hosts = has_external_etcd and not has_stacked_host
     if not any(host.setup.member for host in seen):
@@ -262,50 +277,57 @@ def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
     return [
         host
         for host in seen
-        if host.setup.member or host.silent or (needs_api_hosts and (host.api_only or host.setup.kubeconfig))
+        if host.setup.member or host.why_silent or (needs_api_hosts and (host.is_api_only or host.setup.kubeconfig))
     ]
 
 
-def _find_warnings(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
+def _find_warnings(cluster: ClusterFacts, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
     """Yield the warnings that only the hosts' first answers show."""
     unknown_hosts = _find_unknown_hosts(cluster, seen)
     for host in unknown_hosts:
         why = "it has no etcd that may start, and was examined as a worker; a repair plan with `add` would let it join"
-        yield "host-ignored", f"{host.name} is no known member: {host.silent or why}"
-    if membership.lacks_nodes(seen) and not all(host.silent for host in unknown_hosts):
+        yield "host-ignored", f"{host.name} is no known member: {host.why_silent or why}"
+    if membership.lacks_nodes(seen) and not all(host.why_silent for host in unknown_hosts):
         yield "nodes-unread", "no API server listed the Nodes, which show whether that host should join again"
     yield from (("virtual-ip", host.setup.virtual_login) for host in seen if host.setup.virtual_login)
     yield from (("api-host-missing", text) for text in draft.notes("api hosts"))
     etcd_versions = [host.setup.member.version for host in seen if host.setup.member]
     etcd_versions += [status.version for host in seen for status in host.statuses]
     api_versions = (host.setup.api.version for host in seen if host.setup.api)
-    if version_warning := untested(kubernetes=api_versions, etcd=etcd_versions):
+    if version_warning := describe_untested(kubernetes=api_versions, etcd=etcd_versions):
         yield "newer-versions", version_warning
     if damage := cluster.snapshot.damage:
         yield "snapshot-doubtful", damage
 
 
-def _find_unknown_hosts(cluster: Cluster, seen: Sequence[HostFacts]) -> list[HostFacts]:
+def _find_unknown_hosts(cluster: ClusterFacts, seen: Sequence[HostFacts]) -> list[HostFacts]:
     """Return the named hosts that are not known as a member, an API server or a worker."""
     known = {member.node.host for member in (*cluster.members, *cluster.clients)}
     workers = [node for host in seen for node in host.registered.nodes if not node.control_plane]
     worker_names = {name for node in workers for name in (node.name, *node.addresses)}
-    return [host for host in seen if host.place.host not in known and (host.silent or not worker_names & host.called)]
+    return [
+        host
+        for host in seen
+        if host.place.host not in known and (host.why_silent or not worker_names & host.known_names)
+    ]
 
 
-def _add_investigation_steps(way: Way, writer: Writer, next_triage: NextStep) -> Way:
+def _add_investigation_steps(way: Way, writer: PlanWriter, next_triage: NextStep) -> Way:
     """Add the steps, but no plan: the loop ends here, because a person comes first."""
     situation = writer.situation
-    if situation.cluster.runs_elsewhere:
+    if situation.cluster.unnamed_running_members:
         return replace(way, steps=(next_triage,))
-    way = replace(way, steps=tuple(dict.fromkeys(investigation(situation))))
+    way = replace(way, steps=tuple(dict.fromkeys(list_investigation_steps(situation))))
     way = writer.with_run(
-        way, afterwards(situation), "after-investigation", "after that: starts the pods without the back-off"
+        way,
+        list_restarts_afterwards(situation),
+        "after-investigation",
+        "after that: starts the pods without the back-off",
     )
     return replace(way, plan="", steps=(*way.steps, next_triage))
 
 
-def _next_triage_without_sudo(request: Request, seen: Sequence[HostFacts]) -> NextStep:
+def _next_triage_without_sudo(request: InitRequest, seen: Sequence[HostFacts]) -> NextStep:
     """Return the next triage for the user who has typed sudo. It omits ``-o``, whose files are now root's."""
     hosts = list(request.hosts)
     if any(host.place.ssh.is_local for host in seen):  # the other hosts have got this machine's user, which was root
@@ -313,13 +335,15 @@ def _next_triage_without_sudo(request: Request, seen: Sequence[HostFacts]) -> Ne
             has_default_user = word.startswith("root@") and not isinstance(word, HostArgument)
             if failed_logins.lacks_users_keys(host) and has_default_user:
                 hosts[index] = invocation.sudo_user() + word.removeprefix("root")
-    return failed_logins.as_user(replace(request, plans=None).to(hosts))
+    return failed_logins.step_without_sudo(replace(request, plans=None).command_line_for(hosts))
 
 
-def _next_triage(request: Request, cluster: Cluster, user: str) -> NextStep:
+def _next_triage(request: InitRequest, cluster: ClusterFacts, user: str) -> NextStep:
     """Return the next triage, which also names the hosts that this one has learnt of."""
-    new_hosts = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
-    command = request.to([*request.hosts, *new_hosts])
+    new_hosts = [
+        f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.find_hosts_to_name(cluster)
+    ]
+    command = request.command_line_for([*request.hosts, *new_hosts])
     if not new_hosts:
-        return Again(command, "shows what is left to do")
-    return NextStep(command, "reads all hosts" if cluster.runs_elsewhere else "shows what is left to do")
+        return RepeatCommand(command, "shows what is left to do")
+    return NextStep(command, "reads all hosts" if cluster.unnamed_running_members else "shows what is left to do")

@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from runbook.model import generation
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy, Kind, Presence
+from runbook.sources.copies.copy import CLOCK_TOLERANCE, Copy, CopyKind, Presence
 from runbook.sources.copies.search import Hit
 
 _GENERATION = re.compile(r".*?/(?P<run>[^/]+)(/back-(?P<number>\d{1,6}))?")
@@ -28,7 +28,7 @@ class _Swap(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Records:
+class SwapRecord:
     """The last swap of data that a run has made, ``at`` that time in seconds since 1970. Empty without one."""
 
     snapshot: str = ""
@@ -38,13 +38,13 @@ class Records:
     at: int = 0
 
     @classmethod
-    def of(cls, markers: Sequence[Hit]) -> Records:
+    def from_markers(cls, markers: Sequence[Hit]) -> SwapRecord:
         """Read the markers that one host has of its swaps."""
         swaps = []
         for marker in markers:
             directory = posixpath.dirname(marker.path)
             if not marker.exposed and (parts := _GENERATION.fullmatch(directory)):
-                swaps.append(_Swap(marker.at, parts["run"], int(parts["number"] or 0), directory))
+                swaps.append(_Swap(marker.modified_at, parts["run"], int(parts["number"] or 0), directory))
         if not swaps:
             return cls()
         last_run = max(swaps).run
@@ -53,7 +53,7 @@ class Records:
         brought_back = generation.generation_tag(last_run, earlier[-1].generation) if earlier else ""
         return cls(f"{last.directory}/snapshot.db", brought_back, last.at)
 
-    def left_behind(self, directory: str) -> str:
+    def why_left_behind(self, directory: str) -> str:
         """Return why a directory is not of the present history; "" if no restore has set it aside for good."""
         if directory.endswith(".discarded/member"):
             return "a rollback has discarded it"
@@ -62,7 +62,7 @@ class Records:
             return ""
         return "a rollback has discarded it" if name["back"] else "a restore has replaced it"
 
-    def marked(self, copies: Sequence[Copy]) -> list[Copy]:
+    def mark_copies(self, copies: Sequence[Copy]) -> list[Copy]:
         """Mark the data that the swap has put in place, unless other data seems to have run since."""
         sources = [copy for copy in copies if self._has_restored(copy) and not copy.unusable]
         others = [copy for copy in copies if copy not in sources]
@@ -82,7 +82,7 @@ class Records:
 
     def _outdates(self, copy: Copy, sources: Sequence[Copy]) -> bool:
         """Return True for a copy from after the swap that cannot come from it: somebody may have gone back by hand."""
-        if copy.unusable or copy.withheld or copy.misfits or copy.last_write <= self.at + CLOCKS_DIFFER:
+        if copy.unusable or copy.withheld or copy.misfits or copy.last_write <= self.at + CLOCK_TOLERANCE:
             return False
         return any(lineage.fit_one_log(copy, source) or copy.revision < source.revision for source in sources)
 
@@ -92,10 +92,10 @@ class Records:
         return bool(self.snapshot) and copy.source.endswith(self.snapshot)
 
 
-def after_repairs(copies: Sequence[Copy], kept: Sequence[Copy]) -> Iterator[Copy]:
+def withhold_replaced_by_repairs(copies: Sequence[Copy], kept: Sequence[Copy]) -> Iterator[Copy]:
     """Withhold what a repair has set aside. It has replaced that by the data in the snapshot that it has ``kept``."""
     saved = (copy.source for copy in kept if not (copy.unusable or copy.withheld))
     runs = [posixpath.basename(posixpath.dirname(url)) for url in saved if url.endswith("/before-repair.db")]
     for copy in copies:
-        is_replaced = copy.kind is Kind.SET_ASIDE and any(f"/.{run}." in copy.source for run in runs)
+        is_replaced = copy.kind is CopyKind.SET_ASIDE and any(f"/.{run}." in copy.source for run in runs)
         yield replace(copy, withheld="a repair has replaced it") if is_replaced else copy

@@ -11,92 +11,94 @@ from runbook.base.errors import Refused
 from runbook.checks.preflight.newest_data import ca_question
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
-from runbook.discovery.snapshot_argument import unusable
-from runbook.discovery.surveying import fingerprints_of, target
+from runbook.discovery.snapshot_argument import unusable_snapshot
+from runbook.discovery.surveying import fingerprints_of, target_of
 from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.model.plan import Node
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.sources.copies import search
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores.base import Store
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.discovering.data import AUTHORITIES, BACKUPS
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import Cluster
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import ClusterFacts
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import best_copy, disk_copies, given_snapshot, member_data
-from runbook.triage.backups import Backups, Host
-from runbook.triage.disk_copies import Aside
+from runbook.triage.backups import Backups, SearchedHost
+from runbook.triage.disk_copies import SetAsideDirectory
 
 
 @dataclass
-class Search:
-    """``visits`` and ``facts`` are of all hosts that ``hosts`` can ask, and ``held`` closes further connections."""
+class CopySearch:
+    """``visits`` and ``facts`` are of all hosts that ``hosts`` can ask, and ``exit_stack`` closes further connections."""
 
-    given: Source
+    given: SnapshotCandidate
     seen: Sequence[HostFacts]
     hosts: Hosts
     visits: Sequence[Visit]
     facts: Facts
-    held: contextlib.ExitStack
+    exit_stack: contextlib.ExitStack
     _backups: Backups | None = None
 
-    def with_members(
-        self, unjudged: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], since: float
-    ) -> Cluster:
+    def judge_members(
+        self, unjudged: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], since: float
+    ) -> ClusterFacts:
         """Judge the members' disks. Whether they have started empty shows in a backup, or in set-aside data."""
 
-        def judge(cluster: Cluster) -> Cluster:
-            return member_data.judge(
-                cluster, disks, configured, since, given_snapshot.marks_of_snapshot(cluster, disks)
+        def judge(cluster: ClusterFacts) -> ClusterFacts:
+            return member_data.judge_disks(
+                cluster, disks, configured, since, given_snapshot.read_snapshot_marks(cluster, disks)
             )
 
         cluster = judge(unjudged)
         if cluster.began_empty:
-            unjudged = replace(unjudged, snapshot=self.best_backup(cluster, disks, on_hosts=True))
+            unjudged = replace(unjudged, snapshot=self.find_best_backup(cluster, disks, on_hosts=True))
             cluster = judge(unjudged)
         if cluster.began_empty and not cluster.snapshot.url:
             backups = self._open_backups(cluster, disks)
-            with self._set_aside(backups) as aside:
-                if marks := disk_copies.marks_of(aside, backups.wanted):
-                    return member_data.judge(unjudged, disks, configured, since, marks)
+            with self._open_set_aside(backups) as aside:
+                if marks := disk_copies.find_cluster_marks(aside, backups.wanted):
+                    return member_data.judge_disks(unjudged, disks, configured, since, marks)
         return cluster
 
-    def best_backup(self, cluster: Cluster, disks: Sequence[Disk], *, on_hosts: bool) -> Source:
+    def find_best_backup(self, cluster: ClusterFacts, disks: Sequence[Disk], *, on_hosts: bool) -> SnapshotCandidate:
         """Return the best backup in the store that was named, and ``on_hosts``."""
         backups = self._open_backups(cluster, disks)
         backups.read_store()
         if on_hosts and not backups.is_named:
             backups.read_hosts()
-        return best_copy.best_backup(backups)
+        return best_copy.choose_best_backup(backups)
 
     def with_copies(
-        self, cluster: Cluster, disks: Sequence[Disk], prefix: str, since: float, *, deep: bool = False
-    ) -> Cluster:
+        self, cluster: ClusterFacts, disks: Sequence[Disk], prefix: str, since: float, *, deep: bool = False
+    ) -> ClusterFacts:
         """Return the facts with all copies. Raises OSError for this machine's disk."""
         backups = self._open_backups(cluster, disks)
-        with self._set_aside(backups) as aside:
-            return best_copy.chosen(cluster, best_copy.Found(disks, aside, backups, prefix, since, deep))
+        with self._open_set_aside(backups) as aside:
+            return best_copy.with_ranked_copies(
+                cluster, best_copy.CopyLocations(disks, aside, backups, prefix, since, deep)
+            )
 
-    def before_deletion(self, cluster: Cluster, disks: Sequence[Disk]) -> Source | None:
+    def find_backup_before_deletion(self, cluster: ClusterFacts, disks: Sequence[Disk]) -> SnapshotCandidate | None:
         """Return the backup in the named store that undoes the deletions, if the best one is from after them."""
-        return best_copy.before_deletion(cluster, self._open_backups(cluster, disks))
+        return best_copy.find_backup_before_deletion(cluster, self._open_backups(cluster, disks))
 
     @contextlib.contextmanager
-    def _set_aside(self, backups: Backups) -> Iterator[list[Aside]]:
+    def _open_set_aside(self, backups: Backups) -> Iterator[list[SetAsideDirectory]]:
         aside = []
         with contextlib.ExitStack() as stack:
             for host, (visit_target, host_facts) in zip(backups.hosts, self._answering_hosts(), strict=True):
-                disk_target = target(host_facts, len(self.seen)) if host.unplanned else visit_target
+                disk_target = target_of(host_facts, len(self.seen)) if host.unplanned_address else visit_target
                 disk_target = replace(disk_target, host=replace(disk_target.node, name=host.name))
-                for hit in host.data.every("data"):
+                for hit in host.data.hits_of_kind("data"):
                     disk = stack.enter_context(contextlib.closing(HostDisk(disk_target, member_dir=hit.path)))
-                    aside.append(Aside(disk, hit.path, host.withheld(hit), host.unplanned))
+                    aside.append(SetAsideDirectory(disk, hit.path, host.why_withheld(hit), host.unplanned_address))
             yield aside
 
     @functools.cached_property
-    def with_backups(self) -> Sequence[HostFacts]:
+    def hosts_with_backups(self) -> Sequence[HostFacts]:
         """The hosts that answer, with their CAs and the files in the usual places for backups."""
         return collect(self.hosts, self.visits, (AUTHORITIES, BACKUPS), known=self.facts).hosts
 
@@ -104,7 +106,7 @@ class Search:
         place_by_address = {
             (host_facts.place.host, host_facts.place.ssh.port): host_facts.place for host_facts in self.seen
         }
-        pairs = zip(self.visits, self.with_backups, strict=True)
+        pairs = zip(self.visits, self.hosts_with_backups, strict=True)
         return [
             (
                 visit.target,
@@ -113,26 +115,26 @@ class Search:
             for visit, host_facts in pairs
         ]
 
-    def _open_backups(self, cluster: Cluster, disks: Sequence[Disk]) -> Backups:
+    def _open_backups(self, cluster: ClusterFacts, disks: Sequence[Disk]) -> Backups:
         # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
         by_kubeadm = cluster.setup == BY_KUBEADM
         uids = {disk.marks.readable_uid for disk in disks if disk.marks and disk.marks.set_up and by_kubeadm} - {""}
         if not self._backups or self._backups.wanted.uids != uids:
-            hosts, ca_certificates = self._ask({member.name for member in cluster.members if member.bare})
+            hosts, ca_certificates = self._search_hosts({member.name for member in cluster.members if member.bare})
             fingerprints = fingerprints_of(host_facts for _, host_facts in self._answering_hosts())
-            wanted = Wanted(
+            wanted = WantedCluster(
                 [member.node for member in cluster.members], ca_certificates, uids, by_kubeadm, fingerprints
             )
             self._backups = Backups(self._read_named_file(), hosts, functools.cache(self._store_at), wanted)
         return self._backups
 
-    def _ask(self, bare: set[str]) -> tuple[list[Host], list[str]]:
+    def _search_hosts(self, bare: set[str]) -> tuple[list[SearchedHost], list[str]]:
         """Return what each host has, and the CAs of the members' hosts."""
         questions = {}
         for host_target, host_facts in self._answering_hosts():
-            workspaces = disk_copies.workspaces(replace(host_facts.node, name=host_target.name))
+            workspaces = disk_copies.find_workspaces(replace(host_facts.node, name=host_target.name))
             questions[host_target.name] = [
-                search.question("set_aside", host_facts.setup.paths, host_facts.setup.etcd_user, workspaces)
+                search.search_command("set_aside", host_facts.setup.paths, host_facts.setup.etcd_user, workspaces)
             ]
             if host_facts.setup.member and isinstance(host_target.host, Node):
                 questions[host_target.name].append(ca_question(host_target))
@@ -142,17 +144,17 @@ class Search:
         for host_target, host_facts in self._answering_hosts():
             data, *ca_results = answers[host_target.name]
             unplanned = "" if ca_results and host_facts.setup.name not in bare else host_facts.place.host
-            hosts.append(Host(host_facts.label, host_facts.backups, search.Listing.of(data), unplanned))
+            hosts.append(SearchedHost(host_facts.label, host_facts.backups, search.Listing.parse(data), unplanned))
             ca_certificates += [result.out for result in ca_results]
         return hosts, ca_certificates
 
     def _store_at(self, url: str) -> Store:
-        return self.held.enter_context(stored_snapshot.store_at(url, self.seen))
+        return self.exit_stack.enter_context(stored_snapshot.store_at(url, self.seen))
 
-    def _read_named_file(self) -> Source:
+    def _read_named_file(self) -> SnapshotCandidate:
         if self.given.store or not self.given.unread:
             return self.given
         try:
-            return replace(stored_snapshot.read(self.given, self.seen), unread=False)
+            return replace(stored_snapshot.read_backup(self.given, self.seen), unread=False)
         except Refused as error:
-            return unusable(error)
+            return unusable_snapshot(error)

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 
 from runbook.sources import selection
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import State
+from runbook.sources.copies.copy import CopyState
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sidecar import Sidecar
-from runbook.triage.disk_copies import Offer
+from runbook.triage.disk_copies import CopyOffer
 
 
 @dataclass
@@ -20,17 +20,17 @@ class SnapshotSeries:
     """``good`` are the snapshots whose metadata files say so, the newest first. ``judge`` may download one."""
 
     good: Sequence[Sidecar]
-    judge: Callable[[Sidecar], Offer]
-    offers: dict[str, Offer] = field(default_factory=dict)
+    judge: Callable[[Sidecar], CopyOffer]
+    offers: dict[str, CopyOffer] = field(default_factory=dict)
     """Of those that were judged, by their names."""
 
-    def offer(self, sidecar: Sidecar) -> Offer:
+    def offer(self, sidecar: Sidecar) -> CopyOffer:
         """Judge a snapshot, but only once."""
         if sidecar.name not in self.offers:
             self.offers[sidecar.name] = self.judge(sidecar)
         return self.offers[sidecar.name]
 
-    def ends(self) -> list[Sidecar]:
+    def find_history_ends(self) -> list[Sidecar]:
         """Judge and return the last snapshot of each history. For a damaged one, the one before it counts."""
         while intact := self._intact():
             ends = list(self._find_ends(intact))
@@ -45,7 +45,7 @@ class SnapshotSeries:
         return replace(listed, items=tuple(items))
 
     def _find_ends(self, intact: Sequence[Sidecar]) -> Iterator[Sidecar]:
-        starts = [intact.index(sidecar) for sidecar in selection.ends(intact)]
+        starts = [intact.index(sidecar) for sidecar in selection.find_history_ends(intact)]
         for start, stop in itertools.pairwise([*starts, len(intact)]):
             snapshots = intact[start:stop]
             while snapshots:
@@ -53,7 +53,7 @@ class SnapshotSeries:
                 snapshots = snapshots[self._count_since_restore(snapshots) :]
 
     def _is_damaged(self, name: str) -> bool:
-        return name in self.offers and self.offers[name].copy.state is State.DAMAGED
+        return name in self.offers and self.offers[name].copy.state is CopyState.DAMAGED
 
     def _intact(self) -> list[Sidecar]:
         return [sidecar for sidecar in self.good if not self._is_damaged(sidecar.name)]
@@ -64,14 +64,16 @@ class SnapshotSeries:
         Metadata files show no restore without a bump if it has caught up by the next snapshot. Content does.
         """
         newest = self.offer(snapshots[0]).copy
-        if not newest.began or (newest.writes and newest.writes.bumped_to == newest.began):
+        if not newest.revision_at_log_start or (
+            newest.writes and newest.writes.bumped_to == newest.revision_at_log_start
+        ):
             return len(snapshots)
 
         def is_from_before(sidecar: Sidecar) -> bool:
             return not lineage.continues_its_log(newest, self.offer(sidecar).copy)
 
         # Only those above the revision of its source can be from after the restore. Mostly, all of them are.
-        count = max(1, sum(sidecar.revision > newest.began for sidecar in snapshots))
+        count = max(1, sum(sidecar.revision > newest.revision_at_log_start for sidecar in snapshots))
         if not is_from_before(snapshots[count - 1]):
             return count
         return bisect.bisect_left(snapshots, True, lo=1, hi=count - 1, key=is_from_before)

@@ -9,27 +9,30 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from runbook.survey.cause import Cure, Need
-from runbook.survey.moved_hosts import moved_hosts
-from runbook.triage.choices import Choice, choices
+from runbook.survey.moved_hosts import find_moved_hosts
+from runbook.triage.choices import HistoryChoice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, by_hand
-from runbook.triage.ways.restoring import blockers, hosts_of
+from runbook.triage.ways.restoring import find_hosts_to_restore, find_restore_blockers
 
-Planner = Callable[[Way, Situation, str], Way | None]
+BlockedRestorePlanner = Callable[[Way, Situation, str], Way | None]
 """Adds the steps of the plan with this name. Returns None unless checks refuse it, and all of them can be ignored."""
 
 
 def with_blocked_restores(
-    situation: Situation, ways: Sequence[Way], histories: tuple[Choice, ...], planner: Planner
-) -> tuple[list[Way], tuple[Choice, ...]]:
+    situation: Situation, ways: Sequence[Way], histories: tuple[HistoryChoice, ...], planner: BlockedRestorePlanner
+) -> tuple[list[Way], tuple[HistoryChoice, ...]]:
     """Return the ways and the histories, with the restores that only predictions hold up."""
     disk_faults = [
-        problem for host in hosts_of(situation) for problem in situation.on(host) if Need.WRITE_DATA in problem.prevents
+        problem
+        for host in find_hosts_to_restore(situation)
+        for problem in situation.problems_on(host)
+        if Need.WRITE_DATA in problem.prevents
     ]
-    obstacles = [*blockers(situation), *disk_faults]
+    obstacles = [*find_restore_blockers(situation), *disk_faults]
     doubts_data = any(Need.TRUST_DATA in situation.analysis.prevented_by(problem) for problem in obstacles)
-    if not obstacles or doubts_data or moved_hosts(situation.facts):  # a move has its own restore
+    if not obstacles or doubts_data or find_moved_hosts(situation.facts):  # a move has its own restore
         return list(ways), histories
     if_fit = situation.without(obstacles)
     remedies = dict.fromkeys(by_hand(problem.remedy) for problem in obstacles)
@@ -50,10 +53,10 @@ def with_blocked_restores(
             first = replace(blocked, why_not="")
         else:
             by_id[way.id] = replace(blocked, why_not="its checks refuse it for now")
-    by_name = {choice.name: choice for choice in histories}
-    for choice in choices(if_fit):
-        if blocked := offer(choice.way, choice.name):
-            by_name[choice.name] = replace(choice, way=blocked)
+    by_name = {choice.plan_name: choice for choice in histories}
+    for choice in list_choices(if_fit):
+        if blocked := offer(choice.way, choice.plan_name):
+            by_name[choice.plan_name] = replace(choice, way=blocked)
     return [first, *sorted(by_id.values(), key=_sort_key)], tuple(by_name.values())
 
 

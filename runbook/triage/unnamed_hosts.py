@@ -7,7 +7,15 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.cluster.clients import peer_port
-from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders, url_of
+from runbook.cluster.outside_members import (
+    KnownMember,
+    MemberSource,
+    Outsider,
+    OutsiderSearch,
+    find_outsiders,
+    named_on_host,
+    url_of,
+)
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import members_named_in
 from runbook.hosts.commands import read_only_command
@@ -15,12 +23,16 @@ from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.planfile.locations import check_host as host_fault
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Member, Unnamed
-from runbook.triage.other_hosts import Lead
+from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberFacts, UnnamedMember
+from runbook.triage.other_hosts import HostLead
 
 
-def find(
-    cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostFacts], snapshot: Content | None
+def find_unnamed_members(
+    cluster: ClusterFacts,
+    hosts: Hosts,
+    nodes: Sequence[Target],
+    seen: Mapping[str, HostFacts],
+    snapshot: Content | None,
 ) -> list[Outsider]:
     """Ask the addresses that the hosts' settings, their data and the snapshot name, and a wiped host's callers."""
     searches = {}
@@ -30,28 +42,30 @@ def find(
         host = seen[target.name]
         known = list(named_on_host(host.setup.config, members=host.roster.members))
         known += [
-            Known(member.name, member.peer_urls, member.client_urls, "etcd's data", Source.DATA)
-            for member in host.roster.written
+            KnownMember(member.name, member.peer_urls, member.client_urls, "etcd's data", MemberSource.DATA)
+            for member in host.roster.stored_members
         ]
         if snapshot:
             known += members_named_in(snapshot, target.node)
         if is_wiped and (cluster.empty_snapshot or not snapshot):
             known += _members_in_older_data(cluster)
         known += [caller for caller in callers if all(caller.hosts != other.hosts for other in known)]
-        searches[target.name] = Search(target, known, host.setup.member)
+        searches[target.name] = OutsiderSearch(target, known, host.setup.member)
     questions_by_host = {name: questions for name, search in searches.items() if (questions := search.questions())}
     answers = hosts.ask(questions_by_host) if questions_by_host else {}
     named_ids = {status.member_id for host in seen.values() for status in host.statuses}
-    return outsiders(nodes[0].plan, [(search, answers.get(name, ())) for name, search in searches.items()], named_ids)
+    return find_outsiders(
+        nodes[0].plan, [(search, answers.get(name, ())) for name, search in searches.items()], named_ids
+    )
 
 
-def _members_in_older_data(cluster: Cluster) -> list[Known]:
+def _members_in_older_data(cluster: ClusterFacts) -> list[KnownMember]:
     """Return the members in the data that a way would restore."""
     older = (*cluster.snapshot.members, *(cluster.other_source.members if cluster.other_source else ()))
-    return [Known(member.name, member.peer_urls, (), "older data", Source.SNAPSHOT) for member in older]
+    return [KnownMember(member.name, member.peer_urls, (), "older data", MemberSource.SNAPSHOT) for member in older]
 
 
-def _find_peer_callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
+def _find_peer_callers(hosts: Hosts, nodes: Sequence[Target]) -> list[KnownMember]:
     """Return who connects to the peer ports. A wiped member's peers keep doing so, also if it has its own cluster."""
     callers = []
     asked = {
@@ -65,38 +79,47 @@ def _find_peer_callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
             host, _, _ = last_column.rpartition(":")
             address = host.strip("[]").removeprefix("::ffff:")
             url = url_of("https" if target.node.has_tls else "http", address, peer_port(target.node))
-            callers.append(Known("", (url,), (), "connections to the peer port", Source.DATA))
+            callers.append(KnownMember("", (url,), (), "connections to the peer port", MemberSource.DATA))
     return callers
 
 
-def added(cluster: Cluster, outside_members: Sequence[Outsider], seen: Sequence[HostFacts]) -> Cluster:
+def with_outsiders(
+    cluster: ClusterFacts, outside_members: Sequence[Outsider], seen: Sequence[HostFacts]
+) -> ClusterFacts:
     """Add those that run. If no disk has a member list, the stopped ones count too, because they may have the data."""
-    named = {address for host in seen for address in host.called}
+    named = {address for host in seen for address in host.known_names}
     members = list(cluster.members)
-    running = dict[str, Unnamed]()
+    running = dict[str, UnnamedMember]()
     for outsider in sorted(outside_members, key=lambda outsider: not outsider.shares_cluster):
         if named & {*outsider.known.hosts} or host_fault(outsider.host):
             continue
         if outsider.may_run:
-            says = f"{outsider.known.shown} {'answers' if outsider.answers else 'listens'}, but was {NOT_NAMED}"
-            says += f" (known from {listed(outsider.by)})"
+            says = f"{outsider.known.description} {'answers' if outsider.answers else 'listens'}, but was {NOT_NAMED}"
+            says += f" (known from {listed(outsider.named_in)})"
             peers = tuple(sorted(outsider.members - named))
             running.setdefault(
-                outsider.host, Unnamed(outsider.host, says, outsider.shares_cluster, peers, listed(outsider.by))
+                outsider.host,
+                UnnamedMember(outsider.host, says, outsider.shares_cluster, peers, listed(outsider.named_in)),
             )
-        is_member = outsider.shares_cluster and outsider.known.name and outsider.known.source is not Source.KUBERNETES
+        is_member = (
+            outsider.shares_cluster and outsider.known.name and outsider.known.source is not MemberSource.KUBERNETES
+        )
         is_new = all(outsider.host != member.node.host and outsider.known.name != member.name for member in members)
         if is_member and is_new and not cluster.roster:
             node = replace(
                 members[0].node, name=outsider.known.name, host=outsider.host, peer_urls=outsider.known.peer_urls
             )
             node = replace(node, ssh=node.ssh.for_others())
-            members.append(Member(replace(node, client_urls=tuple(outsider.known.asked(node)[:1])), why=NOT_NAMED))
+            members.append(
+                MemberFacts(
+                    replace(node, client_urls=tuple(outsider.known.possible_client_urls(node)[:1])), why=NOT_NAMED
+                )
+            )
     voters = cluster.voters + len(members) - len(cluster.members)
     return replace(cluster, members=tuple(members), voters=voters, unnamed=tuple(running.values()))
 
 
-def to_name(cluster: Cluster) -> list[str]:
+def find_hosts_to_name(cluster: ClusterFacts) -> list[str]:
     """Return the hosts that the next triage should read too. Those of a cluster that was only copied are left alone."""
     hosts = [member.node.host for member in cluster.members if member.why == NOT_NAMED and member.started]
     hosts += [
@@ -105,8 +128,10 @@ def to_name(cluster: Cluster) -> list[str]:
     return [host for host in dict.fromkeys(hosts) if not host_fault(host)]
 
 
-def leads(cluster: Cluster) -> list[Lead]:
+def find_leads(cluster: ClusterFacts) -> list[HostLead]:
     """Return the same hosts, each with the place where triage has learned of it."""
     sources = {peer: f"etcd on {unnamed.host}" for unnamed in cluster.unnamed for peer in unnamed.peer_hosts}
     sources |= {unnamed.host: unnamed.source for unnamed in cluster.unnamed}
-    return [Lead("", (host,), sources.get(host, "etcd's data or the snapshot")) for host in to_name(cluster)]
+    return [
+        HostLead("", (host,), sources.get(host, "etcd's data or the snapshot")) for host in find_hosts_to_name(cluster)
+    ]

@@ -8,26 +8,26 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from itertools import takewhile
 
-from runbook.base.errors import Again, NextStep
+from runbook.base.errors import NextStep, RepeatCommand
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
 from runbook.model.services import COMPONENTS
 from runbook.sources import newer_copies
-from runbook.sources.copies.copy import Kind, State
+from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.survey.analyzers.api import REFUSED_WRITE
-from runbook.survey.cause import COMMAND, Cure, Layer, Look, Problem
-from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
+from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
+from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
 from runbook.triage import evidence
-from runbook.triage.choices import Choice
-from runbook.triage.decision import RESTORES, WAYS, restore_is_no_cure
-from runbook.triage.deletions import described, to_undo
-from runbook.triage.evidence import LABEL, commands
-from runbook.triage.grouping import Finding, evidence_of, findings, grouped, merged
-from runbook.triage.newer_copies import Newer
+from runbook.triage.choices import HistoryChoice
+from runbook.triage.decision import RESTORES, WAYS, is_restore_needless
+from runbook.triage.deletions import describe_deletions, select_deletions_to_undo
+from runbook.triage.evidence import LABEL_WIDTH, format_steps
+from runbook.triage.grouping import ProblemGroup, describe_evidence, group_by, group_problems, merge_sentences
+from runbook.triage.newer_copies import NewerOption
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way
-from runbook.triage.ways.restoring import blockers
-from runbook.triage.ways.salvage import is_all_that_is_left
+from runbook.triage.ways.restoring import find_restore_blockers
+from runbook.triage.ways.salvage import is_salvage_the_only_option
 
 _NARROW_COLUMNS = 80
 _ROWS_IF_HEALTHY = 12
@@ -47,7 +47,7 @@ _USUAL_GAPS = {
 """Short names for what often goes unchecked. Any other gap is shown with its reason."""
 
 
-class Saving(IntEnum):
+class Brevity(IntEnum):
     """What is left to ``--explain`` so that the answer fits. Each includes those before it.
 
     No finding, loss or warning is ever among them, and no remedy or step that the recommendation needs.
@@ -71,47 +71,58 @@ class Saving(IntEnum):
     QUOTES = auto()
 
 
-_LONGEST_QUOTE = {Saving.LONG_QUOTES: 260, Saving.QUOTES: 80}
+_LONGEST_QUOTE = {Brevity.LONG_QUOTES: 260, Brevity.QUOTES: 80}
 
 
 @dataclass(frozen=True)
-class Answer:
+class VerdictScreen:
     """The text for one screen. The first way is the recommended one."""
 
-    s: Situation
+    situation: Situation
     ways: Sequence[Way]
-    histories: Sequence[Choice]
+    histories: Sequence[HistoryChoice]
     warnings: Sequence[tuple[str, str]]
     screen: Screen
-    saving: Saving = Saving.NOTHING
-    newer: Sequence[Newer] = ()
+    brevity: Brevity = Brevity.NOTHING
+    newer_options: Sequence[NewerOption] = ()
 
-    def fitted(self) -> list[str]:
+    def fit_to_screen(self) -> list[str]:
         """Return the fullest form that fits, or else one whose verdict does. A pipe gets a narrow terminal's form."""
         narrow = replace(self.screen, columns=self.screen.columns or _NARROW_COLUMNS)
-        forms = [replace(self, screen=narrow, saving=brevity) for brevity in Saving]
-        rows = narrow.room if self.s.faults or self.s.cluster.deletions else _ROWS_IF_HEALTHY
-        fitting_whole = (form for form in forms[:-1] if narrow.rows(form.lines()) <= rows)
-        fitting_verdict = (form for form in forms if narrow.rows(form.verdict()) <= narrow.room)
+        forms = [replace(self, screen=narrow, brevity=brevity) for brevity in Brevity]
+        rows = narrow.visible_rows if self.situation.faults or self.situation.cluster.deletions else _ROWS_IF_HEALTHY
+        fitting_whole = (form for form in forms[:-1] if narrow.count_rows(form.lines()) <= rows)
+        fitting_verdict = (form for form in forms if narrow.count_rows(form.verdict()) <= narrow.visible_rows)
         chosen = next(fitting_whole, None) or next(fitting_verdict, forms[-2])
         return replace(chosen, screen=self.screen).lines()
 
     def lines(self) -> list[str]:
         """Return the table, what matters less, and the verdict."""
-        lines = [*evidence.table(self.s), *self._details(), *self._format_gaps(), *self._format_notes_and_risks(_NOTES)]
-        if self.saving < Saving.LOGS:
+        lines = [
+            *evidence.format_member_table(self.situation),
+            *self._format_details(),
+            *self._format_gaps(),
+            *self._format_notes_and_risks(_NOTES),
+        ]
+        if self.brevity < Brevity.LOGS:
             lines.append("")
         return [*lines, *self.verdict()]
 
-    def explained(self, facts_file: str) -> list[str]:
+    def explain(self, facts_file: str) -> list[str]:
         """Return all evidence and all options, and then the whole verdict."""
-        above = evidence.explanation(self.s, self.ways[1:], self.histories, facts_file, self.screen)
+        above = evidence.format_explanation(self.situation, self.ways[1:], self.histories, facts_file, self.screen)
         notes = list(self._format_notes_and_risks((*_NOTES, _IN_THE_TABLE)))
-        return [*above, *evidence.copies(self.s.cluster, self.screen), "", *notes, *self.verdict(options_above=True)]
+        return [
+            *above,
+            *evidence.format_copies(self.situation.cluster, self.screen),
+            "",
+            *notes,
+            *self.verdict(options_above=True),
+        ]
 
     def verdict(self, *, options_above: bool = False) -> Iterator[str]:
         """Yield the part that begins with ``Verdict:``."""
-        situation = self.s
+        situation = self.situation
         way = self.ways[0]
         yield from self._format_labelled("Verdict:", f"{self._title()}. No host was changed.")
         yield from self._format_labelled("State:", _describe_lost_quorum(situation.cluster))
@@ -123,7 +134,7 @@ class Answer:
         )
         yield from self._format_labelled("Source:", way.source)
         changes_hosts = way.id not in (Cure.NOTHING, Cure.INVESTIGATE)
-        if changes_hosts and self.saving < Saving.OUTAGE:
+        if changes_hosts and self.brevity < Brevity.OUTAGE:
             yield from self._format_labelled("Outage:", way.outage)
         yield from self._format_next_steps()
         if changes_hosts:
@@ -139,12 +150,12 @@ class Answer:
 
     def _format_labelled(self, label: str, *texts: str) -> Iterator[str]:
         for text in texts:
-            yield from self.screen.labelled(label, printable(text), LABEL)
+            yield from self.screen.labelled(label, printable(text), LABEL_WIDTH)
 
     def _title(self) -> str:
         title = WAYS[self.ways[0].id].title
-        is_no_cure = restore_is_no_cure(self.s)
-        cluster = self.s.cluster
+        is_no_cure = is_restore_needless(self.situation)
+        cluster = self.situation.cluster
         if self.ways[0].id is Cure.NOTHING and cluster.unexplained:
             return f"{title} yet; the cluster works, but a copy has writes that it lacks"
         if self.ways[0].id is Cure.NOTHING and cluster.log_lacks_writes:
@@ -156,9 +167,9 @@ class Answer:
         moves_by_restore = any(way.id is Cure.READDRESS and way.source for way in self.ways)
         return f"{title}; do not restore" if is_no_cure and not moves_by_restore else title
 
-    def _details(self) -> Iterator[str]:
+    def _format_details(self) -> Iterator[str]:
         """Yield what neither the table nor a finding says of a member's data."""
-        situation = self.s
+        situation = self.situation
         shown_texts = [
             *(problem.evidence for problem in situation.analysis.roots),
             *(gap.why for gap in situation.analysis.not_checked),
@@ -170,37 +181,39 @@ class Answer:
         ]
         left = [member for member in left if not situation.cluster.failed_login(member)]
         with_cause = {fault.host for fault in situation.faults}
-        if self.saving >= Saving.LOGS:
+        if self.brevity >= Brevity.LOGS:
             left = [member for member in left if member.name not in with_cause]
-        details = merged(
-            (member.name, f"{member.name}: {member.why}") for member in left if member.data is not Data.MISSING
+        details = merge_sentences(
+            (member.name, f"{member.name}: {member.why}")
+            for member in left
+            if member.data is not MemberDataState.MISSING
         )
         if not situation.cluster.serves_its_data:
-            details += evidence.set_aside(situation.cluster)
+            details += evidence.describe_set_aside(situation.cluster)
         for detail in details:
-            yield from self.screen.wrapped(detail, "", "  ")
+            yield from self.screen.wrap(detail, "", "  ")
 
     def _format_gaps(self) -> Iterator[str]:
-        gaps = [gap for gap in self.s.analysis.not_checked if gap.id != REFUSED_WRITE]
-        parts = merged((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
-        backups = [copy for copy in self.s.cluster.copies if copy.kind is Kind.BACKUP]
-        if unread := sum(copy.count for copy in backups if copy.state is State.UNREAD):
+        gaps = [gap for gap in self.situation.analysis.not_checked if gap.id != REFUSED_WRITE]
+        parts = merge_sentences((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
+        backups = [copy for copy in self.situation.cluster.copies if copy.kind is CopyKind.BACKUP]
+        if unread := sum(copy.count for copy in backups if copy.state is CopyState.UNREAD):
             parts.append(f"{plural(unread, 'unread file')} among the backups")
         if usual := listed(name for gap_id, name in _USUAL_GAPS.items() if any(gap.id == gap_id for gap in gaps)):
             parts.append(usual)
         others = [way for way in self.ways[1:] if way.open and way.id is not Cure.INVESTIGATE]
         hint = f"For {'all options' if others else 'details'}, add --explain."
-        yield from self.screen.wrapped(f"Not checked: {'; '.join(parts)}. {hint}" if parts else hint, "", "  ")
+        yield from self.screen.wrap(f"Not checked: {'; '.join(parts)}. {hint}" if parts else hint, "", "  ")
 
     def _format_notes_and_risks(self, notes: Sequence[str]) -> Iterator[str]:
         yield from self._format_labelled("Note:", *(text for warning_id, text in self.warnings if warning_id in notes))
-        in_verdict = [*self._pressing_risks(), *self.s.faults]
-        risks = [problem for problem in self.s.analysis.roots if problem not in in_verdict]
-        yield from self._format_findings(risks, with_remedies=self.saving < Saving.RISKS)
+        in_verdict = [*self._pressing_risks(), *self.situation.faults]
+        risks = [problem for problem in self.situation.analysis.roots if problem not in in_verdict]
+        yield from self._format_findings(risks, with_remedies=self.brevity < Brevity.RISKS)
 
     def _pressing_risks(self) -> list[Problem]:
         """Return the risks that belong in the verdict. Beside a fault: those of etcd, of workers, or of its steps."""
-        situation = self.s
+        situation = self.situation
         asked_for = {step.note for step in self.ways[0].steps}
         risks = [problem for problem in situation.analysis.roots if not problem.is_fault]
         ids = {
@@ -212,7 +225,7 @@ class Answer:
 
     def _format_findings(self, problems: Sequence[Problem], *, with_remedies: bool = True) -> Iterator[str]:
         """Yield the findings. Those that have the same remedy share it."""
-        for group in grouped(findings(problems), self._remedies):
+        for group in group_by(group_problems(problems), self._remedies):
             for finding in group:
                 seen = self._evidence(finding)
                 seen[-1] += f" [{finding[0].id}]"
@@ -223,19 +236,21 @@ class Answer:
                     self._remedy_steps([problem for finding in group for problem in finding])
                 )
 
-    def _evidence(self, finding: Finding) -> list[str]:
-        seen = evidence_of(finding, all_figures=self.saving < Saving.FIGURES)
+    def _evidence(self, finding: ProblemGroup) -> list[str]:
+        seen = describe_evidence(finding, all_figures=self.brevity < Brevity.FIGURES)
         for problem in finding:
             quote = printable(problem.quote)
-            short = _shorten_quote(quote, _LONGEST_QUOTE.get(self.saving, 4000))
+            short = _shorten_quote(quote, _LONGEST_QUOTE.get(self.brevity, 4000))
             if problem.subject not in problem.evidence.replace(problem.quote, short):
                 short += f" (about {problem.subject})"
             seen = [text.replace(quote, short) for text in seen]
         return seen
 
-    def _remedies(self, finding: Finding) -> tuple[str, ...]:
+    def _remedies(self, finding: ProblemGroup) -> tuple[str, ...]:
         return tuple(
-            merged((problem.host, remedy) for problem in finding if (remedy := _describe_remedy(problem, self.ways[0])))
+            merge_sentences(
+                (problem.host, remedy) for problem in finding if (remedy := _describe_remedy(problem, self.ways[0]))
+            )
         )
 
     def _remedy_steps(self, problems: Sequence[Problem]) -> list[NextStep]:
@@ -243,40 +258,42 @@ class Answer:
         steps = []
         for problem in problems:
             for step in problem.steps:
-                if step in self.ways[0].steps or not (problem.cured_by or isinstance(step, Look)):
+                if step in self.ways[0].steps or not (problem.cured_by or isinstance(step, InspectionStep)):
                     steps.append(NextStep(step.command) if step.note in problem.remedy else step)
         steps = list(dict.fromkeys(steps))
-        looks = [step for step in steps if isinstance(step, Look)]
-        if self.saving >= Saving.LOGS:
+        looks = [step for step in steps if isinstance(step, InspectionStep)]
+        if self.brevity >= Brevity.LOGS:
             return [step for step in steps if step not in looks]
-        return [step for step in steps if self.saving < Saving.NOTES or step not in looks[1:]]
+        return [step for step in steps if self.brevity < Brevity.NOTES or step not in looks[1:]]
 
     def _format_next_steps(self) -> Iterator[str]:
         """Yield the recommendation's steps, without those that stand beside their findings."""
         way = self.ways[0]
-        roots = self.s.analysis.roots
+        roots = self.situation.analysis.roots
         remedies = {problem.remedy for problem in roots if _describe_remedy(problem, way)}
         shown = {step for problem in roots for step in problem.steps}
         steps = [step for step in way.steps if step not in shown and step.note not in remedies]
         if not steps:
             return
         label = "Next:" if steps[0] == way.steps[0] else "Then:"
-        if work := [step for step in steps if not isinstance(step, Again)]:
+        if work := [step for step in steps if not isinstance(step, RepeatCommand)]:
             yield from (label, *self._format_commands(work))
         if work != steps and not self.histories:
             yield from self._format_labelled("Then:" if work else label, "run triage again")
 
     def _format_commands(self, steps: Iterable[NextStep]) -> list[str]:
-        if self.saving >= Saving.NOTES:
+        if self.brevity >= Brevity.NOTES:
             steps = [NextStep(step.command) if step.verb in ("init", "preview", "run") else step for step in steps]
-        return commands([step for step in steps if not isinstance(step, Again)], self.screen, "  ")
+        return format_steps([step for step in steps if not isinstance(step, RepeatCommand)], self.screen, "  ")
 
     def _format_options(self) -> Iterator[str]:
         """Yield the options that only a person can choose."""
         for choice in self.histories:
             label = "Either:" if choice is self.histories[0] else "Or:"
-            yield from self._format_option(label, f"keep the data of {evidence.summary(choice.history)}", choice.way)
-        for way in offered(self.s, self.ways):
+            yield from self._format_option(
+                label, f"keep the data of {evidence.summarize_history(choice.history)}", choice.way
+            )
+        for way in select_offered_ways(self.situation, self.ways):
             title = WAYS[way.id].title
             if way.id is Cure.READDRESS and way.source:
                 title += f" by a restore of {way.source}"
@@ -284,11 +301,11 @@ class Answer:
 
     def _format_newer_copies(self) -> Iterator[str]:
         """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""
-        rivals = [option for option in self.newer if option.copy.source in self.s.cluster.undecided]
+        rivals = [option for option in self.newer_options if option.copy.source in self.situation.cluster.undecided]
         for option in rivals:
             yield from self._format_labelled("Either:" if option is rivals[0] else "Or:", f"restore {option.copy}")
             yield from self._format_commands(option.way.steps if option.way else ())
-        remaining = self.newer[len(rivals) :]
+        remaining = self.newer_options[len(rivals) :]
         if not remaining:
             return
         best, *others = remaining
@@ -302,7 +319,7 @@ class Answer:
     def _format_unread_files(self) -> Iterator[str]:
         """Yield the files that stayed unread, although they may have other writes."""
         files = []
-        for copy in self.s.cluster.copies:
+        for copy in self.situation.cluster.copies:
             if copy.in_doubt:
                 files.append(f"{copy.source} and {copy.count - 1} more like it" if copy.count > 1 else copy.source)
         if files:
@@ -313,12 +330,12 @@ class Answer:
     def _format_option(self, label: str, what: str, way: Way) -> Iterator[str]:
         if not way.open:
             yield from self._format_labelled(label, f"{what}. It has no plan: {way.why}")
-        elif self.saving < Saving.OTHER_STEPS:
+        elif self.brevity < Brevity.OTHER_STEPS:
             yield from self._format_labelled(label, f"{what}. That loses {way.loses}")
             yield from self._format_commands(step for step in way.steps if step not in self.ways[0].steps)
         else:
             first = _steps_before_plan(way)
-            names_plan = way.plan and not (first and self.saving >= Saving.OTHER_PLANS)
+            names_plan = way.plan and not (first and self.brevity >= Brevity.OTHER_PLANS)
             plan = f"Its plan is {way.plan}; " if names_plan else ""
             yield from self._format_labelled(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
             if names_plan:
@@ -326,26 +343,28 @@ class Answer:
 
     def _format_deletion(self) -> Iterator[str]:
         """Yield a deletion that is no fault. Its commands wait until no fault is left."""
-        burst = to_undo(self.s.cluster.deletions)
-        if not burst or self.s.cluster.lacks_object:
+        burst = select_deletions_to_undo(self.situation.cluster.deletions)
+        if not burst or self.situation.cluster.lacks_needed_object:
             return
         if self.ways[0].id is not Cure.NOTHING:
-            yield from self._format_labelled("Also:", f"{described(burst)}; --explain shows whether that can be undone")
+            yield from self._format_labelled(
+                "Also:", f"{describe_deletions(burst)}; --explain shows whether that can be undone"
+            )
             return
-        yield from self._format_labelled("But:", described(burst))
+        yield from self._format_labelled("But:", describe_deletions(burst))
         if undelete := _first_open(self.ways, Cure.UNDELETE):
-            yield from self.screen.wrapped("If that was an accident, this undoes it, with no outage:")
+            yield from self.screen.wrap("If that was an accident, this undoes it, with no outage:")
             yield from self._format_commands(undelete.steps[:1])
             yield from self._format_labelled("Lost:", undelete.loses)
         elif restore := _first_open(self.ways, Cure.POINT, Cure.SNAPSHOT):
-            yield from self.screen.wrapped("If that was an accident, this restore undoes it:")
+            yield from self.screen.wrap("If that was an accident, this restore undoes it:")
             yield from self._format_commands(restore.steps)
             yield from self._format_labelled("Lost:", restore.loses)
 
 
-def _describe_with_plan(newer: Newer) -> str:
+def _describe_with_plan(newer: NewerOption) -> str:
     """A plan that needs a fetch first is not named without that command."""
-    place = newer_copies.place(newer.copy.source, other_cluster=newer.other_cluster)
+    place = newer_copies.name_copy(newer.copy.source, other_cluster=newer.other_cluster)
     if newer.way and newer.way.plan and not newer.copy.unplanned_host:
         return f"{place} (plan {newer.way.plan})"
     return place
@@ -360,15 +379,15 @@ def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
     return next((way for way in ways if way.open and way.id in ids), None)
 
 
-def offered(situation: Situation, ways: Sequence[Way]) -> list[Way]:
+def select_offered_ways(situation: Situation, ways: Sequence[Way]) -> list[Way]:
     """Return the options that spare a person the remedy, or that are left if a dead host stays dead."""
     first, *others = ways
     options = [_first_open(others, Cure.REVERT)]
     if first.id is Cure.INVESTIGATE:
         options += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
-        if is_all_that_is_left(situation):
+        if is_salvage_the_only_option(situation):
             options.append(_first_open(others, Cure.SALVAGE))
-        elif blockers(situation) and not restore_is_no_cure(situation):
+        elif find_restore_blockers(situation) and not is_restore_needless(situation):
             options.append(_first_open([way for way in others if way.blocked_by], *RESTORES))
     elif first.id is Cure.RESTART and _has_dead_host(situation.cluster):
         options.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
@@ -377,13 +396,13 @@ def offered(situation: Situation, ways: Sequence[Way]) -> list[Way]:
     return [way for way in options if way]
 
 
-def _has_dead_host(cluster: Cluster) -> bool:
+def _has_dead_host(cluster: ClusterFacts) -> bool:
     return any(member.node.host in cluster.silent_hosts and not member.serves for member in cluster.members)
 
 
 def _describe_remedy(problem: Problem, way: Way) -> str:
     """Return the remedy, and what the plan does of it; "" if the recommended restore is the remedy."""
-    if command := problem.details.get(COMMAND):  # it gets a line of its own, which is never wrapped
+    if command := problem.details.get(COMMAND_DETAIL):  # it gets a line of its own, which is never wrapped
         return problem.remedy.removesuffix(f": {command}")
     if problem.is_fault and problem.cured_by and not problem.prevents:
         if way.source and way.id in problem.cured_by:
@@ -406,13 +425,13 @@ def _shorten_quote(text: str, max_length: int) -> str:
     return f"{text[:head_length].rstrip()} … {text[-tail_length:].lstrip()}"
 
 
-def _describe_lost_quorum(cluster: Cluster) -> str:
+def _describe_lost_quorum(cluster: ClusterFacts) -> str:
     """Return a sentence if several members certainly have no quorum. Those that were not seen might have one."""
-    unseen = [member for member in cluster.voting if member.silent and member.started]
+    unseen = [member for member in cluster.voting_members if member.is_silent and member.started]
     if (
-        cluster.quorum
+        cluster.has_quorum
         or cluster.voters < 2
-        or cluster.runs_elsewhere
+        or cluster.unnamed_running_members
         or cluster.dispute
         or cluster.no_plan
         or len(unseen) >= cluster.majority

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
-from runbook.survey.facts.etcd import Cluster, Data, Member, names
-from runbook.triage.deletions import keeper, to_undo, window_closes
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.triage.deletions import choose_history_keeper, is_undo_window_closing, select_deletions_to_undo
 from runbook.triage.situation import Situation
 from runbook.triage.ways.fence import FenceEmpty
-from runbook.triage.ways.point_in_time import snapshot_reaches
+from runbook.triage.ways.point_in_time import does_snapshot_reach
 
 _ALSO_WARNINGS = (
     *("api-host-silent", "clock-differs", "data-misplaced", "disk-full", "flag-destroys-data", "learner"),
@@ -20,7 +20,7 @@ _ALSO_WARNINGS = (
 _WARNED_AS = {"force-new-cluster": "flag-destroys-data", "clock-wrong": "clock-differs"}
 
 
-def of_problems(situation: Situation) -> Iterator[tuple[str, str]]:
+def find_problem_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     """Yield the problems that programs written for 0.3.0 look for among the warnings."""
     for problem in situation.analysis.problems:
         warning_id = _WARNED_AS.get(problem.id, problem.id)
@@ -28,24 +28,26 @@ def of_problems(situation: Situation) -> Iterator[tuple[str, str]]:
             yield warning_id, f"{problem.evidence}: {problem.remedy}"
 
 
-def warnings(situation: Situation) -> Iterator[tuple[str, str]]:
+def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     """Yield ID and text of each warning."""
     cluster = situation.cluster
     yield from cluster.notes
     empty = [
-        member for member in cluster.members if member.data is Data.EMPTY and not situation.process(member).is_fenced
+        member
+        for member in cluster.members
+        if member.data is MemberDataState.EMPTY and not situation.process(member).is_fenced
     ]
     if empty:
         yield "empty-cluster", _describe_empty_cluster(situation, empty)
     if snapshot := cluster.empty_snapshot:
         yield "snapshot-empty", f"{snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
     for unnamed in cluster.unnamed:
-        if unnamed not in cluster.runs_elsewhere:
+        if unnamed not in cluster.unnamed_running_members:
             advice = "name it too" if unnamed.shares_cluster else "the named hosts are not in its cluster"
             yield "member-not-named", f"{unnamed.says}: {advice}"
     if cluster.unconfigured:
         yield "no-kubeadm-config", _describe_missing_config(cluster)
-    if cluster.viable and (passed_over := cluster.passed_over.names):
+    if cluster.is_viable and (passed_over := cluster.passed_over.names):
         text = f"the data of {listed(passed_over)} may have writes of its own, as after --force-new-cluster"
         yield "passed-over", f"{text}: copy that data directory before the member is replaced"
     if cluster.kept:
@@ -56,7 +58,7 @@ def warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     yield from _warn_of_deletions(situation)
 
 
-def _describe_empty_cluster(situation: Situation, empty: list[Member]) -> str:
+def _describe_empty_cluster(situation: Situation, empty: list[MemberFacts]) -> str:
     if FenceEmpty().judge(situation).open:
         danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
     elif situation.cluster.stacked:
@@ -64,10 +66,10 @@ def _describe_empty_cluster(situation: Situation, empty: list[Member]) -> str:
     else:
         danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
     state = "can look healthy" if any(member.answers for member in empty) else "does not answer now, but may later"
-    return f"the empty cluster on {names(empty)} {state}; {danger}"
+    return f"the empty cluster on {list_names(empty)} {state}; {danger}"
 
 
-def _describe_missing_config(cluster: Cluster) -> str:
+def _describe_missing_config(cluster: ClusterFacts) -> str:
     text = f"the cluster has no {cluster.setup.name}: make sure that its data is yours"
     if cluster.setup == BY_KUBEADM:
         undelete = "runbook undelete configmap/kube-system/kubeadm-config --snapshot BACKUP --host HOST"
@@ -76,38 +78,38 @@ def _describe_missing_config(cluster: Cluster) -> str:
     return text
 
 
-def _warn_by_revisions(cluster: Cluster) -> Iterator[tuple[str, str]]:
+def _warn_by_revisions(cluster: ClusterFacts) -> Iterator[tuple[str, str]]:
     """The saved facts of an older release have no ranking."""
     highest = max((member.revision for member in cluster.members), default=0)
-    if cluster.survivor and not cluster.quorum and (cluster.snapshot.revision or 0) > highest:
+    if cluster.survivor and not cluster.has_quorum and (cluster.snapshot.revision or 0) > highest:
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
-    newest = max((member.revision for member in cluster.members if member.data is not Data.EMPTY), default=0)
+    newest = max((member.revision for member in cluster.members if member.data is not MemberDataState.EMPTY), default=0)
     for data in cluster.set_aside:
         if not cluster.other_source and data.revision > newest:
             text = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
             yield "set-aside-newer", f"{text}; to use it instead, restore {data.url}"
 
 
-def _has_repair_kept_history(cluster: Cluster) -> bool:
+def _has_repair_kept_history(cluster: ClusterFacts) -> bool:
     saved_since = cluster.saved_since
     return saved_since is not None and any(saved_since < deletion.revision for deletion in cluster.deletions)
 
 
 def _warn_of_deletions(situation: Situation) -> Iterator[tuple[str, str]]:
     cluster = situation.cluster
-    if window_closes(cluster) and not all(
-        snapshot_reaches(cluster, deletion) for deletion in to_undo(cluster.deletions)
+    if is_undo_window_closing(cluster) and not all(
+        does_snapshot_reach(cluster, deletion) for deletion in select_deletions_to_undo(cluster.deletions)
     ):
         text = "after the next compaction, within minutes, undoing the deletion needs a snapshot"
-        if not keeper(situation):
+        if not choose_history_keeper(situation):
             text += "; no host has both verified data and room for a copy of it, so a restart or renewal keeps none"
         elif situation.faults:
             text += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
         yield "window-closes", text
-    elif not window_closes(cluster) and _has_repair_kept_history(cluster):
+    elif not is_undo_window_closing(cluster) and _has_repair_kept_history(cluster):
         text = "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`"
         yield "window-closes", text
-    undone = to_undo(cluster.deletions)
+    undone = select_deletions_to_undo(cluster.deletions)
     if earlier := [deletion for deletion in cluster.deletions if deletion.revision < undone[0].revision]:
         text = listed(
             f"{deletion.target} at {deletion.time or f'revision {deletion.revision}'}" for deletion in earlier[-5:]

@@ -9,12 +9,12 @@ from enum import IntEnum, auto
 from typing import ClassVar, Literal
 
 from runbook.base.errors import NextStep
-from runbook.base.text import some
+from runbook.base.text import list_first_few
 from runbook.model.repair import Repair
 from runbook.sources import newer_copies
-from runbook.sources.copies.copy import Kind
+from runbook.sources.copies.copy import CopyKind
 from runbook.survey.cause import Cure, Need, Problem
-from runbook.survey.facts.etcd import Cluster, Data, Member, names
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.survey.facts.gaps import Blocker
 from runbook.triage.situation import Situation
 
@@ -38,7 +38,7 @@ class Rank(IntEnum):
 
 
 @dataclass(frozen=True)
-class Loss:
+class LostWrites:
     """Writes that a way gives up although a disk may have them: those of some members, or those after a revision."""
 
     id: Literal["empty-cluster", "other-cluster", "after-log-damage", "after-revision", "passed-over"]
@@ -64,7 +64,7 @@ class Way:
     plan: str = ""
     steps: tuple[NextStep, ...] = ()
     digest: str = ""
-    losses: tuple[Loss, ...] = ()
+    losses: tuple[LostWrites, ...] = ()
     """What ``loses`` says, for programs."""
     extract: str = ""
     """The command that saves a deleted namespace's objects from ``source``, without a restore."""
@@ -89,7 +89,7 @@ class Work:
     by_hand: list[str] = field(default_factory=list)
 
 
-class WayOut(ABC):
+class WayRule(ABC):
     """The rule of one way. Pure."""
 
     id: ClassVar[Cure]
@@ -108,7 +108,7 @@ class WayOut(ABC):
     def judge(self, situation: Situation) -> Way:
         """Return whether the way is open, how urgent it is, and what it loses."""
 
-    def work(self, situation: Situation) -> Work:
+    def plan_work(self, situation: Situation) -> Work:
         """Return the entries of the open way's repair plan, and what only a person can do."""
         return Work()
 
@@ -116,11 +116,11 @@ class WayOut(ABC):
         """Return True if its plan can run at once, and makes a fence needless."""
         return False
 
-    def closed(self, why: str) -> Way:
+    def rule_out(self, why: str) -> Way:
         """Return this way as one that is ruled out."""
         return Way(self.id, False, why)
 
-    def opened(
+    def offer(
         self, rank: Rank, why: str, *, outage: str, loses: str = "nothing", why_not: str = "", remark: str = ""
     ) -> Way:
         """Return this way as one that can be taken."""
@@ -129,20 +129,20 @@ class WayOut(ABC):
         )
 
 
-STARTING = (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS)
+STARTING_WAYS = (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS)
 """The ways that start members on their own data."""
 ONLY_EDITS = "no data; only the later edits of these manifests"
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 
 
-def started_unverified(way: Way, situation: Situation) -> list[Member]:
+def find_unverified_starters(way: Way, situation: Situation) -> list[MemberFacts]:
     """Return the members that an open way brings into service on data of their own that was not verified."""
-    if way.id not in STARTING:
+    if way.id not in STARTING_WAYS:
         return []
     return [
         member
         for member in situation.cluster.members
-        if member.data is Data.UNKNOWN and not (member.silent or member.answers)
+        if member.data is MemberDataState.UNKNOWN and not (member.is_silent or member.answers)
     ]
 
 
@@ -150,27 +150,31 @@ def with_proven_loss(way: Way, situation: Situation) -> Way:
     """Say on what it depends that a way loses nothing, unless that is proven."""
     cluster = situation.cluster
     only_writes_files = cluster.needs_restore and way.id in (Cure.RENEW, Cure.REISSUE)
-    starts = way.id in STARTING and way.loses in (WayOut.lost, ONLY_EDITS) and not (cluster.quorum or only_writes_files)
-    if starts and (writes := newer_writes(cluster, cluster.survivor)):
+    starts = (
+        way.id in STARTING_WAYS
+        and way.loses in (WayRule.lost, ONLY_EDITS)
+        and not (cluster.has_quorum or only_writes_files)
+    )
+    if starts and (writes := describe_newer_writes(cluster, cluster.survivor)):
         edits = "; also the later edits of these manifests" if way.loses == ONLY_EDITS else ""
         return replace(way, loses=f"{writes}: they stay there, but etcd starts without them{edits}")
-    if way.loses == WayOut.lost and (members := started_unverified(way, situation)):
+    if way.loses == WayRule.lost and (members := find_unverified_starters(way, situation)):
         hint = "; --deep checks that" if any(member.unread for member in members) else ""
-        return replace(way, loses=f"nothing, if the data of {names(members)} is intact{hint}")
+        return replace(way, loses=f"nothing, if the data of {list_names(members)} is intact{hint}")
     return way
 
 
-def newer_writes(cluster: Cluster, source: str) -> str:
+def describe_newer_writes(cluster: ClusterFacts, source: str) -> str:
     """Name the writes in other copies that this source lacks; "" if none is known."""
     places = []
-    for copy in cluster.newer_than(source):
-        if cluster.dispute and copy.kind is Kind.MEMBER:  # the other side of a split brain is named as that
+    for copy in cluster.copies_newer_than(source):
+        if cluster.dispute and copy.kind is CopyKind.MEMBER:  # the other side of a split brain is named as that
             continue
-        places.append(newer_copies.place(copy.source, other_cluster=cluster.is_stranger(copy, source)))
-    return f"the newer writes in {some(places, 2)}" if places else ""
+        places.append(newer_copies.name_copy(copy.source, other_cluster=cluster.may_be_of_other_cluster(copy, source)))
+    return f"the newer writes in {list_first_few(places, 2)}" if places else ""
 
 
-def against_old_data(situation: Situation) -> list[str]:
+def advise_against_old_data(situation: Situation) -> list[str]:
     """Return the work that keeps etcd from serving data that needs a restore, once it has valid certificates."""
     if not situation.cluster.needs_restore:
         return []
@@ -178,8 +182,8 @@ def against_old_data(situation: Situation) -> list[str]:
     for member in situation.cluster.members:
         process = situation.process(member)
         stays_down = process.is_stopped and (process.is_switched_off or process.is_fenced or process.moved_manifest)
-        if not (stays_down or member.broken):
-            work.append(stop_etcd(situation, member, "with new certificates, it would serve its old data"))
+        if not (stays_down or member.is_broken):
+            work.append(advise_stopping_etcd(situation, member, "with new certificates, it would serve its old data"))
     return work
 
 
@@ -188,27 +192,31 @@ def by_hand(work: str) -> NextStep:
     return NextStep("", work)
 
 
-def stop_etcd(situation: Situation, member: Member, why: str) -> str:
+def advise_stopping_etcd(situation: Situation, member: MemberFacts, why: str) -> str:
     """Return the work of stopping a member, with the commands for its host."""
     work = f"stop etcd on {member.name}: {why}"
-    halt = situation.process(member).halt
+    halt = situation.process(member).stop_commands
     return f"{work}; there, type `{'; '.join(halt)}`" if halt else work
 
 
-def said(problems: Iterable[Problem]) -> str:
+def join_evidence(problems: Iterable[Problem]) -> str:
     """Join the evidence of problems."""
     return "; ".join(problem.evidence for problem in problems)
 
 
-def entry(kind: type[Repair], situation: Situation, member: Member, then_start: tuple[str, ...] = ()) -> Repair:
+def make_repair(
+    kind: type[Repair], situation: Situation, member: MemberFacts, then_start: tuple[str, ...] = ()
+) -> Repair:
     """Return a repair of one host. A moved manifest returns only where etcd is meant to run."""
     process = situation.process(member)
     moved = process.moved_manifest if kind.revives_etcd else ""
     return kind(member.name, moved, process.config_file, then_start=then_start)
 
 
-def of_separate_clusters(members: Sequence[Member]) -> tuple[Loss, ...]:
+def list_separate_cluster_losses(members: Sequence[MemberFacts]) -> tuple[LostWrites, ...]:
     """Return what is lost with the data of those members that have a cluster of their own."""
-    empty = tuple(member.name for member in members if member.data is Data.EMPTY)
-    other = tuple(member.name for member in members if member.data is Data.FOREIGN)
-    return tuple(loss for loss in (Loss("empty-cluster", empty), Loss("other-cluster", other)) if loss.members)
+    empty = tuple(member.name for member in members if member.data is MemberDataState.EMPTY)
+    other = tuple(member.name for member in members if member.data is MemberDataState.FOREIGN)
+    return tuple(
+        loss for loss in (LostWrites("empty-cluster", empty), LostWrites("other-cluster", other)) if loss.members
+    )

@@ -7,7 +7,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 
 _SNAPSHOT_IN_MEMORY = 100
 """Entries after which etcd 3.6 and later take a Raft snapshot that the log does not show (``memorySnapshotCount``)."""
@@ -28,13 +28,13 @@ def lacks_writes(disk: Disk) -> bool:
         return False
     if disk.position.series not in ("", "3.4", "3.5") and log.known_commit > _SNAPSHOT_IN_MEMORY:
         return False
-    if candidate.intact and candidate.is_set_up and not candidate.configured:
+    if candidate.intact and candidate.is_set_up and not candidate.logs_setup:
         return True
     if not (disk.applied and disk.settled) or not any(change.forced for change in log.changes):
         return False
-    with scratch.room(0) as empty, scratch.room(0) as spool:
+    with scratch.create_file(0) as empty, scratch.create_file(0) as spool:
         write_snapshot(empty, {b"key": ()})
-        logged = Keyspace(opened(empty), spool)
+        logged = Keyspace(open_database(empty), spool)
         try:
             for _, data in disk.entries.between(0, disk.applied):
                 logged.apply(data)

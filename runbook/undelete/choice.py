@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.kept_copy import KeptCopy, Record
+from runbook.undelete.kept_copy import CopyRecord, KeptCopy
 
 
 @dataclass(frozen=True)
-class Candidate:
+class DeletionCandidate:
     """A deletion that has an entry's ``keys``. ``name``, ``created`` and ``volume`` are those of the first object.
 
     ``created`` is by this machine's clock, and 0 if it is unknown.
@@ -18,7 +18,7 @@ class Candidate:
 
     deletion: Deletion
     copy: KeptCopy
-    record: Record
+    record: CopyRecord
     keys: list[bytes]
     name: str
     created: float = 0
@@ -35,10 +35,10 @@ class Candidate:
         return self.deletion.objects[self.keys[0]].is_taken
 
 
-def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
+def one_per_life(candidates: Iterable[DeletionCandidate]) -> list[DeletionCandidate]:
     """Return one for each life of the object, the newest first. Of two with one UID, the earlier has lost less."""
-    ordered = sorted(candidates, key=lambda candidate: candidate.deletion.about.revision)
-    if from_history := [candidate for candidate in ordered if not candidate.deletion.about.source]:
+    ordered = sorted(candidates, key=lambda candidate: candidate.deletion.metadata.revision)
+    if from_history := [candidate for candidate in ordered if not candidate.deletion.metadata.source]:
         ordered = [candidate for candidate in ordered if candidate in from_history or candidate.is_awaited]
     else:
         ordered = ordered[-1:]
@@ -46,25 +46,25 @@ def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     # An object that has outlived one deletion has the same UID in the next.
     settled = [candidate for candidate in ordered if candidate.name in candidate.record.settled]
     ordered = [*(candidate for candidate in ordered if candidate not in settled), *reversed(settled)]
-    lives: dict[str, Candidate] = {}
+    lives: dict[str, DeletionCandidate] = {}
     for candidate in sorted(ordered, key=_distance):
         life = candidate.deletion.objects[candidate.keys[0]].uid or candidate.deletion.id
         closest = lives.setdefault(life, candidate)
         if not closest.record.chosen and candidate.is_awaited:
             lives[life] = replace(closest, record=candidate.record)
-    return sorted(lives.values(), key=lambda candidate: candidate.deletion.about.revision, reverse=True)
+    return sorted(lives.values(), key=lambda candidate: candidate.deletion.metadata.revision, reverse=True)
 
 
-def _distance(candidate: Candidate) -> tuple[bool, bool]:
+def _distance(candidate: DeletionCandidate) -> tuple[bool, bool]:
     """A backup is older than the deletion itself, and a copy of 0.4.0 has only a part of it.
 
     The copy of a namespace's recent deletions lacks what was written while one was under way.
     """
-    about = candidate.deletion.about
+    about = candidate.deletion.metadata
     return bool(about.source or candidate.deletion.parcel), about.is_recent
 
 
-def meant(candidates: Sequence[Candidate]) -> Candidate:
+def choose_intended(candidates: Sequence[DeletionCandidate]) -> DeletionCandidate:
     """Return the deletion that somebody still waits to undo, or else the newest.
 
     Whoever saves an object, finds a new one in its place and deletes that, wants the first. A rollback is a deletion

@@ -15,26 +15,26 @@ from typing import NamedTuple
 
 from runbook.base import formats
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import RESTLESS, kind_of, matches
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, matches
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.objects.index import Index, Wanted, label
+from runbook.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.etcd_files.objects.key_table import EntryLocation, KeyTable
 from runbook.members.recovery.moment import LEASES, lease_time
 from runbook.model.object_name import ObjectName
 from runbook.undelete import late_writes, selection
-from runbook.undelete.history import History
+from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import annotations_digest, digests
-from runbook.undelete.late_writes import COME_AND_GO, Later
-from runbook.undelete.parcel import compact
+from runbook.undelete.late_writes import SHORT_LIVED_KINDS, LaterIndex
+from runbook.undelete.parcel import compact_json
 
 _CLAIMS = "persistentvolumeclaims"
 _LAST_WRITE_WINS = ("secrets", "configmaps", _CLAIMS, "namespaces")
 """A late write to any other kind may be an operator's teardown, such as a StatefulSet without replicas."""
 
 
-class Saved(NamedTuple):
+class SavedObject(NamedTuple):
     """One object. A value that could not be read is as it was stored, so that a key can be supplied later."""
 
     compressed: bytes
@@ -46,7 +46,7 @@ class Saved(NamedTuple):
 
 
 @dataclass
-class About:
+class DeletionMetadata:
     """``revision`` is the last before the deletion, and ``written`` its time in seconds since 1970; 0 if unknown."""
 
     roots: list[str]
@@ -75,8 +75,8 @@ class About:
 class Deletion:
     """``parcel`` is set if it was read from a copy of 0.4.0, which had only that."""
 
-    about: About
-    objects: dict[bytes, Saved] = field(default_factory=dict, repr=False)
+    metadata: DeletionMetadata
+    objects: dict[bytes, SavedObject] = field(default_factory=dict, repr=False)
     parcel: bytes = field(default=b"", repr=False)
     aside: Deletion | None = field(default=None, repr=False)
     """It gets a copy of its own, so a deletion that was loaded has none."""
@@ -84,13 +84,13 @@ class Deletion:
     @property
     def roots(self) -> list[bytes]:
         """The keys with which it began."""
-        return [root.encode("latin-1") for root in self.about.roots]
+        return [root.encode("latin-1") for root in self.metadata.roots]
 
     @property
     def id(self) -> str:
         """The same for each command that finds this deletion."""
-        what = repr((self.about.source, [(key, self.objects[key].uid) for key in self.roots]))
-        return f"{self.about.revision}-{hashlib.sha256(what.encode()).hexdigest()[:8]}"
+        what = repr((self.metadata.source, [(key, self.objects[key].uid) for key in self.roots]))
+        return f"{self.metadata.revision}-{hashlib.sha256(what.encode()).hexdigest()[:8]}"
 
     @property
     def read_count(self) -> int:
@@ -99,7 +99,7 @@ class Deletion:
 
     def has_more_than(self, other: Deletion) -> bool:
         """Return True if more could be read than for another copy of this deletion, or more was written since."""
-        return (self.read_count, self.about.last_write) > (other.read_count, other.about.last_write)
+        return (self.read_count, self.metadata.last_write) > (other.read_count, other.metadata.last_write)
 
     def has(self, name: ObjectName) -> bool:
         """Return True if it has an object of that name."""
@@ -107,110 +107,116 @@ class Deletion:
 
     def index(self, keys: Sequence[EncryptionKey] = (), name: str = "the saved copy") -> Index:
         """Return all its objects."""
-        return _Index(name, self, Wanted(), keys)
+        return _Index(name, self, WantedKeys(), keys)
 
-    def dumped(self) -> bytes:
+    def to_stored(self) -> bytes:
         """Return the stored form."""
         rows = [
             [key.decode("latin-1"), len(saved.compressed), saved.revision, saved.uid, saved.is_read, saved.is_taken]
             for key, saved in self.objects.items()
         ]
-        head = compact({formats.KEY: str(formats.DELETION), **asdict(self.about), "objects": rows})
+        head = compact_json({formats.KEY: str(formats.DELETION), **asdict(self.metadata), "objects": rows})
         return b"".join([head.encode(), b"\n", *(saved.compressed for saved in self.objects.values())])
 
     @classmethod
-    def loaded(cls, stored: bytes, name: str) -> Deletion:
+    def from_stored(cls, stored: bytes, name: str) -> Deletion:
         """Parse the stored form. Raises Refused if a later release has written it."""
         offset = stored.index(b"\n") + 1
         head = json.loads(stored[:offset])
-        if later := formats.DELETION.later(head[formats.KEY]):
+        if later := formats.DELETION.describe_if_later(head[formats.KEY]):
             raise Refused(f"{name} is {later}", reference="later-release")
         deletion = cls(
-            About(
+            DeletionMetadata(
                 **{
                     stored_field.name: head[stored_field.name]
-                    for stored_field in fields(About)
+                    for stored_field in fields(DeletionMetadata)
                     if stored_field.name in head
                 }
             )
         )
         for key, size, revision, uid, is_read, is_taken, *_ in head["objects"]:
             compressed = stored[offset : offset + size]
-            deletion.objects[key.encode("latin-1")] = Saved(compressed, revision, uid, is_read, is_taken)
+            deletion.objects[key.encode("latin-1")] = SavedObject(compressed, revision, uid, is_read, is_taken)
             offset += size
         return deletion
 
 
 class _Index(Index):
-    def __init__(self, name: str, deletion: Deletion, wanted: Wanted, keys: Sequence[EncryptionKey]) -> None:
+    def __init__(self, name: str, deletion: Deletion, wanted: WantedKeys, keys: Sequence[EncryptionKey]) -> None:
         self.name = name
-        self.revision = deletion.about.revision
+        self.revision = deletion.metadata.revision
         self.wanted = wanted
         self._deletion = deletion
         self._keys = keys
         self.live = KeyTable((key, 0, 0, 0) for key in deletion.objects if wanted(key))
 
-    def of(self, wanted: Wanted) -> Index:
+    def with_wanted(self, wanted: WantedKeys) -> Index:
         return _Index(self.name, self._deletion, wanted, self._keys)
 
-    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+    def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         saved = self._deletion.objects[key]
         return saved.revision, zlib.decompress(saved.compressed)
 
 
-def captured(index: Index, roots: Collection[bytes], read: selection.Read, history: History | None = None) -> Deletion:
+def capture(
+    index: Index, roots: Collection[bytes], read: selection.ReadObject, history: DeletionHistory | None = None
+) -> Deletion:
     """Return the deletion of these keys. ``index`` has all keys as they were before it. Raises Refused."""
     chosen = selection.Selection(index, roots, read, history)
-    metadata = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_lease_renewal(index))
+    metadata = DeletionMetadata(
+        [key.decode("latin-1") for key in sorted(roots)], index.revision, _last_lease_renewal(index)
+    )
     deletion = Deletion(metadata)
     for key in sorted(chosen.keys):
         add(deletion, index, key, read)
     if history:
-        for revision, key in late_writes.of(chosen, index, read, history):
-            _add_late(deletion, index, Later(index, history, revision), key, read)
+        for revision, key in late_writes.find(chosen, index, read, history):
+            _add_late(deletion, index, LaterIndex(index, history, revision), key, read)
     note_subresources(deletion, index, read)
-    is_content = selection.content(chosen.keys)
-    gone = (key for key, _ in index.live.deletions() if is_content(key) and not key.startswith(RESTLESS))
-    earlier = {key for key in gone if kind_of(key) not in COME_AND_GO}
+    is_content = selection.content_filter(chosen.keys)
+    gone = (key for key, _ in index.live.deletions() if is_content(key) and not key.startswith(CONSTANTLY_WRITTEN_KEYS))
+    earlier = {key for key in gone if kind_of(key) not in SHORT_LIVED_KINDS}
     for reason, keys in (("earlier", earlier), ("unsearched", chosen.unsearched), ("spared", chosen.spared)):
         metadata.beside[reason] = sorted(map(label, keys))
     return deletion
 
 
-def note_subresources(deletion: Deletion, index: Index, read: selection.Read) -> None:
+def note_subresources(deletion: Deletion, index: Index, read: selection.ReadObject) -> None:
     """Record which of its custom kinds have their status as a subresource."""
-    metadata = deletion.about
+    metadata = deletion.metadata
     all_keys = [*deletion.objects, *(deletion.aside.objects if deletion.aside else ())]
     for kind in {kind for kind in map(kind_of, all_keys) if "." in kind}:
-        versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
+        versions = (
+            field_at(selection.read_or_empty(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
+        )
         metadata.status_apart[kind] = {
-            version["name"]: at(version, ("subresources", "status")) is not None for version in versions
+            version["name"]: field_at(version, ("subresources", "status")) is not None for version in versions
         }
 
 
-def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
+def add(deletion: Deletion, index: Index, key: bytes, read: selection.ReadObject) -> None:
     """Save one object, and with a claim its volume."""
     deletion.objects[key], body = _save_object(index, key, read)
     if kind_of(key) != _CLAIMS:
         return
-    name = at(body, ("spec", "volumeName"))
+    name = field_at(body, ("spec", "volumeName"))
     if not name:
         return
     volume = f"/registry/persistentvolumes/{name}".encode()
-    if volume in index.live or (isinstance(index, Later) and index.place(volume)):
+    if volume in index.live or (isinstance(index, LaterIndex) and index.place(volume)):
         saved, body = _save_object(index, volume, read)
         deletion.objects.setdefault(volume, saved._replace(is_taken=False))
-        deletion.about.policies[name] = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+        deletion.metadata.policies[name] = field_at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
 
 
-def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: selection.Read) -> None:
+def _add_late(deletion: Deletion, index: Index, later: LaterIndex, key: bytes, read: selection.ReadObject) -> None:
     """One state of the object is to come back, and the other is set aside. One that was made anew may be empty."""
-    metadata = deletion.about
+    metadata = deletion.metadata
     first = deletion.objects.get(key)
     last, body = _save_object(later, key, read)
-    if at(body, ("metadata", "deletionTimestamp")):  # with KMS, the history does not show a mark
+    if field_at(body, ("metadata", "deletionTimestamp")):  # with KMS, the history does not show a mark
         return
-    if first and body and _content_digests(body) == _content_digests(selection.readable(read, index, key)):
+    if first and body and _content_digests(body) == _content_digests(selection.read_or_empty(read, index, key)):
         return
     metadata.late.append(label(key))
     metadata.last_write = later.revision
@@ -220,9 +226,11 @@ def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: 
     if last_wins and (not first or key not in index.live):
         return
     if not deletion.aside:
-        deletion.aside = Deletion(About([], metadata.revision, status_apart=metadata.status_apart, is_aside=True))
+        deletion.aside = Deletion(
+            DeletionMetadata([], metadata.revision, status_apart=metadata.status_apart, is_aside=True)
+        )
     if key not in deletion.aside.objects:
-        deletion.aside.about.roots.append(key.decode("latin-1"))
+        deletion.aside.metadata.roots.append(key.decode("latin-1"))
     add(deletion.aside, index if last_wins else later, key, read)
 
 
@@ -230,16 +238,16 @@ def _content_digests(body: Json) -> tuple[dict[str, str], str]:
     return digests({**body, "status": None}), annotations_digest(body)
 
 
-def _save_object(index: Index, key: bytes, read: selection.Read) -> tuple[Saved, Json]:
-    revision, stored = index.stored(key)
+def _save_object(index: Index, key: bytes, read: selection.ReadObject) -> tuple[SavedObject, Json]:
+    revision, stored = index.read_stored(key)
     try:
         decoded = read(index, key)
     except Refused:
-        return Saved(zlib.compress(stored, 1), revision, is_read=False), {}
+        return SavedObject(zlib.compress(stored, 1), revision, is_read=False), {}
     value = (
-        index.plain(key) if decoded.unknown else compact(decoded.body).encode()
+        index.read_plain(key) if decoded.unknown else compact_json(decoded.body).encode()
     )  # a later release may know the fields
-    return Saved(zlib.compress(value, 1), revision, str(decoded.body["metadata"].get("uid", ""))), decoded.body
+    return SavedObject(zlib.compress(value, 1), revision, str(decoded.body["metadata"].get("uid", ""))), decoded.body
 
 
 def _last_lease_renewal(index: Index) -> int:
@@ -247,5 +255,5 @@ def _last_lease_renewal(index: Index) -> int:
     for key, place in index.live.items():
         if key.startswith(LEASES):
             with contextlib.suppress(Refused):
-                newest = max(newest, lease_time(key, index.plain(key, place)))
+                newest = max(newest, lease_time(key, index.read_plain(key, place)))
     return newest

@@ -5,10 +5,10 @@ from __future__ import annotations
 import shlex
 
 from runbook.etcd_files.objects.decoding import Json
-from runbook.undelete.parcel import Note
+from runbook.undelete.parcel import ParcelNote
 
 
-def rollback_note(body: Json) -> Note | None:
+def rollback_note(body: Json) -> ParcelNote | None:
     """Return the way on if this object is the record of a release that was being uninstalled."""
     metadata = body["metadata"]
     labels = metadata.get("labels") or {}
@@ -16,7 +16,7 @@ def rollback_note(body: Json) -> Note | None:
         return None
     if not (labels.get("name") and labels.get("version") and metadata.get("namespace")):
         return None
-    return Note(
+    return ParcelNote(
         "helm-uninstalling",
         f"the Helm release {labels['name']} comes back as uninstalling, and Helm upgrades no such release",
         "once its objects are back, make it deployed again",

@@ -10,15 +10,15 @@ from typing import NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt import Database
-from runbook.etcd_files.format.object_names import RESTLESS, parts_of
-from runbook.etcd_files.format.protobuf import terminating
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, parts_of
+from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.objects.decoding import Json, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
-from runbook.etcd_files.objects.index import Index, Wanted, entries
+from runbook.etcd_files.objects.index import Index, WantedKeys, read_entries
 from runbook.etcd_files.objects.key_table import EntryLocation
-from runbook.etcd_files.wal.records import MOST
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES
 from runbook.members.recovery import moment
-from runbook.members.recovery.keyspace import Change, Keyspace
+from runbook.members.recovery.keyspace import KeyChange, Keyspace
 from runbook.model import kinds
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -38,32 +38,34 @@ class _KeyspaceUntil(Keyspace):
         self.database = database
         self.revision = revision
 
-    def newest_first(self) -> Iterator[Change]:
-        changes = (Change(name, stored) for name, stored, _, _ in self.database.newest_first(b"key", MOST))
+    def newest_first(self) -> Iterator[KeyChange]:
+        changes = (
+            KeyChange(name, stored) for name, stored, _, _ in self.database.newest_first(b"key", MAX_RECORD_BYTES)
+        )
         return (change for change in changes if change.revision <= self.revision)
 
 
-class History:
-    """The writes of a verified database since its compaction. ``account`` gets the doubts about a moment."""
+class DeletionHistory:
+    """The writes of a verified database since its compaction. ``report`` gets the doubts about a moment."""
 
     def __init__(self, database: Database, keys: Sequence[EncryptionKey]) -> None:
         self.database = database
         self._keys = keys
-        self.account = RecoveryReport()
+        self.report = RecoveryReport()
 
-    def before(self, name: str, last: int = 0) -> int:
+    def revision_before(self, name: str, last: int = 0) -> int:
         """Return the revision before an object's newest deletion up to ``last``; 0 if the database lacks that."""
-        window = moment.Window(max(1, self.database.compacted()), last or self.database.revision(), ())
+        window = moment.RevisionWindow(max(1, self.database.compacted()), last or self.database.revision(), ())
         recovery = Recovery(until=f"{BEFORE_DELETE}{name}", decrypt=partial(decrypt, keys=self._keys))
         with contextlib.suppress(Refused):
-            return moment.find(_KeyspaceUntil(self.database, window.last), window, recovery, self.account)[0]
+            return moment.find_revision(_KeyspaceUntil(self.database, window.last), window, recovery, self.report)[0]
         return 0
 
-    def earlier(self, key: bytes, last: int) -> int:
-        """Like :meth:`before`, but quick for a key that was not deleted."""
+    def revision_before_key(self, key: bytes, last: int) -> int:
+        """Like :meth:`revision_before`, but quick for a key that was not deleted."""
         writes = (write for write in self._writes.get(key, ()) if write.revision <= last)
         if any(self._deletes_or_marks(key, write) for write in writes):
-            return self.before(key.decode(errors="replace"), last)
+            return self.revision_before(key.decode(errors="replace"), last)
         return 0
 
     def before_deletion_of(self, key: bytes) -> int:
@@ -78,9 +80,9 @@ class History:
 
     def index(self, revision: int) -> Index:
         """Return all keys as of a revision. Raises Refused."""
-        return Index("etcd's data", self.database, Wanted(), self._keys, revision)
+        return Index("etcd's data", self.database, WantedKeys(), self._keys, revision)
 
-    def keys_of(self, reference: Json, namespace: str) -> list[bytes]:
+    def owner_keys(self, reference: Json, namespace: str) -> list[bytes]:
         """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""
         built_in = kinds.find_built_in(reference["kind"].lower())
         group = reference["apiVersion"].rpartition("/")[0]
@@ -93,7 +95,7 @@ class History:
                 keys.append(key)
         return keys
 
-    def goes_after(self, key: bytes, revision: int) -> bool:
+    def is_deleted_after(self, key: bytes, revision: int) -> bool:
         """Return True if a key is deleted after a revision, or marked for that."""
         return any(self._deletes_or_marks(key, write) for write in self._writes_after(key, revision))
 
@@ -104,24 +106,24 @@ class History:
             if not write.place:
                 break
             value = self._value(key, write.place)
-            if terminating(value):
+            if is_terminating(value):
                 break
             last = value
         with contextlib.suppress(Refused):
             return list(decode(last).body["metadata"].get("ownerReferences") or ()) if last else None
         return None
 
-    def written(self) -> Iterator[bytes]:
+    def written_keys(self) -> Iterator[bytes]:
         """Yield each key that was written or deleted."""
         return iter(self._writes)
 
-    def lasts(self, key: bytes, revision: int) -> Iterator[int]:
+    def last_write_revisions(self, key: bytes, revision: int) -> Iterator[int]:
         """Yield, for each object that had this key after a revision, that of its last write without a mark."""
         is_last = True
         for write in self._writes_after(key, revision):
             if not write.place:
                 is_last = True
-            elif is_last and not terminating(self._value(key, write.place)):
+            elif is_last and not is_terminating(self._value(key, write.place)):
                 is_last = False
                 yield write.revision
 
@@ -129,7 +131,7 @@ class History:
         """Return True if a key is removed between two revisions."""
         return any(not write.place and after < write.revision < before for write in self._writes.get(key, ()))
 
-    def place(self, key: bytes, revision: int) -> EntryLocation | None:
+    def location_at(self, key: bytes, revision: int) -> EntryLocation | None:
         """Return where the last value is that was written up to a revision, if there is one since the compaction."""
         return next(
             (write.place for write in self._writes.get(key, ()) if write.place and write.revision <= revision), None
@@ -140,10 +142,10 @@ class History:
         return (write for write in self._writes.get(key, ()) if write.revision > revision)
 
     def _deletes_or_marks(self, key: bytes, write: _Write) -> bool:
-        return not write.place or bool(terminating(self._value(key, write.place)))
+        return not write.place or bool(is_terminating(self._value(key, write.place)))
 
     def _value(self, key: bytes, place: EntryLocation) -> bytes:
-        value = Change(b"", self.database.read(*place)).parsed().value
+        value = KeyChange(b"", self.database.read(*place)).parse().value
         with contextlib.suppress(Refused):
             return decrypt(key, value, self._keys)
         return value
@@ -153,10 +155,10 @@ class History:
         """Newest first."""
         writes = defaultdict(list)
         compacted = self.database.compacted()
-        for key, name, offset, size in entries(self.database):
-            change = Change(name, b"")
+        for key, name, offset, size in read_entries(self.database):
+            change = KeyChange(name, b"")
             if change.revision <= compacted:
                 break
-            if not key.startswith(RESTLESS):
+            if not key.startswith(CONSTANTLY_WRITTEN_KEYS):
                 writes[key].append(_Write(change.revision, None if change.deletes else EntryLocation(offset, size)))
         return writes

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from runbook.base.text import some as some_words
-from runbook.etcd_files.objects.cleaning import LAST_APPLIED, at
+from runbook.base.text import list_first_few as some_words
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
 
 NAMESPACE = "Namespace"
@@ -17,13 +17,13 @@ DEFINITION = "CustomResourceDefinition.apiextensions.k8s.io"
 VOLUME = "PersistentVolume"
 CLAIM = "PersistentVolumeClaim"
 SERVICE = "Service"
-ACCOUNT = "ServiceAccount"
+SERVICE_ACCOUNT = "ServiceAccount"
 POD = "Pod"
 JOB = "Job.batch"
 CRON_JOB = "CronJob.batch"
 STATEFUL_SET = "StatefulSet.apps"
 API_SERVICE = "APIService.apiregistration.k8s.io"
-AVAILABLE = {
+AVAILABLE_FIELDS = {
     "Deployment.apps": "availableReplicas",
     STATEFUL_SET: "readyReplicas",
     "DaemonSet.apps": "numberAvailable",
@@ -44,7 +44,7 @@ _CONTROLLER_ANNOTATIONS = (
 )
 
 
-class Id(NamedTuple):
+class ObjectId(NamedTuple):
     """``kind`` has the group after a dot, as kubectl takes it."""
 
     kind: str
@@ -60,16 +60,16 @@ def kind_with_group(body: Json) -> str:
     return ".".join(filter(None, (body["kind"], body["apiVersion"].rpartition("/")[0])))
 
 
-def id_of(body: Json) -> Id:
+def id_of(body: Json) -> ObjectId:
     """Return an object's identity."""
-    return Id(kind_with_group(body), body["metadata"].get("namespace", ""), body["metadata"]["name"])
+    return ObjectId(kind_with_group(body), body["metadata"].get("namespace", ""), body["metadata"]["name"])
 
 
 @dataclass
-class Item:
+class ParcelItem:
     """``uid`` and ``owners`` are those in the source. ``digests`` let the result be compared with the source."""
 
-    id: Id
+    id: ObjectId
     api_version: str
     wave: int
     uid: str = ""
@@ -108,7 +108,7 @@ class Item:
     """For a DaemonSet's pod: the seconds for which it must be ready before the DaemonSet may see it."""
 
     @property
-    def word(self) -> str:
+    def script_name(self) -> str:
         """The name by which the scripts know it."""
         return "/".join((self.api_version, self.id.kind.partition(".")[0], self.id.namespace, self.id.name))
 
@@ -118,10 +118,10 @@ def controller_of(owners: Iterable[Json] | None) -> Json:
     return next((owner for owner in owners or () if owner.get("controller")), {})
 
 
-def available(kind: str, body: Json) -> int:
+def count_available(kind: str, body: Json) -> int:
     """Return how many pods of a workload work. A Pod counts itself."""
     if kind == POD:
-        conditions = at(body, ("status", "conditions")) or ()
+        conditions = field_at(body, ("status", "conditions")) or ()
         return len(
             [
                 condition
@@ -129,18 +129,18 @@ def available(kind: str, body: Json) -> int:
                 if (condition.get("type"), condition.get("status")) == ("Ready", "True")
             ]
         )
-    return int(at(body, ("status", AVAILABLE[kind])) or 0) if kind in AVAILABLE else 0
+    return int(field_at(body, ("status", AVAILABLE_FIELDS[kind])) or 0) if kind in AVAILABLE_FIELDS else 0
 
 
-def outdated(kind: str, body: Json) -> int:
+def count_outdated(kind: str, body: Json) -> int:
     """Return how many pods of a workload have a former template."""
     if kind not in _ALL_AND_UPDATED:
         return 0
-    total, updated = (int(at(body, ("status", name)) or 0) for name in _ALL_AND_UPDATED[kind])
+    total, updated = (int(field_at(body, ("status", name)) or 0) for name in _ALL_AND_UPDATED[kind])
     return max(0, total - updated)
 
 
-def addresses(service: Json) -> list[str]:
+def addresses_of(service: Json) -> list[str]:
     """Return what no other Service may have."""
     spec = service.get("spec", {})
     ips = [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and ip != "None"]
@@ -151,7 +151,7 @@ def addresses(service: Json) -> list[str]:
 def last_applied(body: Json) -> Json:
     """Return kubectl's last applied configuration; nothing if the annotation was copied from another object."""
     try:
-        applied: Json = json.loads(at(body, LAST_APPLIED))
+        applied: Json = json.loads(field_at(body, LAST_APPLIED))
         return applied if (id_of(applied), applied["apiVersion"]) == (id_of(body), body["apiVersion"]) else {}
     except (ValueError, LookupError, TypeError, AttributeError):
         return {}
@@ -160,7 +160,9 @@ def last_applied(body: Json) -> Json:
 def digests(body: Json) -> dict[str, str]:
     """Return a digest of each part of an object. Controllers write annotations, so only kubectl's counts."""
     parts = {name: value for name, value in body.items() if name not in ("apiVersion", "kind", "metadata")}
-    parts = _without_empty({**parts, "labels": at(body, ("metadata", "labels")), "last-applied": last_applied(body)})
+    parts = _without_empty(
+        {**parts, "labels": field_at(body, ("metadata", "labels")), "last-applied": last_applied(body)}
+    )
     return {name: digest(value) for name, value in parts.items()}
 
 
@@ -186,6 +188,6 @@ def _without_empty(value: Any) -> Any:
     return value
 
 
-def some(things: Iterable[object], limit: int = 12) -> str:
+def list_briefly(things: Iterable[object], limit: int = 12) -> str:
     """Return the first of these for a message, and count the others."""
     return some_words(list(dict.fromkeys(map(str, things))), limit)

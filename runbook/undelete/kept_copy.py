@@ -29,17 +29,17 @@ from runbook.model import kinds
 from runbook.model.plan import Plan
 from runbook.runs.directory import state_dir
 from runbook.undelete import parcel
-from runbook.undelete.deletion import About, Deletion, Saved
-from runbook.undelete.item import AVAILABLE, Item
-from runbook.undelete.sight import Resource, entries
+from runbook.undelete.cluster_objects import Resource, undelete_entries
+from runbook.undelete.deletion import Deletion, DeletionMetadata, SavedObject
+from runbook.undelete.item import AVAILABLE_FIELDS, ParcelItem
 
 SUFFIX = ".sealed"
-RECENT = "-recent"
+RECENT_SUFFIX = "-recent"
 """How the name of a copy ends if it has a namespace's recent deletions."""
 
 
 @dataclass
-class Record:
+class CopyRecord:
     """What has become of a copy's objects. Times are this machine's, in seconds since 1970; 0 for never."""
 
     plan: str = ""
@@ -73,42 +73,44 @@ class KeptCopy:
     path: Path
 
     @classmethod
-    def every(cls) -> list[KeptCopy]:
+    def list_all(cls) -> list[KeptCopy]:
         """Return the copies of all clusters."""
         return [cls(path) for path in sorted((state_path() / DELETIONS).glob(f"*{SUFFIX}"))]
 
     @classmethod
-    def called(cls, name: str) -> KeptCopy:
+    def with_name(cls, name: str) -> KeptCopy:
         """Return the copy with this name in the state directory."""
         return cls(state_path() / DELETIONS / f"{Path(name).name.removesuffix(SUFFIX)}{SUFFIX}")
 
     @classmethod
-    def named_by(cls, source: str) -> KeptCopy | None:
+    def from_source(cls, source: str) -> KeptCopy | None:
         """Return the copy that a source is, if it is one."""
         path = unquote(source.removeprefix("file://")) if source.startswith("file://") else source
         return cls(Path(path).expanduser().absolute()) if path.endswith(SUFFIX) and "://" not in path else None
 
     @classmethod
-    def of(cls, plan: Plan) -> KeptCopy:
+    def for_plan(cls, plan: Plan) -> KeptCopy:
         """Return where 0.4.0 has kept the objects of this plan."""
-        node = plan.node(entries(plan)[0].via)
-        what = repr((node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in entries(plan))))
-        return cls.called(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
+        node = plan.node(undelete_entries(plan)[0].via)
+        what = repr(
+            (node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in undelete_entries(plan)))
+        )
+        return cls.with_name(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
 
     @property
     def aside(self) -> KeptCopy:
         """The copy with the other states of what was written during this deletion."""
-        return self.called(f"{self.path.stem}-meanwhile")
+        return self.with_name(f"{self.path.stem}-meanwhile")
 
     @property
-    def saved(self) -> datetime:
+    def saved_at(self) -> datetime:
         """When it was written. Raises OSError."""
         return datetime.fromtimestamp(self.path.stat().st_mtime, UTC)
 
     @property
-    def expires(self) -> datetime:
+    def expires_at(self) -> datetime:
         """When it is removed. Raises OSError."""
-        return self.saved + timedelta(days=DELETIONS_DAYS)
+        return self.saved_at + timedelta(days=DELETIONS_DAYS)
 
     def write(self, plain: bytes, secret: bytes) -> None:
         """Encrypt and store. Raises OSError."""
@@ -123,44 +125,44 @@ class KeptCopy:
         except (OSError, CryptoError):
             return b""
 
-    def opened(self, secret: bytes) -> Deletion | None:
+    def open_deletion(self, secret: bytes) -> Deletion | None:
         """Return the deletion, if this secret opens it. Raises Refused if a later release has written it."""
         plain = self.read(secret)
         if not plain:
             return None
         if plain.startswith(b"{"):
-            return Deletion.loaded(plain, str(self.path))
-        if later := formats.DELETED_OBJECTS.later(parcel.version(plain)):
+            return Deletion.from_stored(plain, str(self.path))
+        if later := formats.DELETED_OBJECTS.describe_if_later(parcel.read_format(plain)):
             raise Refused(f"{self.path} is {later}", reference="later-release")
         return parcel_as_deletion(plain)
 
-    def required(self, secret: bytes) -> Deletion:
+    def require_deletion(self, secret: bytes) -> Deletion:
         """Return the deletion in a copy that somebody has named. Raises Refused."""
-        if deletion := self.opened(secret):
+        if deletion := self.open_deletion(secret):
             return deletion
         why = "the host's key does not open it" if self.path.is_file() else "there is no such file"
         raise Refused(f"{self.path}: {why}", reference="undelete-copy")
 
-    def record(self) -> Record:
+    def read_record(self) -> CopyRecord:
         """Return its record. 0.4.0 wrote none, kept only what was chosen, and marked a rollback with a file."""
         if stored := self._read_stored_record():
-            return Record(
+            return CopyRecord(
                 **{
                     stored_field.name: stored[stored_field.name]
-                    for stored_field in fields(Record)
+                    for stored_field in fields(CopyRecord)
                     if stored_field.name in stored
                 }
             )
-        record = Record()
+        record = CopyRecord()
         with contextlib.suppress(OSError):
-            record.chosen = self.saved.timestamp()
+            record.chosen = self.saved_at.timestamp()
             record.undone = self.path.with_suffix(".undone").stat().st_mtime
         return record
 
     @contextlib.contextmanager
-    def recording(self) -> Iterator[Record]:
+    def recording(self) -> Iterator[CopyRecord]:
         """Yield the record, and store it afterwards. If that fails, the copy only stays longer."""
-        record = self.record()
+        record = self.read_record()
         yield record
         stored = {formats.KEY: str(formats.DELETION), **self._read_stored_record(), **asdict(record)}
         with contextlib.suppress(OSError):
@@ -193,32 +195,34 @@ _KEY_PATHS = {"services": "services/specs", "endpoints": "services/endpoints", "
 
 def parcel_as_deletion(packed: bytes) -> Deletion:
     """Put back what the parcel has taken out of the objects. It does not say with which of them the deletion began."""
-    items = {item.word: item for item in parcel.items(packed)}
+    items = {item.script_name: item for item in parcel.read_items(packed)}
     plurals = {item.defines: item.id.name for item in items.values() if item.defines}
-    applied = dict(parcel.requests(packed, "applied"))
-    with_status = dict(parcel.requests(packed, "status"))
-    deletion = Deletion(About([], notes=[vars(note) for note in parcel.notes(packed) if note.do]), parcel=packed)
-    for script_name, body in parcel.bodies(packed):
+    applied = dict(parcel.read_requests(packed, "applied"))
+    with_status = dict(parcel.read_requests(packed, "status"))
+    deletion = Deletion(
+        DeletionMetadata([], notes=[vars(note) for note in parcel.read_notes(packed) if note.do]), parcel=packed
+    )
+    for script_name, body in parcel.read_bodies(packed):
         item = items[script_name]
         kind = plurals.get(item.id.kind) or _kind_in_etcd(item)
         body["metadata"] |= {"uid": item.uid, "ownerReferences": item.owners, "creationTimestamp": item.created}
         if script_name in applied:
             body["metadata"].setdefault("annotations", {})[LAST_APPLIED[-1]] = applied[script_name]
         if script_name in with_status:
-            deletion.about.status_apart.setdefault(kind, {})[item.api_version.rpartition("/")[2]] = True
+            deletion.metadata.status_apart.setdefault(kind, {})[item.api_version.rpartition("/")[2]] = True
         if item.available:
-            body["status"] = {AVAILABLE[item.id.kind]: item.available}
+            body["status"] = {AVAILABLE_FIELDS[item.id.kind]: item.available}
         if item.volume:
-            deletion.about.policies[item.volume] = item.reclaim_policy
+            deletion.metadata.policies[item.volume] = item.reclaim_policy
         plural, _, group = kind.partition(".")
         parts = ("/registry", group, _KEY_PATHS.get(kind, plural), item.id.namespace, item.id.name)
         key = "/".join(filter(None, parts)).encode()
-        deletion.objects[key] = Saved(zlib.compress(parcel.compact(body).encode(), 1), uid=item.uid)
-        deletion.about.roots.append(key.decode("latin-1"))
+        deletion.objects[key] = SavedObject(zlib.compress(parcel.compact_json(body).encode(), 1), uid=item.uid)
+        deletion.metadata.roots.append(key.decode("latin-1"))
     return deletion
 
 
-def _kind_in_etcd(item: Item) -> str:
+def _kind_in_etcd(item: ParcelItem) -> str:
     """A parcel lacks the plural of a custom kind. It only serves to find an object by its name."""
     singular, dot, group = item.id.kind.lower().partition(".")
     plural = f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"

@@ -11,9 +11,9 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.key_table import EntryLocation
 from runbook.undelete import selection
-from runbook.undelete.history import History
+from runbook.undelete.history import DeletionHistory
 
-COME_AND_GO = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
+SHORT_LIVED_KINDS = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
 
 
 class LateWrite(NamedTuple):
@@ -23,39 +23,43 @@ class LateWrite(NamedTuple):
     key: bytes
 
 
-class Later(Index):
+class LaterIndex(Index):
     """Reads values as of a later revision, without another pass over the database. ``live`` stays that of ``index``."""
 
-    def __init__(self, index: Index, history: History, revision: int) -> None:
+    def __init__(self, index: Index, history: DeletionHistory, revision: int) -> None:
         vars(self).update(vars(index))
         self.revision = revision
         self._history = history
 
     def place(self, key: bytes) -> EntryLocation | None:
         """Return where the newest value of a key is."""
-        return self._history.place(key, self.revision) or self.live.place(key)
+        return self._history.location_at(key, self.revision) or self.live.locate(key)
 
-    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+    def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision and the value of that write. Raises Refused."""
-        return super().stored(key, place or self.place(key))
+        return super().read_stored(key, place or self.place(key))
 
 
-def of(chosen: selection.Selection, index: Index, read: selection.Read, history: History) -> list[LateWrite]:
+def find(
+    chosen: selection.Selection, index: Index, read: selection.ReadObject, history: DeletionHistory
+) -> list[LateWrite]:
     """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
-    keys = (key for key in history.written() if kind_of(key) not in (*COME_AND_GO, "other"))
+    keys = (key for key in history.written_keys() if kind_of(key) not in (*SHORT_LIVED_KINDS, "other"))
     unspared = (key for key in keys if key not in chosen.spared)
-    remaining = {LateWrite(revision, key) for key in unspared for revision in history.lasts(key, index.revision)}
+    remaining = {
+        LateWrite(revision, key) for key in unspared for revision in history.last_write_revisions(key, index.revision)
+    }
     since = dict.fromkeys(chosen.keys, index.revision)
     uids = set(chosen.uids)
 
     def is_within(write: LateWrite) -> bool:
         """A namespace of the same name may have been made anew since."""
-        enclosing = (key for key in (write.key, *selection.containers(write.key)) if key in since)
+        enclosing = (key for key in (write.key, *selection.container_keys(write.key)) if key in since)
         return any(not history.is_removed(key, since[key], write.revision) for key in enclosing)
 
     def metadata(write: LateWrite) -> Json:
         try:
-            return dict(read(Later(index, history, write.revision), write.key).body["metadata"])
+            return dict(read(LaterIndex(index, history, write.revision), write.key).body["metadata"])
         except Refused:
             return {}
 
@@ -63,9 +67,9 @@ def of(chosen: selection.Selection, index: Index, read: selection.Read, history:
         ends = selection.uid_ends(uids)
         for write in remaining:
             try:
-                is_suspect = selection.mentions(Later(index, history, write.revision).plain(write.key), ends)
+                is_suspect = selection.mentions(LaterIndex(index, history, write.revision).read_plain(write.key), ends)
             except Refused:
-                is_suspect = history.goes_after(write.key, write.revision)
+                is_suspect = history.is_deleted_after(write.key, write.revision)
             if is_suspect and any(owner["uid"] in uids for owner in metadata(write).get("ownerReferences") or ()):
                 yield write
 

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import work
-from runbook.undelete.item import Item
-from runbook.undelete.parcel import compact
-from runbook.undelete.sight import Live, Sight
+from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.item import ParcelItem
+from runbook.undelete.parcel import compact_json
 
-OWN = "runbook"
-_RUN_MANAGERS = ((OWN, "Update"), ("kubectl", "Update"))
+RUNBOOK_MANAGER = "runbook"
+_RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
@@ -24,7 +24,7 @@ _BATCH_SIZE = 200
 """So many of those objects then share one call."""
 
 
-def of(body: Json) -> list[Json]:
+def managers_of(body: Json) -> list[Json]:
     """Return an object's managers. Without their times, objects of one shape share one call of kubectl."""
     entries = body["metadata"].get("managedFields") or ()
     return [{name: value for name, value in entry.items() if name != "time"} for entry in entries]
@@ -32,17 +32,17 @@ def of(body: Json) -> list[Json]:
 
 def is_pending(body: Json) -> bool:
     """Return True if runbook manages fields of an object."""
-    return any(entry.get("manager") == OWN for entry in of(body))
+    return any(entry.get("manager") == RUNBOOK_MANAGER for entry in managers_of(body))
 
 
-def restoring(view: Sight) -> Iterator[work.Change]:
+def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
     """Yield the changes for this run's objects, and for the default ServiceAccounts that it has completed."""
-    alike: dict[str, list[Live]] = defaultdict(list)
+    alike: dict[str, list[LiveObject]] = defaultdict(list)
     quiet = {item.id for item in view.items if not item.available and "last-applied" not in item.digests}
     for item in view.items:
-        live = view.lasting(item.id) if item.additions else view.own(item)
+        live = view.find_lasting(item.id) if item.additions else view.find_created(item)
         if live and item.managers and is_pending(live.body):
-            alike[compact(_merge(item, view.managers[item.managers], live))].append(live)
+            alike[compact_json(_merge(item, view.managers[item.managers], live))].append(live)
     rare = [(live, entries) for entries, objects in alike.items() if len(objects) < _RARE_BELOW for live in objects]
     rare = [(live, entries) for live, entries in rare if live.id in quiet]
     done = set()
@@ -56,7 +56,7 @@ def restoring(view: Sight) -> Iterator[work.Change]:
         yield from work.patches(rest, {"metadata": {"managedFields": json.loads(entries)}}, "insist")
 
 
-def _merge(item: Item, old: str, live: Live) -> list[Json]:
+def _merge(item: ParcelItem, old: str, live: LiveObject) -> list[Json]:
     """What others have written since the creation stays theirs. A reference to an owner is managed by its UID."""
     uids = {(live_owner["kind"], live_owner["name"]): live_owner["uid"] for live_owner in live.owners}
     for owner in item.owners:
@@ -64,7 +64,7 @@ def _merge(item: Item, old: str, live: Live) -> list[Json]:
         new_uid = uids.get((owner["kind"], owner["name"]), old_uid)
         old = old.replace(f'\\"{old_uid}\\"', f'\\"{new_uid}\\"')
     entries = {_identity(entry): entry for entry in json.loads(old)}
-    for entry in of(live.body):
+    for entry in managers_of(live.body):
         if entry.get("operation") == "Apply":
             entries[_identity(entry)] = entry
         elif _identity(entry)[:2] not in _RUN_MANAGERS:

@@ -1,6 +1,6 @@
 """The IDs of a parcel's notes that later commands look for."""
 
 SOURCE = "source"
-TWICE = "deleted-twice"
+DELETED_TWICE = "deleted-twice"
 OTHER_CLUSTER = "other-cluster"
 MEANWHILE = "meanwhile"

@@ -7,36 +7,36 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
 from runbook.etcd_files.objects import cleaning, controlled
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import Index, label
 from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.undelete import helm, managers, roles, rollouts, selection
-from runbook.undelete.deletion import About, Deletion
+from runbook.undelete.deletion import Deletion, DeletionMetadata
 from runbook.undelete.item import (
-    ACCOUNT,
     CLAIM,
     DEFINITION,
     POD,
     SERVICE,
+    SERVICE_ACCOUNT,
     STATEFUL_SET,
     VOLUME,
-    Id,
-    Item,
-    addresses,
+    ObjectId,
+    ParcelItem,
+    addresses_of,
     annotations_digest,
-    available,
     controller_of,
+    count_available,
+    count_outdated,
     digests,
     id_of,
     last_applied,
-    outdated,
-    some,
+    list_briefly,
 )
-from runbook.undelete.parcel import Form, Note, Packer
+from runbook.undelete.parcel import ObjectForm, Packer, ParcelNote
 
 _LABELS = ("metadata", "labels")
 _IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
@@ -69,15 +69,15 @@ _NOTES = {
 }
 
 
-class Packing:
+class ParcelBuilder:
     """Collects the objects of all entries. ``partial``: one that cannot be read is left out, and not refused."""
 
-    def __init__(self, read: selection.Read, keys: Sequence[EncryptionKey] = (), *, partial: bool) -> None:
+    def __init__(self, read: selection.ReadObject, keys: Sequence[EncryptionKey] = (), *, partial: bool) -> None:
         self.packer = Packer()
         self._read = read
         self._encryption_keys = keys
         self._partial = partial
-        self._packed: dict[bytes, Item] = {}
+        self._packed: dict[bytes, ParcelItem] = {}
         self._noted: dict[str, set[str]] = defaultdict(set)
         self._limited: dict[bytes, Index] = {}
 
@@ -92,7 +92,7 @@ class Packing:
                 keys = (key for key in self._choose_keys(deletion, index, roots) if kind_of(key) in rollouts.LIMITED)
                 self._limited |= dict.fromkeys(keys, index)
 
-    def add(self, deletion: Deletion, roots: Collection[bytes], *, named: bool) -> list[Item]:
+    def add(self, deletion: Deletion, roots: Collection[bytes], *, named: bool) -> list[ParcelItem]:
         """Add these keys and what belongs to them, and return those items. Raises Refused.
 
         ``named``: each was asked for by its name.
@@ -101,14 +101,14 @@ class Packing:
         chosen = self._choose_keys(deletion, index, roots)
         rollout_sources = self._limited | {key: index for key in chosen if kind_of(key) in rollouts.KINDS}
         pods = rollouts.Rollouts(
-            (key, selection.readable(self._read, source, key)) for key, source in rollout_sources.items()
+            (key, selection.read_or_empty(self._read, source, key)) for key, source in rollout_sources.items()
         )
-        bodies = ((key, selection.readable(self._read, index, key)) for key in roots if named)
+        bodies = ((key, selection.read_or_empty(self._read, index, key)) for key in roots if named)
         half_gone = {label(key) for key, body in bodies if body["metadata"].get("deletionTimestamp")}
         self._noted["half-gone"] |= half_gone
         wanted = [roles.CREATED, roles.PART]
         if half_gone:
-            wanted.append(controlled.DYING)
+            wanted.append(controlled.TERMINATING)
         items = []
         for key in chosen:
             is_named = named and key in roots
@@ -118,15 +118,15 @@ class Packing:
                     earlier.part = False
                 if earlier.uid == deletion.objects[key].uid:
                     items.append(earlier)
-            elif key.startswith(RESTLESS) and not is_named:
+            elif key.startswith(CONSTANTLY_WRITTEN_KEYS) and not is_named:
                 self._noted[controlled.TRANSIENT].add(label(key))
-            elif item := self._add_object(deletion.about, index, key, pods, wanted, is_named=is_named):
+            elif item := self._add_object(deletion.metadata, index, key, pods, wanted, is_named=is_named):
                 items.append(item)
         for key in sorted(pods.built.keys() - self._packed.keys()):
-            self._pack(deletion.about, key, pods.built[key], pods, part=True)
+            self._pack(deletion.metadata, key, pods.built[key], pods, part=True)
         return items
 
-    def packed(self) -> bytes:
+    def build(self) -> bytes:
         """Return the parcel."""
         created = {label(key) for key, item in self._packed.items() if not item.left_out}
         for reason, (saw, do) in _NOTES.items():
@@ -134,13 +134,13 @@ class Packing:
             noted = self._noted[reason] if is_of_created else self._noted[reason] - created
             if names := controlled.rare_first(noted):
                 limit = 2 if reason in _BRIEF else 20
-                self.packer.note(Note(reason, f"{saw}: {some(names, limit)}", do, names))
-        return self.packer.packed()
+                self.packer.add_note(ParcelNote(reason, f"{saw}: {list_briefly(names, limit)}", do, names))
+        return self.packer.finish()
 
     def _choose_keys(self, deletion: Deletion, index: Index, roots: Collection[bytes]) -> list[bytes]:
         if set(deletion.roots) <= set(roots):
             keys = {*roots, *(key for key, saved in deletion.objects.items() if saved.is_taken)}
-            for reason, names in deletion.about.beside.items():
+            for reason, names in deletion.metadata.beside.items():
                 self._noted[reason].update(names)
         else:
             selected = selection.Selection(index, roots, self._read)
@@ -150,18 +150,18 @@ class Packing:
 
     def _add_object(
         self,
-        metadata: About,
+        metadata: DeletionMetadata,
         index: Index,
         key: bytes,
         pods: rollouts.Rollouts,
         wanted: Collection[str],
         *,
         is_named: bool,
-    ) -> Item | None:
+    ) -> ParcelItem | None:
         """Pack an object that has a ``wanted`` role. Return None if it is not even expected to exist in the end."""
         body = self._read_body(index, key)
         if not body:
-            return self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE)
+            return self._expect(key, ParcelItem(ObjectId(*parts_of(key)), "v1", Wave.DATA), UNREADABLE)
         role = self._role_of(index, key, body, pods, is_named=is_named)
         if role in wanted:
             return self._pack(metadata, key, body, pods, part=role == roles.PART)
@@ -172,10 +172,10 @@ class Packing:
 
     def _role_of(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, is_named: bool) -> str:
         if not is_named:
-            return roles.PART if key in pods.held else roles.role(key, body, index)
+            return roles.PART if key in pods.held else roles.role_of(key, body, index)
         return controlled.FINISHED if controlled.is_finished(key, body) else roles.CREATED
 
-    def _expect(self, key: bytes, item: Item, why: str) -> Item:
+    def _expect(self, key: bytes, item: ParcelItem, why: str) -> ParcelItem:
         item.left_out = why
         self.packer.add(item, {}, None, {})
         self._packed[key] = item
@@ -197,20 +197,22 @@ class Packing:
             self._noted["unknown-fields"].add(label(key))
         return decoded.body
 
-    def _pack(self, metadata: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
+    def _pack(
+        self, metadata: DeletionMetadata, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool
+    ) -> ParcelItem:
         item = _new_item(key, body)
         kind = kind_of(key)
         item.part = part
         if note := helm.rollback_note(body):
-            self.packer.note(note)
+            self.packer.add_note(note)
         _note_rollout(item, body, pods)
-        if key in pods.at_odds and item.id.kind == CLAIM:
+        if key in pods.limit_conflicts and item.id.kind == CLAIM:
             item.over_limit = True
-        elif key in pods.at_odds:
+        elif key in pods.limit_conflicts:
             item.wave = Wave.CLAIM_LIMITS
-        if (entries := managers.of(body)) and not part:
-            item.managers = self.packer.managers(entries)
-        inherits_labels = kind == "jobs" and at(body, _LABELS) == at(body, ("spec", "template", *_LABELS))
+        if (entries := managers.managers_of(body)) and not part:
+            item.managers = self.packer.add_managers(entries)
+        inherits_labels = kind == "jobs" and field_at(body, _LABELS) == field_at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
         item.digests = digests(body)
         item.annotations = annotations_digest(body)
@@ -227,41 +229,43 @@ class Packing:
         return item
 
 
-def _new_item(key: bytes, body: Json) -> Item:
+def _new_item(key: bytes, body: Json) -> ParcelItem:
     meta = body["metadata"]
     if namespace := namespace_of(key):  # kubectl would choose `default` for an object that names none
         meta["namespace"] = namespace.decode()
     owners = meta.get("ownerReferences") or []
     created = meta.get("creationTimestamp") or ""
-    return Item(id_of(body), body["apiVersion"], wave_of(kind_of(key)), meta.get("uid", ""), owners, created=created)
+    return ParcelItem(
+        id_of(body), body["apiVersion"], wave_of(kind_of(key)), meta.get("uid", ""), owners, created=created
+    )
 
 
-def _note_fields_of_kind(item: Item, body: Json, metadata: About) -> None:
+def _note_fields_of_kind(item: ParcelItem, body: Json, metadata: DeletionMetadata) -> None:
     """Set the fields of an item that only one kind has."""
-    if item.id.kind == CLAIM and (volume := at(body, ("spec", "volumeName"))):
+    if item.id.kind == CLAIM and (volume := field_at(body, ("spec", "volumeName"))):
         item.volume = volume
         item.reclaim_policy = metadata.policies.get(volume, "")
     elif item.id.kind == VOLUME:
-        item.reclaim_policy = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+        item.reclaim_policy = field_at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
     elif item.id.kind == SERVICE:
-        item.addresses = addresses(body)
-        item.balanced = at(body, ("spec", "type")) == "LoadBalancer"
+        item.addresses = addresses_of(body)
+        item.balanced = field_at(body, ("spec", "type")) == "LoadBalancer"
     elif item.id.kind == DEFINITION:
         item.defines = f"{body['spec']['names']['kind']}.{body['spec']['group']}"
-    elif (item.id.kind, item.id.name) == (ACCOUNT, "default"):
+    elif (item.id.kind, item.id.name) == (SERVICE_ACCOUNT, "default"):
         item.additions = copy.deepcopy(body)
 
 
-def _note_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
+def _note_rollout(item: ParcelItem, body: Json, pods: rollouts.Rollouts) -> None:
     """Note what has served, and give the item the wave in which it serves again."""
     kind = item.id.kind
     if kind == POD and item.part:
         item.wave = Wave.ADOPTED
-        if available(POD, body) and (owner := controller_of(item.owners)["uid"]) in pods.min_ready:
+        if count_available(POD, body) and (owner := controller_of(item.owners)["uid"]) in pods.min_ready:
             item.ready_for = pods.min_ready[owner] + 1
         return
-    item.available = available(kind, body)
-    item.outdated = outdated(kind, body)
+    item.available = count_available(kind, body)
+    item.outdated = count_outdated(kind, body)
     if kind == STATEFUL_SET:
         item.current_revision = rollouts.held_revision(body)
     elif item.uid in pods.min_ready:
@@ -272,27 +276,31 @@ def _note_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
 
 def clean(kind: str, body: Json) -> None:
     """Strip what the cluster assigns. A creation can try the old address, and keep kubectl's annotation."""
-    cleaning.strip(body, [path for path in cleaning.assigned(kind, body) if path not in (*_IPS, cleaning.LAST_APPLIED)])
+    cleaning.strip(
+        body, [path for path in cleaning.find_assigned_fields(kind, body) if path not in (*_IPS, cleaning.LAST_APPLIED)]
+    )
     if kind == "statefulsets":
-        for claim in at(body, ("spec", "volumeClaimTemplates")) or ():  # the API shows these two, but stores neither
+        for claim in (
+            field_at(body, ("spec", "volumeClaimTemplates")) or ()
+        ):  # the API shows these two, but stores neither
             cleaning.strip(claim, [("apiVersion",), ("kind",)])
 
 
-def _forms(item: Item, body: Json) -> Iterator[tuple[Form, Json]]:
-    yield Form.EXACT, body
+def _forms(item: ParcelItem, body: Json) -> Iterator[tuple[ObjectForm, Json]]:
+    yield ObjectForm.EXACT, body
     if item.volume:
         selected_node = (*cleaning.ANNOTATIONS, "volume.kubernetes.io/selected-node")
-        yield Form.NEW_VOLUME, _without(body, ("spec", "volumeName"), selected_node)
+        yield ObjectForm.NEW_VOLUME, _without(body, ("spec", "volumeName"), selected_node)
     if item.addresses:
         any_ports = _without(body, ("spec", "healthCheckNodePort"))
         for port in any_ports["spec"].get("ports", ()):
             port.pop("nodePort", None)
-        yield Form.NEW_IP, _without(body, *_IPS)
-        yield Form.NEW_PORTS, any_ports
-        yield Form.NEW_BOTH, _without(any_ports, *_IPS)
+        yield ObjectForm.NEW_IP, _without(body, *_IPS)
+        yield ObjectForm.NEW_PORTS, any_ports
+        yield ObjectForm.NEW_BOTH, _without(any_ports, *_IPS)
 
 
-def _without(body: Json, *paths: cleaning.Field) -> Json:
+def _without(body: Json, *paths: cleaning.FieldPath) -> Json:
     other = copy.deepcopy(body)
     cleaning.strip(other, paths)
     return other

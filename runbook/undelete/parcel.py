@@ -3,7 +3,7 @@
 It is compressed text. Each line has a tag and further fields, separated by tabs:
 
     format  VERSION
-    item    PURPOSES  JSON                an ``Item``, and the looks that need it
+    item    PURPOSES  JSON                an ``ParcelItem``, and the looks that need it
     scope   PURPOSE   DEPTH  KINDS  NS    what that look lists
     fields  PURPOSES  NAME   JSON         field managers, which items share
     needs   TAG       WORD                this object has a line with that tag
@@ -28,13 +28,13 @@ from itertools import takewhile
 from runbook.base import formats
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import scopes
-from runbook.undelete.item import Id, Item, digest
+from runbook.undelete.item import ObjectId, ParcelItem, digest
 
 FILE = "objects.gz"
 _AS_GZIP = 16 + zlib.MAX_WBITS
 
 
-class Form(StrEnum):
+class ObjectForm(StrEnum):
     """``create.sh`` tries the forms of a Service in this order."""
 
     EXACT = "exact"
@@ -45,7 +45,7 @@ class Form(StrEnum):
 
 
 @dataclass(frozen=True)
-class Note:
+class ParcelNote:
     """It is a warning if there is something to ``do``. ``names`` are all objects that it concerns."""
 
     id: str
@@ -62,42 +62,42 @@ class Packer:
     """Compresses each object as it comes, so that a large namespace needs little memory."""
 
     def __init__(self) -> None:
-        self.items: dict[Id, Item] = {}
+        self.items: dict[ObjectId, ParcelItem] = {}
         self._packed = io.BytesIO()
         self._compressor = zlib.compressobj(3, wbits=_AS_GZIP)  # unlike a GzipFile, it may be dropped after a refusal
         self._needs: list[str] = []
         self._managers: dict[str, str] = {}
 
-    def managers(self, entries: list[Json]) -> str:
+    def add_managers(self, entries: list[Json]) -> str:
         """Add field managers, and return their name."""
         name = digest(entries)
-        self._managers[name] = compact(entries)
+        self._managers[name] = compact_json(entries)
         return name
 
-    def add(self, item: Item, forms: dict[Form, Json], status: object, applied: Json) -> None:
+    def add(self, item: ParcelItem, forms: dict[ObjectForm, Json], status: object, applied: Json) -> None:
         """Add an object. ``status`` is set if that needs a request of its own."""
         self.items[item.id] = item
         for form, body in forms.items():
-            self._write_line("body", item.word, form, compact(body))
+            self._write_line("body", item.script_name, form, compact_json(body))
         if applied:
-            self._write_line("applied", item.word, compact(applied))
-            self._needs.append(f"needs\tapplied\t{item.word}")
+            self._write_line("applied", item.script_name, compact_json(applied))
+            self._needs.append(f"needs\tapplied\t{item.script_name}")
         if status:
             meta = {"uid": "", "namespace": item.id.namespace, "name": item.id.name}
             request = {
                 "metadata": meta,
                 "apiVersion": item.api_version,
-                "kind": forms[Form.EXACT]["kind"],
+                "kind": forms[ObjectForm.EXACT]["kind"],
                 "status": status,
             }
-            self._write_line("status", item.word, compact(request).removeprefix('{"metadata":{"uid":"'))
-            self._needs.append(f"needs\tstatus\t{item.word}")
+            self._write_line("status", item.script_name, compact_json(request).removeprefix('{"metadata":{"uid":"'))
+            self._needs.append(f"needs\tstatus\t{item.script_name}")
 
-    def note(self, note: Note) -> None:
+    def add_note(self, note: ParcelNote) -> None:
         """Add a note."""
-        self._write_line("note", compact(vars(note)))
+        self._write_line("note", compact_json(vars(note)))
 
-    def packed(self) -> bytes:
+    def finish(self) -> bytes:
         """Return the file. Nothing can be added afterwards."""
         self._packed.write(self._compressor.flush())
         index = "".join(f"{line}\n" for line in self._index())
@@ -106,9 +106,9 @@ class Packer:
     def _index(self) -> Iterator[str]:
         yield f"format\t{formats.DELETED_OBJECTS}"
         for item in self.items.values():
-            purposes = ",".join(purpose for purpose in scopes.Purpose if scopes.of_item(purpose, item))
+            purposes = ",".join(purpose for purpose in scopes.Purpose if scopes.scopes_for(purpose, item))
             set_fields = {name: value for name, value in vars(item).items() if value}
-            yield f"item\t{purposes}\t{compact(set_fields)}"
+            yield f"item\t{purposes}\t{compact_json(set_fields)}"
         for purpose in scopes.Purpose:
             yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.lines(purpose, self.items.values()))
         purposes = f"{scopes.Purpose.MANAGERS},{scopes.Purpose.LIMITS}"
@@ -119,28 +119,30 @@ class Packer:
         self._packed.write(self._compressor.compress("\t".join(fields).encode() + b"\n"))
 
 
-def compact(value: object) -> str:
+def compact_json(value: object) -> str:
     """Return JSON on one line, which has no tab."""
     return json.dumps(value, separators=(",", ":"))
 
 
-def with_notes(packed: bytes, extra_notes: Iterable[Note]) -> bytes:
+def with_notes(packed: bytes, extra_notes: Iterable[ParcelNote]) -> bytes:
     """Return the file with further notes."""
-    return packed + gzip.compress("".join(f"note\t{compact(vars(note))}\n" for note in extra_notes).encode(), mtime=0)
+    return packed + gzip.compress(
+        "".join(f"note\t{compact_json(vars(note))}\n" for note in extra_notes).encode(), mtime=0
+    )
 
 
-def item_of(text: str) -> Item:
+def parse_item(text: str) -> ParcelItem:
     """Parse an item's JSON."""
-    values = {name: value for name, value in json.loads(text).items() if name in Item.__dataclass_fields__}
-    return Item(**{**values, "id": Id(*values["id"])})
+    values = {name: value for name, value in json.loads(text).items() if name in ParcelItem.__dataclass_fields__}
+    return ParcelItem(**{**values, "id": ObjectId(*values["id"])})
 
 
-def items(packed: bytes) -> list[Item]:
+def read_items(packed: bytes) -> list[ParcelItem]:
     """Return the items of a file that a run creates."""
-    return [item for item in map(item_of, _read_tagged(packed, b"item\t", b"end\n")) if not item.left_out]
+    return [item for item in map(parse_item, _read_tagged(packed, b"item\t", b"end\n")) if not item.left_out]
 
 
-def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
+def read_requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
     """Yield the word and the rest of each line with this tag."""
     with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
         for line in file:
@@ -149,20 +151,20 @@ def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
                 yield script_name, rest
 
 
-def bodies(packed: bytes) -> Iterator[tuple[str, Json]]:
+def read_bodies(packed: bytes) -> Iterator[tuple[str, Json]]:
     """Yield the word and the exact form of each object."""
-    for script_name, rest in requests(packed, "body"):
+    for script_name, rest in read_requests(packed, "body"):
         form, _, text = rest.partition("\t")
-        if form == Form.EXACT:
+        if form == ObjectForm.EXACT:
             yield script_name, json.loads(text)
 
 
-def notes(packed: bytes) -> list[Note]:
+def read_notes(packed: bytes) -> list[ParcelNote]:
     """Return the notes of a file."""
-    return [Note(**json.loads(text)) for text in _read_tagged(packed, b"note\t")]
+    return [ParcelNote(**json.loads(text)) for text in _read_tagged(packed, b"note\t")]
 
 
-def version(packed: bytes) -> str:
+def read_format(packed: bytes) -> str:
     """Return the name of a file's format."""
     return next(_read_tagged(packed, b"format\t")).strip()
 

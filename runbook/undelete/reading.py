@@ -10,23 +10,23 @@ from functools import cached_property
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.format.object_names import kind_of, parts_of
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.order import DEFINITIONS, Wave, wave_of
 from runbook.model.step import Command, Target
-from runbook.undelete import sight
+from runbook.undelete import cluster_objects
 from runbook.undelete.item import kind_with_group
-from runbook.undelete.parcel import compact
-from runbook.undelete.selection import definition_key, readable
+from runbook.undelete.parcel import compact_json
+from runbook.undelete.selection import definition_key, read_or_empty
 
-_DEFINITIONS = sight.Resource(DEFINITIONS, "apiextensions.k8s.io/v1", namespaced=False)
+_DEFINITIONS = cluster_objects.Resource(DEFINITIONS, "apiextensions.k8s.io/v1", namespaced=False)
 
 
-class Reader:
+class ObjectReader:
     """Only the API server can ask a KMS plugin. It lists an old revision until etcd compacts that."""
 
-    def __init__(self, ask: sight.Ask, target: Target) -> None:
+    def __init__(self, ask: cluster_objects.Ask, target: Target) -> None:
         self._ask = ask
         self._target = target
         self._lists: dict[tuple[str, str, int], dict[str, str]] = {}
@@ -47,10 +47,10 @@ class Reader:
 
     def current(self, path: str) -> Json:
         """Return an object that the cluster has now; {} if it does not show one."""
-        arguments = (*sight.kubectl(self._target), "get", "--raw", path)
+        arguments = (*cluster_objects.kubectl(self._target), "get", "--raw", path)
         with contextlib.suppress(ParseError, ValueError, TypeError):
             result = self._ask(Command(arguments, self._target.plan.timeouts.command, changes=False, large_output=True))
-            return dict(json.loads(sight.answer(result)))
+            return dict(json.loads(cluster_objects.require_output(result)))
         return {}
 
     def _as_served(self, index: Index, key: bytes, decoded: Decoded) -> Decoded:
@@ -74,7 +74,7 @@ class Reader:
             return decoded
         if converted := self._read_through_api(index, key):
             return converted
-        if at(spec, ("conversion", "strategy")) != "Webhook":  # the API server would change nothing else either
+        if field_at(spec, ("conversion", "strategy")) != "Webhook":  # the API server would change nothing else either
             best = next((candidate for candidate in served if candidate.get("storage")), served[0])
             decoded.body["apiVersion"] = f"{group}/{best['name']}"
         return decoded
@@ -83,7 +83,7 @@ class Reader:
         if kind not in self._definitions:
             self._definitions[kind] = self.current(_DEFINITIONS.path("", kind))
         if not self._definitions[kind].get("spec"):
-            self._definitions[kind] = readable(self.object, index, definition_key(kind))
+            self._definitions[kind] = read_or_empty(self.object, index, definition_key(kind))
         return self._definitions[kind]
 
     def _complete(self, key: bytes, decoded: Decoded) -> None:
@@ -99,17 +99,19 @@ class Reader:
         if list_key not in self._lists:
             self._lists[list_key] = dict(self._list_at_revision(*list_key))
         body = json.loads(self._lists[list_key].get(name, "null"))
-        changed, _ = index.stored(key)  # a snapshot's revision may mean something else to this cluster
+        changed, _ = index.read_stored(key)  # a snapshot's revision may mean something else to this cluster
         return Decoded(body) if body and body["metadata"].get("resourceVersion") == str(changed) else None
 
     def _list_at_revision(self, kind: str, namespace: str, revision: int) -> Iterator[tuple[str, str]]:
         with contextlib.suppress(ParseError):
             for resource in (served for served in self._served.values() if served.in_etcd == kind):
-                for body in sight.listed_whole(self._ask, self._target, resource.path(namespace), revision):
-                    yield body["metadata"]["name"], compact(body)
+                for body in cluster_objects.list_objects(self._ask, self._target, resource.path(namespace), revision):
+                    yield body["metadata"]["name"], compact_json(body)
 
     @cached_property
-    def _served(self) -> dict[str, sight.Resource]:
+    def _served(self) -> dict[str, cluster_objects.Resource]:
         with contextlib.suppress(ParseError):
-            return sight.parsed(sight.answer(self._ask(sight.look_first(self._target, ())))).served
+            return cluster_objects.parse_objects(
+                cluster_objects.require_output(self._ask(cluster_objects.look_first(self._target, ())))
+            ).served
         return {}

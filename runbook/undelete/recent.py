@@ -15,10 +15,10 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index
 from runbook.model.object_name import parse_object
 from runbook.undelete import deletion, selection
-from runbook.undelete.deletion import About, Deletion
-from runbook.undelete.history import History
+from runbook.undelete.deletion import Deletion, DeletionMetadata
+from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import controller_of, digests
-from runbook.undelete.late_writes import Later
+from runbook.undelete.late_writes import LaterIndex
 
 
 def target(namespace: str) -> str:
@@ -32,44 +32,46 @@ def namespace_in(entry: str) -> str:
     return name.name if name.built_in_kind == "namespaces" else ""
 
 
-def captured(namespace: str, chosen: Sequence[Deletion], history: History, read: selection.Read) -> Deletion | None:
+def capture(
+    namespace: str, chosen: Sequence[Deletion], history: DeletionHistory, read: selection.ReadObject
+) -> Deletion | None:
     """Return the namespace's deletions; None if the ``chosen`` ones have them all. Raises Refused.
 
     Each object is as it was before its own newest deletion. What a controller has deleted in its daily work is left
     out, and so is what exists again as it was.
     """
     moments = {}
-    for key in history.written():
+    for key in history.written_keys():
         is_other = namespace_of(key) == namespace.encode() and not any(key in taken.objects for taken in chosen)
         if is_other and (revision := history.before_deletion_of(key)):
             moments[key] = revision
     if not moments:
         return None
     index = history.index(min(moments.values()))
-    recent = Deletion(About([], max(moments.values()), target=target(namespace), is_recent=True))
+    recent = Deletion(DeletionMetadata([], max(moments.values()), target=target(namespace), is_recent=True))
     uids: set[str] = set()
     for key in sorted(moments, key=lambda key: moments[key]):  # an owner goes before its dependents
-        before = Later(index, history, moments[key])
+        before = LaterIndex(index, history, moments[key])
         if not before.place(key):
             continue
         body = _read_body(before, key, read)
         if not _went_with_another(key, body, recent, uids):
             if _is_routine(key, body, index) or _exists_again(key, body, before, history, read):
                 continue
-            recent.about.roots.append(key.decode("latin-1"))
+            recent.metadata.roots.append(key.decode("latin-1"))
         deletion.add(recent, before, key, read)
         uids.add(recent.objects[key].uid)
     if not recent.objects:
         return None
     if any("." in kind_of(key) for key in recent.objects):
-        deletion.note_subresources(recent, index.at(recent.about.revision), read)
+        deletion.note_subresources(recent, index.at_revision(recent.metadata.revision), read)
     for taken in chosen:
         if all(namespace_of(root) == namespace.encode() for root in taken.roots):
             _merge(recent, taken)
     return recent
 
 
-def _read_body(index: Index, key: bytes, read: selection.Read) -> Json:
+def _read_body(index: Index, key: bytes, read: selection.ReadObject) -> Json:
     with contextlib.suppress(Refused):
         return read(index, key).body
     return {"metadata": {}}
@@ -87,16 +89,18 @@ def _is_routine(key: bytes, body: Json, index: Index) -> bool:
     return controlled.why_left_out(key, body, index) in (controlled.CONTROLLED, controlled.FINISHED)
 
 
-def _exists_again(key: bytes, body: Json, before: Later, history: History, read: selection.Read) -> bool:
-    revision = next(history.lasts(key, before.revision), 0)
+def _exists_again(
+    key: bytes, body: Json, before: LaterIndex, history: DeletionHistory, read: selection.ReadObject
+) -> bool:
+    revision = next(history.last_write_revisions(key, before.revision), 0)
     if not (revision and body["metadata"]):
         return False
-    present = _read_body(Later(before, history, revision), key, read)
+    present = _read_body(LaterIndex(before, history, revision), key, read)
     return digests({**present, "status": None}) == digests({**body, "status": None})
 
 
 def _merge(recent: Deletion, taken: Deletion) -> None:
     recent.objects |= taken.objects
-    recent.about.roots = sorted({*recent.about.roots, *taken.about.roots})
-    recent.about.policies |= taken.about.policies
-    recent.about.status_apart |= taken.about.status_apart
+    recent.metadata.roots = sorted({*recent.metadata.roots, *taken.metadata.roots})
+    recent.metadata.policies |= taken.metadata.policies
+    recent.metadata.status_apart |= taken.metadata.status_apart

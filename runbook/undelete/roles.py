@@ -22,7 +22,7 @@ _MADE_BY = {
 }
 
 
-def role(key: bytes, body: Json, index: Index) -> str:
+def role_of(key: bytes, body: Json, index: Index) -> str:
     """Return the role of an object that nobody has named."""
     kind = kind_of(key)
     meta = body["metadata"]
@@ -44,5 +44,5 @@ def role(key: bytes, body: Json, index: Index) -> str:
     if is_operator and kind != "namespaces" and (kind == "pods" or meta.get("generateName")):
         return OPERATED
     if meta.get("deletionTimestamp"):
-        return controlled.DYING
+        return controlled.TERMINATING
     return PART if controller in _HISTORY.get(kind, ()) else CREATED

@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from runbook.etcd_files.format.object_names import kind_of
 from runbook.etcd_files.objects import controlled
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
-from runbook.undelete.item import available, controller_of
+from runbook.undelete.item import controller_of, count_available
 
 WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")
 LIMITED = ("limitranges", "pods", "persistentvolumeclaims")
@@ -45,7 +45,7 @@ class Rollouts:
         self.held: set[bytes] = set()
         self.built: dict[bytes, Json] = {}
         self.min_ready: dict[str, int] = {}
-        self.at_odds: set[bytes] = set()
+        self.limit_conflicts: set[bytes] = set()
         """The claims that a LimitRange refuses, and those LimitRanges."""
         self._pods: dict[str, list[_Pod]] = defaultdict(list)
         self._revisions: dict[str, list[Json]] = defaultdict(list)
@@ -69,8 +69,8 @@ class Rollouts:
                 self._limited[namespace] = max(self._limited[namespace], _limits_since(body))
                 limit_ranges.append((key, namespace, body))
             elif kind == "persistentvolumeclaims":
-                sizes[namespace][key] = _parse_quantity(at(body, ("spec", "resources", "requests", "storage")))
-            elif kind in WORKLOADS and meta.get("uid") and at(body, ("spec", "replicas")) != 0:
+                sizes[namespace][key] = _parse_quantity(field_at(body, ("spec", "resources", "requests", "storage")))
+            elif kind in WORKLOADS and meta.get("uid") and field_at(body, ("spec", "replicas")) != 0:
                 meta.pop("managedFields", None)
                 workloads.append((kind, body))
         for key, namespace, body in limit_ranges:
@@ -80,7 +80,7 @@ class Rollouts:
 
     def _note_refused_claims(self, key: bytes, namespace: str, limit_range: Json, sizes: dict[bytes, float]) -> None:
         if refused := {claim for claim, size in sizes.items() if _refuses(limit_range, size)}:
-            self.at_odds |= {key, *refused}
+            self.limit_conflicts |= {key, *refused}
             if _limits_since(limit_range):  # it comes too late to give new pods their defaults
                 self._limited[namespace] = _AFTER_ALL
 
@@ -94,7 +94,7 @@ class Rollouts:
         pods = [pod for pod in self._pods[meta["uid"]] if not pod.is_dying or _is_replaced(kind, body, pod)]
         differs = any(pod.created < self._limited[meta.get("namespace", "")] for pod in pods)
         if kind == "statefulsets":
-            newest = at(body, ("status", "updateRevision"))
+            newest = field_at(body, ("status", "updateRevision"))
             differs |= bool(newest) and any(pod.version != newest for pod in pods)
             # It creates no pod before the earlier ones are ready.
             differs |= len({pod.is_ready for pod in pods if not pod.is_dying}) > 1
@@ -102,15 +102,15 @@ class Rollouts:
             self.built |= {key: pod for key, pod in self._below_partition(body) if key not in existing}
         elif kind == "daemonsets":
             revision = max(self._revisions[meta["uid"]], key=lambda candidate: candidate.get("revision", 0), default={})
-            newest = at(revision, ("metadata", "labels", _HASH_LABEL))
+            newest = field_at(revision, ("metadata", "labels", _HASH_LABEL))
             if newest and any(pod.version != newest for pod in pods):
                 differs = True
-                self.min_ready[meta["uid"]] = at(body, ("spec", "minReadySeconds")) or 0
+                self.min_ready[meta["uid"]] = field_at(body, ("spec", "minReadySeconds")) or 0
                 # Its status counts only a node's oldest pod, by whole seconds. So it makes those of a surge itself.
                 behind = {pod.node for pod in pods if pod.node and pod.version != newest}
                 pods = [pod for pod in pods if pod.version != newest or pod.node not in behind]
         elif not controller_of(meta.get("ownerReferences")):  # a new template of a bare ReplicaSet replaces no pod
-            wanted = _settings(at(body, ("spec", "template", "spec")))
+            wanted = _settings(field_at(body, ("spec", "template", "spec")))
             differs |= any(not wanted <= pod.settings for pod in pods)
         if differs:
             self.held.update(pod.key for pod in pods)
@@ -123,11 +123,11 @@ class Rollouts:
         revision = next(
             (candidate for candidate in self._revisions[meta["uid"]] if candidate["metadata"]["name"] == current), None
         )
-        template = at(revision, ("data", "spec", "template"))
+        template = field_at(revision, ("data", "spec", "template"))
         if not template:
             return
-        start = at(spec, ("ordinals", "start")) or 0
-        count = min(spec.get("replicas", 1), at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
+        start = field_at(spec, ("ordinals", "start")) or 0
+        count = min(spec.get("replicas", 1), field_at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
         owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": meta["name"], "uid": meta["uid"]}
         claims = [claim_template["metadata"]["name"] for claim_template in spec.get("volumeClaimTemplates") or ()]
         for ordinal in range(start, start + count):
@@ -149,7 +149,7 @@ class Rollouts:
 
 def held_revision(stateful_set: Json) -> str:
     """Return the revision from which the pods below a partition are built; "" if that is the newest."""
-    current, newest = (at(stateful_set, ("status", name)) for name in ("currentRevision", "updateRevision"))
+    current, newest = (field_at(stateful_set, ("status", name)) for name in ("currentRevision", "updateRevision"))
     return str(current) if current and current != newest else ""
 
 
@@ -157,7 +157,7 @@ def _is_replaced(kind: str, workload: Json, pod: _Pod) -> bool:
     """Return True if a terminating pod would have come again under its name, and was not scaled away."""
     spec = workload.get("spec", {})
     ordinal = pod.key.rpartition(b"-")[2]
-    start = at(spec, ("ordinals", "start")) or 0
+    start = field_at(spec, ("ordinals", "start")) or 0
     return kind == "statefulsets" and ordinal.isdigit() and start <= int(ordinal) < start + spec.get("replicas", 1)
 
 
@@ -165,9 +165,9 @@ def _parse_pod(key: bytes, body: Json) -> _Pod:
     meta = body["metadata"]
     return _Pod(
         key,
-        version=at(meta, ("labels", _HASH_LABEL)) or "",
-        node=at(body, ("spec", "nodeName")) or "",
-        is_ready=bool(available("Pod", body)),
+        version=field_at(meta, ("labels", _HASH_LABEL)) or "",
+        node=field_at(body, ("spec", "nodeName")) or "",
+        is_ready=bool(count_available("Pod", body)),
         is_dying=bool(meta.get("deletionTimestamp")),
         created=meta.get("creationTimestamp") or "",
         settings=_settings(body.get("spec")),
@@ -176,8 +176,8 @@ def _parse_pod(key: bytes, body: Json) -> _Pod:
 
 def _settings(spec: Json | None) -> frozenset[int]:
     """Return a hash of each thing that a pod runs with. Admission may add to those of its template."""
-    settings = list(at(spec, ("volumes",)) or ())
-    for container in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
+    settings = list(field_at(spec, ("volumes",)) or ())
+    for container in (*(field_at(spec, ("containers",)) or ()), *(field_at(spec, ("initContainers",)) or ())):
         settings += [
             [container.get(name) for name in ("name", "image", "command", "args")],
             *(container.get("env") or ()),
@@ -187,7 +187,7 @@ def _settings(spec: Json | None) -> frozenset[int]:
 
 def _limits_since(limit_range: Json) -> str:
     """Return the time of its last change; "" if it does not concern pods."""
-    if all(limit.get("type") == "PersistentVolumeClaim" for limit in at(limit_range, ("spec", "limits")) or ()):
+    if all(limit.get("type") == "PersistentVolumeClaim" for limit in field_at(limit_range, ("spec", "limits")) or ()):
         return ""
     meta = limit_range["metadata"]
     times = [meta.get("creationTimestamp"), *(entry.get("time") for entry in meta.get("managedFields") or ())]
@@ -195,8 +195,8 @@ def _limits_since(limit_range: Json) -> str:
 
 
 def _refuses(limit_range: Json, size: float) -> bool:
-    for limit in at(limit_range, ("spec", "limits")) or ():
-        minimum, maximum = (_parse_quantity(at(limit, (side, "storage"))) for side in ("min", "max"))
+    for limit in field_at(limit_range, ("spec", "limits")) or ():
+        minimum, maximum = (_parse_quantity(field_at(limit, (side, "storage"))) for side in ("min", "max"))
         if limit.get("type") == "PersistentVolumeClaim" and (size < minimum or 0 < maximum < size):
             return True
     return False

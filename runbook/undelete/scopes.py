@@ -9,7 +9,6 @@ from typing import NamedTuple, assert_never
 
 from runbook.etcd_files.objects.order import Wave
 from runbook.undelete.item import (
-    ACCOUNT,
     API_SERVICE,
     CLAIM,
     CRON_JOB,
@@ -17,8 +16,9 @@ from runbook.undelete.item import (
     LEASE,
     NAMESPACE,
     SERVICE,
+    SERVICE_ACCOUNT,
     VOLUME,
-    Item,
+    ParcelItem,
     kind_with_group,
 )
 
@@ -46,11 +46,11 @@ class Purpose(StrEnum):
 
 
 class Scope(NamedTuple):
-    """A kind in a namespace; "" for all of them. Unless ``whole`` is set, only some metadata leaves the host."""
+    """A kind in a namespace; "" for all of them. Unless ``in_full`` is set, only some metadata leaves the host."""
 
     kind: str
     namespace: str = ""
-    whole: bool = False
+    in_full: bool = False
     optional: bool = False
     """A kind that cannot be listed is left out, so that another team's broken webhook stops no undo."""
     managers: bool = False
@@ -63,19 +63,19 @@ class Scope(NamedTuple):
             return "optional"
         if self.managers:
             return "managers"
-        return "whole" if self.whole else "meta"
+        return "whole" if self.in_full else "meta"
 
 
-def of_item(purpose: Purpose, item: Item) -> list[Scope]:
+def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     """Return what a look needs for this item; nothing if it does not concern the item."""
     kind, namespace, _ = item.id
     if item.left_out:
         return [Scope(kind, namespace)] if purpose is Purpose.WORK else []
-    object_scope = Scope(kind, namespace, whole=kind in (NAMESPACE, CLAIM, VOLUME))
-    in_full = object_scope._replace(whole=True)
-    volumes = [Scope(VOLUME, whole=True)] if item.volume else []
+    object_scope = Scope(kind, namespace, in_full=kind in (NAMESPACE, CLAIM, VOLUME))
+    in_full = object_scope._replace(in_full=True)
+    volumes = [Scope(VOLUME, in_full=True)] if item.volume else []
     owners = [Scope(kind_with_group(owner), namespace) for owner in item.owners]
-    aggregated = [Scope(API_SERVICE, whole=True)] if kind == NAMESPACE else []
+    aggregated = [Scope(API_SERVICE, in_full=True)] if kind == NAMESPACE else []
     is_base = Wave(item.wave).place < Wave.CUSTOM.place
     match purpose:
         case Purpose.CHECK:
@@ -87,23 +87,23 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
                 *volumes,
                 *owners,
                 *aggregated,
-                *(Scope(shared_kind, whole=True) for shared_kind in shared),
+                *(Scope(shared_kind, in_full=True) for shared_kind in shared),
             ]
         case Purpose.VOLUMES:
-            return [object_scope, *volumes, Scope(NAMESPACE, whole=True)] if volumes else []
+            return [object_scope, *volumes, Scope(NAMESPACE, in_full=True)] if volumes else []
         case Purpose.DELETION:
             return [object_scope, *aggregated]
         case Purpose.BASE:
             return [object_scope, *volumes] if is_base else []
         case Purpose.ACCOUNTS:
-            return [Scope(ACCOUNT, namespace, whole=True)] if item.additions else []
+            return [Scope(SERVICE_ACCOUNT, namespace, in_full=True)] if item.additions else []
         case Purpose.REST:
             return [] if is_base or item.wave == Wave.CLAIM_LIMITS else [object_scope]
         case Purpose.OWNERS:
             return [object_scope, *owners] if owners else []
         case Purpose.STATUS:
             schedules = [
-                owner_scope._replace(whole=True)
+                owner_scope._replace(in_full=True)
                 for owner_scope in owners
                 if (kind, owner_scope.kind) == (JOB, CRON_JOB)
             ]
@@ -121,15 +121,15 @@ def of_item(purpose: Purpose, item: Item) -> list[Scope]:
         case Purpose.UNDO:  # an object without a namespace may have dependents in any
             below = [Scope(ALL, namespace)]
             if kind == NAMESPACE:
-                below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, whole=True), Scope(ALL, optional=True)]
-            return [object_scope, *below, Scope(VOLUME, whole=True)]
+                below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, in_full=True), Scope(ALL, optional=True)]
+            return [object_scope, *below, Scope(VOLUME, in_full=True)]
         case _:
             assert_never(purpose)
 
 
-def lines(purpose: Purpose, items: Iterable[Item]) -> Iterator[str]:
+def lines(purpose: Purpose, items: Iterable[ParcelItem]) -> Iterator[str]:
     """Yield one line for each call of kubectl: the depth, the kinds, and the namespace."""
-    wanted = {scope for item in items for scope in of_item(purpose, item)}
+    wanted = {scope for item in items for scope in scopes_for(purpose, item)}
     if len({scope.namespace for scope in wanted} - {""}) > _MAX_SINGLE_NAMESPACES:
         wanted = {scope._replace(namespace="") for scope in wanted}
     calls = defaultdict(list)

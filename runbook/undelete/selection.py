@@ -10,13 +10,13 @@ import re
 from collections.abc import Callable, Collection, Iterator
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
 from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.order import DEFINITIONS
-from runbook.undelete.history import History
+from runbook.undelete.history import DeletionHistory
 
-Read = Callable[[Index, bytes], Decoded]
+ReadObject = Callable[[Index, bytes], Decoded]
 """Returns the object of a live key. Raises Refused."""
 _UID = re.compile(rb"-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 """Without its first part: a search is much faster if it begins with a fixed byte."""
@@ -28,7 +28,7 @@ def definition_key(kind: str) -> bytes:
     return f"/registry/apiextensions.k8s.io/customresourcedefinitions/{kind}".encode()
 
 
-def containers(key: bytes) -> tuple[bytes, bytes]:
+def container_keys(key: bytes) -> tuple[bytes, bytes]:
     """Return the keys that an object's namespace and its definition would have."""
     kind, namespace, _ = parts_of(key)
     return f"/registry/namespaces/{namespace}".encode(), definition_key(kind)
@@ -44,7 +44,7 @@ def mentions(value: bytes, ends: set[bytes]) -> bool:
     return not ends.isdisjoint(_UID.findall(value))
 
 
-def readable(read: Read, index: Index, key: bytes) -> Json:
+def read_or_empty(read: ReadObject, index: Index, key: bytes) -> Json:
     """Return an object; one without fields if it does not exist or cannot be read."""
     if key in index.live:
         with contextlib.suppress(Refused):
@@ -52,7 +52,7 @@ def readable(read: Read, index: Index, key: bytes) -> Json:
     return {"metadata": {}}
 
 
-def content(roots: Collection[bytes]) -> Callable[[bytes], bool]:
+def content_filter(roots: Collection[bytes]) -> Callable[[bytes], bool]:
     """Return a test for the keys in these namespaces, and for the resources of these definitions."""
     named = [parts_of(key) for key in roots]
     namespaces = {name.encode() for kind, _, name in named if kind == "namespaces"}
@@ -66,7 +66,9 @@ class Selection:
     The owners of ``unsearched`` cannot be read. ``spared`` have outlived an owner, as far as ``history`` shows.
     """
 
-    def __init__(self, index: Index, roots: Collection[bytes], read: Read, history: History | None = None) -> None:
+    def __init__(
+        self, index: Index, roots: Collection[bytes], read: ReadObject, history: DeletionHistory | None = None
+    ) -> None:
         self._index = index
         self._read = read
         self._history = history
@@ -76,18 +78,18 @@ class Selection:
         self.uids: set[str] = set()
         new = set(roots)
         while new:
-            new.update(filter(content(new), index.live))
+            new.update(filter(content_filter(new), index.live))
             endpoints = {key.replace(b"/services/specs/", b"/services/endpoints/", 1) for key in new} - new
             new.update(key for key in endpoints if key in index.live)  # they go with their Service, but have no owner
             new -= self.keys
             self.keys |= new
-            in_whole_namespace = content([key for key in self.keys if kind_of(key) == "namespaces"])
+            in_whole_namespace = content_filter([key for key in self.keys if kind_of(key) == "namespaces"])
             new = set(self._dependents([key for key in new if not in_whole_namespace(key)]))
         self.unsearched -= self.keys
         self.spared -= self.keys
 
     def _dependents(self, owners: Collection[bytes]) -> Iterator[bytes]:
-        uids = {str(readable(self._read, self._index, key)["metadata"].get("uid")) for key in owners}
+        uids = {str(read_or_empty(self._read, self._index, key)["metadata"].get("uid")) for key in owners}
         self.uids |= uids
         for key in self._find_possible_dependents(owners, uid_ends(uids)):
             try:
@@ -106,19 +108,19 @@ class Selection:
         namespaces = {namespace_of(key) for key in owners}
         rarely_own_objects = all(kind_of(key) in _CONTAINERS for key in owners)
         for key, place in self._index.live.items():
-            if key in self.keys or key.startswith(RESTLESS):
+            if key in self.keys or key.startswith(CONSTANTLY_WRITTEN_KEYS):
                 continue
             if b"" not in namespaces and namespace_of(key) not in namespaces:
                 continue
             try:
-                is_suspect = mentions(self._index.plain(key, place), ends)
+                is_suspect = mentions(self._index.read_plain(key, place), ends)
             except Refused:  # with KMS, the API server would have to list every Secret for each deleted namespace
                 is_suspect = not rarely_own_objects or self._is_deleted_later(key)
             if is_suspect and kind_of(key) != "other":
                 yield key
 
     def _is_deleted_later(self, key: bytes) -> bool:
-        return bool(self._history and self._history.goes_after(key, self._index.revision))
+        return bool(self._history and self._history.is_deleted_after(key, self._index.revision))
 
     def _is_spared(self, key: bytes, references: list[Json]) -> bool:
         """The garbage collector only removes the reference if another owner stays, or with ``--cascade=orphan``."""
@@ -129,7 +131,9 @@ class Selection:
             return True
         namespace = parts_of(key)[1]
         others = (
-            self._history.keys_of(reference, namespace) for reference in references if reference["uid"] not in self.uids
+            self._history.owner_keys(reference, namespace)
+            for reference in references
+            if reference["uid"] not in self.uids
         )
         has_staying_owner = any(all(map(self._stays, owner_keys)) for owner_keys in others)
         return has_staying_owner and not self._is_deleted_later(key)
@@ -138,27 +142,27 @@ class Selection:
         return not self._is_deleted_later(key) and key in self._index.live
 
 
-def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Index, bytes]:
+def find_origin(index: Index, key: bytes, read: ReadObject, history: DeletionHistory) -> tuple[Index, bytes]:
     """Return the object whose deletion has led to that of a key, and the index from before. It may be the key."""
     _, namespace, _ = parts_of(key)
-    meta = readable(read, index, key)["metadata"]
+    meta = read_or_empty(read, index, key)["metadata"]
     dying = [
         container
-        for container in containers(key)
-        if readable(read, index, container)["metadata"].get("deletionTimestamp")
+        for container in container_keys(key)
+        if read_or_empty(read, index, container)["metadata"].get("deletionTimestamp")
     ]
     causes = dict.fromkeys(dying, "")
     for reference in meta.get("ownerReferences") or ():
-        causes |= dict.fromkeys(history.keys_of(reference, namespace), reference["uid"])
+        causes |= dict.fromkeys(history.owner_keys(reference, namespace), reference["uid"])
     for cause, uid in causes.items():
-        if revision := history.earlier(cause, index.revision):
-            before = index.at(revision)
-            earlier_meta, owner = (readable(read, before, object_key)["metadata"] for object_key in (key, cause))
+        if revision := history.revision_before_key(cause, index.revision):
+            before = index.at_revision(revision)
+            earlier_meta, owner = (read_or_empty(read, before, object_key)["metadata"] for object_key in (key, cause))
             is_owned = not uid or any(
                 owner_reference["uid"] == owner.get("uid")
                 for owner_reference in earlier_meta.get("ownerReferences") or ()
             )
             is_same_object = key in before.live and earlier_meta.get("uid") == meta.get("uid")
             if is_same_object and is_owned and uid in ("", owner.get("uid")):
-                return origin(before, cause, read, history)
+                return find_origin(before, cause, read, history)
     return index, key

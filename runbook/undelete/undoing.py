@@ -8,11 +8,11 @@ from datetime import datetime, timedelta
 
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.controlled import is_made_by
-from runbook.undelete.item import ACCOUNT, LEASE, NAMESPACE, SERVICE, VOLUME, Id, some
-from runbook.undelete.parcel import compact
-from runbook.undelete.sight import Live, Sight
+from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId, list_briefly
+from runbook.undelete.parcel import compact_json
 from runbook.undelete.volumes import POLICY, RETAIN
-from runbook.undelete.work import Change
+from runbook.undelete.work import ScriptChange
 
 _HARMLESS_FINALIZERS = (
     *("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "batch.kubernetes.io/job-tracking"),
@@ -20,55 +20,55 @@ _HARMLESS_FINALIZERS = (
     *("foregroundDeletion", "orphan"),
 )
 """Kubernetes' own finalizers, which delete nothing that was there before the run."""
-_IN_EVERY_NAMESPACE = (("ConfigMap", "kube-root-ca.crt"), (ACCOUNT, "default"))
+_IN_EVERY_NAMESPACE = (("ConfigMap", "kube-root-ca.crt"), (SERVICE_ACCOUNT, "default"))
 _SKEW = timedelta(seconds=2)
 """Between the clocks of two API servers."""
 
 
-def remaining(view: Sight) -> list[Live]:
+def remaining(view: ClusterObjects) -> list[LiveObject]:
     """Return the objects of this run that exist."""
-    return [live for item in view.items if (live := view.own(item))]
+    return [live for item in view.items if (live := view.find_created(item))]
 
 
-def objection(view: Sight) -> str:
+def describe_objection(view: ClusterObjects) -> str:
     """Return why this run's objects must not be deleted; "" if they may."""
     created_uids = {live.uid for live in remaining(view)}
     doomed = _find_doomed(view)
     objections = []
     if lost := [volume.id for volume in view.of_kind(VOLUME) if _is_lost(volume, doomed)]:
-        objections.append(f"delete {some(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
+        objections.append(f"delete {list_briefly(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
     if others := [
         live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
     ]:
-        objections.append(f"delete what this run has not created: {some(others)}")
+        objections.append(f"delete what this run has not created: {list_briefly(others)}")
     if finalizers := [
         f"{name} of {live.id}"
         for live in doomed.values()
         for name in live.finalizers
         if name not in _HARMLESS_FINALIZERS
     ]:
-        objections.append(f"run the finalizer {some(finalizers)}")
+        objections.append(f"run the finalizer {list_briefly(finalizers)}")
     if unrecorded := [live.id for live in _find_unrecorded(view) if live.uid not in doomed]:
         do = "delete them yourself if they are this run's"
         objections.append(
-            f"leave objects that this run may have created, but has no record of: {some(unrecorded)} ({do})"
+            f"leave objects that this run may have created, but has no record of: {list_briefly(unrecorded)} ({do})"
         )
     return f"the undo would {'; and '.join(objections)}" if objections else ""
 
 
-def _find_unrecorded(view: Sight) -> Iterator[Live]:
+def _find_unrecorded(view: ClusterObjects) -> Iterator[LiveObject]:
     """Yield the new objects whose record is missing or torn. Only a recorded UID proves that one is this run's."""
     for item in view.items:
-        if item.word not in view.unsure or (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE:
+        if item.script_name not in view.unsure or (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE:
             continue
-        live = view.lasting(item.id)
-        if live and live.uid != item.uid and len(view.created.get(item.word, "")) != len(live.uid):
+        live = view.find_lasting(item.id)
+        if live and live.uid != item.uid and len(view.created.get(item.script_name, "")) != len(live.uid):
             yield live
 
 
-def deleting(view: Sight) -> Iterator[Change]:
+def delete_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the deletions, each only for its UID. Raises ParseError if there is an objection."""
-    if why := objection(view):
+    if why := describe_objection(view):
         raise ParseError(why)
     dependents = _dependents_by_uid(view)
     parts = {item.id for item in view.items if item.part}
@@ -80,7 +80,7 @@ def deleting(view: Sight) -> Iterator[Change]:
         if content.id.namespace == namespace.id.name
     }
     for live in remaining(view):
-        if live.uid in going_with_namespace or not view.lasting(live.id):
+        if live.uid in going_with_namespace or not view.find_lasting(live.id):
             continue
         options = {
             "apiVersion": "v1",
@@ -90,21 +90,23 @@ def deleting(view: Sight) -> Iterator[Change]:
         }
         verb = "sweep" if live.id in parts else "delete"  # a controller would replace a part with the newest version
         path = view.served[live.id.kind].path(live.id.namespace, live.id.name)
-        yield Change(live.id, f"{verb}\t{path}\t{compact(options)}\n")
+        yield ScriptChange(live.id, f"{verb}\t{path}\t{compact_json(options)}\n")
 
 
-def _dependents_by_uid(view: Sight) -> dict[str, list[Live]]:
+def _dependents_by_uid(view: ClusterObjects) -> dict[str, list[LiveObject]]:
     """Return by UID what goes with an object: its dependents, a namespace's content, a definition's resources."""
     definitions = {item.defines: view.live.get(item.id) for item in view.items if item.defines}
     dependents = defaultdict(list)
     for live in view.live.values():
-        containers = filter(None, (view.live.get(Id(NAMESPACE, "", live.id.namespace)), definitions.get(live.id.kind)))
+        containers = filter(
+            None, (view.live.get(ObjectId(NAMESPACE, "", live.id.namespace)), definitions.get(live.id.kind))
+        )
         for uid in (*(container.uid for container in containers), *(owner["uid"] for owner in live.owners)):
             dependents[uid].append(live)
     return dependents
 
 
-def _find_doomed(view: Sight) -> dict[str, Live]:
+def _find_doomed(view: ClusterObjects) -> dict[str, LiveObject]:
     dependents = _dependents_by_uid(view)
     waiting = remaining(view)
     doomed = {}
@@ -117,14 +119,14 @@ def _find_doomed(view: Sight) -> dict[str, Live]:
     return doomed
 
 
-def _is_lost(volume: Live, doomed: dict[str, Live]) -> bool:
+def _is_lost(volume: LiveObject, doomed: dict[str, LiveObject]) -> bool:
     loses_claim = volume.get("spec.claimRef.uid") in doomed
     if volume.uid in doomed and volume.get("status.phase") == "Bound" and not loses_claim:
         return True
     return (loses_claim or volume.uid in doomed) and volume.get(POLICY) not in (None, RETAIN)
 
 
-def _is_derived(view: Sight, live: Live, doomed: dict[str, Live]) -> bool:
+def _is_derived(view: ClusterObjects, live: LiveObject, doomed: dict[str, LiveObject]) -> bool:
     """Return True for what a controller has made of other objects, and would make again."""
     if (live.id.kind, live.id.name) in _IN_EVERY_NAMESPACE:
         return True
@@ -136,7 +138,7 @@ def _is_derived(view: Sight, live: Live, doomed: dict[str, Live]) -> bool:
     return is_made_by(view.served[live.id.kind].in_etcd, makers)
 
 
-def _is_adopted(live: Live, owner: Live) -> bool:
+def _is_adopted(live: LiveObject, owner: LiveObject) -> bool:
     """Return True for an object that is older than its owner. A controller adopts the orphans that it selects."""
     created, owner_created = (candidate.get("metadata.creationTimestamp") for candidate in (live, owner))
     return bool(created and owner_created) and datetime.fromisoformat(created) + _SKEW < datetime.fromisoformat(

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum, auto
 
-from runbook.undelete.item import VOLUME, Id, Item
-from runbook.undelete.sight import Live, Sight
+from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.item import VOLUME, ObjectId, ParcelItem
 
 POLICY = "spec.persistentVolumeReclaimPolicy"
 RETAIN = "Retain"
 
 
-class Fate(Enum):
+class VolumeFate(Enum):
     """Only with the first two does the claim get its data back."""
 
     WAITS = auto()
@@ -29,50 +29,53 @@ class Fate(Enum):
     """Somebody has created the claim again, with another volume."""
 
 
-def volume_of(item: Item) -> Id:
+def volume_of(item: ParcelItem) -> ObjectId:
     """Return the identity of a claim's old volume."""
-    return Id(VOLUME, "", item.volume)
+    return ObjectId(VOLUME, "", item.volume)
 
 
-def fates(view: Sight) -> Iterator[tuple[Item, Fate]]:
+def fates(view: ClusterObjects) -> Iterator[tuple[ParcelItem, VolumeFate]]:
     """Yield each claim that had a volume."""
     coming = {item.id for item in view.items}
     for item in view.items:
         if not item.volume:
             continue
-        if volume := view.lasting(volume_of(item)):
-            yield item, _fate_of_existing(item, volume, view.lasting(item.id))
+        if volume := view.find_lasting(volume_of(item)):
+            yield item, _fate_of_existing(item, volume, view.find_lasting(item.id))
         elif volume_of(item) in coming:
-            yield item, Fate.FINE
+            yield item, VolumeFate.FINE
         elif volume_of(item) in view.live:
-            yield item, Fate.DYING
+            yield item, VolumeFate.DYING
         else:
-            yield item, Fate.DELETED if item.reclaim_policy == "Delete" else Fate.FORGOTTEN
+            yield item, VolumeFate.DELETED if item.reclaim_policy == "Delete" else VolumeFate.FORGOTTEN
 
 
-def _fate_of_existing(item: Item, volume: Live, claim: Live | None) -> Fate:
+def _fate_of_existing(item: ParcelItem, volume: LiveObject, claim: LiveObject | None) -> VolumeFate:
     reserved = volume.get("spec.claimRef") or {}
     if reserved and (reserved.get("namespace"), reserved.get("name")) != (item.id.namespace, item.id.name):
-        return Fate.TAKEN
+        return VolumeFate.TAKEN
     if claim and claim.get("spec.volumeName") not in (None, item.volume):
-        return Fate.PASSED_OVER
+        return VolumeFate.PASSED_OVER
     claim_uid = claim.uid if claim else None
-    return Fate.FINE if reserved.get("uid") in (None, claim_uid) else Fate.WAITS
+    return VolumeFate.FINE if reserved.get("uid") in (None, claim_uid) else VolumeFate.WAITS
 
 
-def endangered(view: Sight) -> list[Live]:
+def find_endangered(view: ClusterObjects) -> list[LiveObject]:
     """Return the volumes whose data Kubernetes is about to delete, also those that are being deleted themselves."""
     unclaimed = []
     for item in view.items:
         volume = view.live.get(volume_of(item))
-        if volume and _fate_of_existing(item, volume, view.lasting(item.id)) in (Fate.WAITS, Fate.PASSED_OVER):
+        if volume and _fate_of_existing(item, volume, view.find_lasting(item.id)) in (
+            VolumeFate.WAITS,
+            VolumeFate.PASSED_OVER,
+        ):
             unclaimed.append(volume)
     return [
         volume for volume in unclaimed if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")
     ]
 
 
-def emptied(view: Sight) -> list[Id]:
+def find_emptied(view: ClusterObjects) -> list[ObjectId]:
     """Return the volumes that come back as objects, although their policy may have deleted their data."""
     gone = (item for item in view.items if item.id.kind == VOLUME and item.id not in view.live)
     return [item.id for item in gone if item.reclaim_policy == "Delete"]

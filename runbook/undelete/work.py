@@ -12,42 +12,42 @@ from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.order import Wave
 from runbook.undelete import volumes
+from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import (
     API_SERVICE,
     CRON_JOB,
     JOB,
     NAMESPACE,
     POD,
-    Id,
-    Item,
+    ObjectId,
+    ParcelItem,
     controller_of,
     kind_with_group,
-    some,
+    list_briefly,
 )
-from runbook.undelete.parcel import Form, compact
-from runbook.undelete.sight import Live, Sight
-from runbook.undelete.volumes import Fate
+from runbook.undelete.parcel import ObjectForm, compact_json
+from runbook.undelete.volumes import VolumeFate
 
 _BATCH_SIZE = 250
 
 
-class Change(NamedTuple):
+class ScriptChange(NamedTuple):
     """A line for ``change.sh``, and the first object that it concerns."""
 
-    of: Id
+    first_object: ObjectId
     line: str
 
 
-def patches(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Iterator[Change]:
+def patches(objects: Sequence[LiveObject], patch: Json, verb: str = "patch") -> Iterator[ScriptChange]:
     """Yield the changes that give many objects one patch."""
     return (_patch(objects[start : start + _BATCH_SIZE], patch, verb) for start in range(0, len(objects), _BATCH_SIZE))
 
 
-def _patch(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Change:
-    return change(verb, compact(patch), objects)
+def _patch(objects: Sequence[LiveObject], patch: Json, verb: str = "patch") -> ScriptChange:
+    return change(verb, compact_json(patch), objects)
 
 
-def change(verb: str, argument: str, objects: Sequence[Live]) -> Change:
+def change(verb: str, argument: str, objects: Sequence[LiveObject]) -> ScriptChange:
     """Return one line for these objects."""
     references = (
         {
@@ -57,45 +57,47 @@ def change(verb: str, argument: str, objects: Sequence[Live]) -> Change:
         }
         for live in objects
     )
-    return Change(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact, references))}\n")
+    return ScriptChange(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact_json, references))}\n")
 
 
-def retaining(view: Sight) -> Iterator[Change]:
+def retain_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the change that keeps the volumes' data."""
-    if released := volumes.endangered(view):
+    if released := volumes.find_endangered(view):
         yield _patch(released, {"spec": {"persistentVolumeReclaimPolicy": volumes.RETAIN}})
 
 
-def freeing(view: Sight) -> Iterator[Change]:
+def free_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the change that lets the volumes bind again. The claim's name stays, so no other claim can take one."""
-    if released := [view.live[volumes.volume_of(item)] for item, fate in volumes.fates(view) if fate is Fate.WAITS]:
+    if released := [
+        view.live[volumes.volume_of(item)] for item, fate in volumes.fates(view) if fate is VolumeFate.WAITS
+    ]:
         yield _patch(released, {"spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
 
 
-def still_deleting(view: Sight) -> str:
+def describe_pending_deletions(view: ClusterObjects) -> str:
     """Return which objects are not gone yet, and what holds them; "" if there is none."""
-    dying = [view.live[item.id] for item in view.items if item.id in view.live and not view.lasting(item.id)]
+    dying = [view.live[item.id] for item in view.items if item.id in view.live and not view.find_lasting(item.id)]
     if not dying:
         return ""
     blockers = [f"the finalizer {name} of {live.id}" for live in dying for name in live.finalizers]
     conditions = (
         condition for live in dying if live.id.kind == NAMESPACE for condition in live.get("status.conditions") or ()
     )
-    blockers += [f"{_kubectl_name(live)}, which does not answer" for live in silent_apis(view)]
-    explained = "NamespaceDeletionDiscoveryFailure" if silent_apis(view) else ""
+    blockers += [f"{_kubectl_name(live)}, which does not answer" for live in find_silent_apis(view)]
+    explained = "NamespaceDeletionDiscoveryFailure" if find_silent_apis(view) else ""
     blockers += [
         condition.get("message", "")
         for condition in conditions
         if condition.get("status") == "True" and condition.get("type") != explained
     ]
-    message = f"the deletion of {some((live.id for live in dying), 3)} is not over"
-    return f"{message}; it waits for: {some(blockers)}" if blockers else message
+    message = f"the deletion of {list_briefly((live.id for live in dying), 3)} is not over"
+    return f"{message}; it waits for: {list_briefly(blockers)}" if blockers else message
 
 
-def silent_apis(view: Sight) -> list[Live]:
+def find_silent_apis(view: ClusterObjects) -> list[LiveObject]:
     """Return the aggregated APIs that hold the deletion of a namespace: Kubernetes cannot list their objects in it."""
     namespaces = (item.id for item in view.items if item.id.kind == NAMESPACE and item.id in view.live)
-    dying = {namespace.name for namespace in namespaces if not view.lasting(namespace)}
+    dying = {namespace.name for namespace in namespaces if not view.find_lasting(namespace)}
     silent = []
     for api in view.of_kind(API_SERVICE) if dying else ():
         is_down = any(condition.get("status") == "False" for condition in api.get("status.conditions") or ())
@@ -104,9 +106,9 @@ def silent_apis(view: Sight) -> list[Live]:
     return silent
 
 
-def setting_aside(view: Sight, kubeconfig: str) -> str:
+def describe_setting_aside(view: ClusterObjects, kubeconfig: str) -> str:
     """Return how to let the deletion end without those APIs; "" if there are none."""
-    names = shlex.join(map(_kubectl_name, silent_apis(view)))
+    names = shlex.join(map(_kubectl_name, find_silent_apis(view)))
     if not names:
         return ""
     kubectl = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}"))
@@ -115,59 +117,59 @@ def setting_aside(view: Sight, kubeconfig: str) -> str:
     return f"set the APIService aside: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
 
-def _kubectl_name(api: Live) -> str:
+def _kubectl_name(api: LiveObject) -> str:
     return f"apiservice/{api.id.name}"
 
 
-def to_create(view: Sight) -> list[Item]:
+def to_create(view: ClusterObjects) -> list[ParcelItem]:
     """Return the items that are missing, or this run's. A workload that somebody else has made gets no old parts."""
-    wanted = {item.id: item for item in view.items if view.own(item) or not view.lasting(item.id)}
+    wanted = {item.id: item for item in view.items if view.find_created(item) or not view.find_lasting(item.id)}
 
-    def has_controller(item: Item) -> bool:
+    def has_controller(item: ParcelItem) -> bool:
         if not item.part:
             return True
         controller = wanted.get(owner_ids(item, controller_of(item.owners))[0])
         # Once the controller runs, it may have removed the part on purpose.
-        return bool(controller and not view.own(controller) and has_controller(controller))
+        return bool(controller and not view.find_created(controller) and has_controller(controller))
 
     return list(filter(has_controller, wanted.values()))
 
 
-def creating(view: Sight, *, partial: bool) -> str:
+def creation_list(view: ClusterObjects, *, partial: bool) -> str:
     """Return the list for ``create.sh``. It has this run's objects too, whose status may be missing.
 
     Custom resources and bare pods get a second turn, because their webhook may be among the workloads. A workload in
     a rollout needs its parts, or it would start the newest version on the data of a former one.
     """
-    empty = {item.id for item, fate in volumes.fates(view) if fate is Fate.DELETED}
+    empty = {item.id for item, fate in volumes.fates(view) if fate is VolumeFate.DELETED}
     lines = []
     items = to_create(view)
     parts: dict[str, list[str]] = defaultdict(list)
     for item in items:
         if item.part and partial:
-            parts[controller_of(item.owners)["uid"]].append(item.word)
+            parts[controller_of(item.owners)["uid"]].append(item.script_name)
     waves = list(Wave)
     turns = [*waves[: Wave.DAEMONS.place], Wave.CUSTOM, Wave.PODS, *waves[Wave.DAEMONS.place :]]
     for turn, wave in enumerate(turns):
         may_fail = partial or wave in turns[turn + 1 :]
         if wave is Wave.DAEMONS:
-            lines += [f"ready\t{item.word}\t{item.ready_for}\n" for item in items if item.ready_for]
+            lines += [f"ready\t{item.script_name}\t{item.ready_for}\n" for item in items if item.ready_for]
         if wave is Wave.CLAIM_LIMITS and any(item.wave == wave for item in items):
-            lines += [f"bound\t{item.word}\t0\n" for item in items if item.over_limit and item.volume]
+            lines += [f"bound\t{item.script_name}\t0\n" for item in items if item.over_limit and item.volume]
         tag = f"wave{turn}?" if may_fail else f"wave{turn}"
         for item in items:
             if item.wave != wave:
                 continue
-            form = Form.NEW_VOLUME if item.id in empty else Form.EXACT
+            form = ObjectForm.NEW_VOLUME if item.id in empty else ObjectForm.EXACT
             needs = parts[item.uid] if item.outdated or item.current_revision else []
-            lines.append("\t".join((tag, item.word, form, *needs)) + "\n")
+            lines.append("\t".join((tag, item.script_name, form, *needs)) + "\n")
     return "".join(lines)
 
 
-def completing(view: Sight) -> Iterator[Change]:
+def service_account_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield what the default ServiceAccounts lack that a controller has created. No value is overwritten."""
     for item in view.items:
-        account = view.lasting(item.id)
+        account = view.find_lasting(item.id)
         if account and account.uid != item.uid and (patch := _patch_for_missing(item.additions, account.body)):
             patch.setdefault("metadata", {})["resourceVersion"] = account.get("metadata.resourceVersion")
             yield _patch([account], patch)
@@ -185,31 +187,31 @@ def _patch_for_missing(wanted: Json, present: Json) -> Json:
     return patch
 
 
-def owner_ids(item: Item, reference: Json) -> list[Id]:
+def owner_ids(item: ParcelItem, reference: Json) -> list[ObjectId]:
     """Return where an owner may be: a reference does not say whether its kind has namespaces."""
-    return [Id(kind_with_group(reference), namespace, reference["name"]) for namespace in (item.id.namespace, "")]
+    return [ObjectId(kind_with_group(reference), namespace, reference["name"]) for namespace in (item.id.namespace, "")]
 
 
-def linking(view: Sight) -> Iterator[Change]:
+def owner_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the changes that point the objects to their owners. An old UID would get them deleted."""
-    alike: dict[str, list[Live]] = defaultdict(list)
+    alike: dict[str, list[LiveObject]] = defaultdict(list)
     for item in view.items:
         if item.part and item.id.kind == POD:  # it may go at any time
             continue
-        if (created := view.own(item)) and (missing := list(_missing_owners(view, item, created))):
-            alike[compact([*created.owners, *missing])].append(created)
-        elif (survivor := view.lasting(item.id)) and survivor.uid == item.uid:
+        if (created := view.find_created(item)) and (missing := list(_missing_owners(view, item, created))):
+            alike[compact_json([*created.owners, *missing])].append(created)
+        elif (survivor := view.find_lasting(item.id)) and survivor.uid == item.uid:
             yield from _repoint_survivor(view, item, survivor)
     for owners, objects in alike.items():
         yield from patches(objects, {"metadata": {"ownerReferences": json.loads(owners)}})
 
 
-def _repoint_survivor(view: Sight, item: Item, survivor: Live) -> Iterator[Change]:
+def _repoint_survivor(view: ClusterObjects, item: ParcelItem, survivor: LiveObject) -> Iterator[ScriptChange]:
     """The garbage collector has not reached it yet. With the UID, the API server refuses to patch a successor."""
     new_uids = {
         reference["uid"]: owner.uid
         for reference in item.owners
-        for owner in filter(None, map(view.lasting, owner_ids(item, reference)))
+        for owner in filter(None, map(view.find_lasting, owner_ids(item, reference)))
     }
     owners = [
         {**survivor_owner, "uid": new_uids.get(survivor_owner["uid"], survivor_owner["uid"])}
@@ -219,11 +221,11 @@ def _repoint_survivor(view: Sight, item: Item, survivor: Live) -> Iterator[Chang
         yield _patch([survivor], {"metadata": {"uid": survivor.uid, "ownerReferences": owners}})
 
 
-def reminding(view: Sight) -> Iterator[Change]:
+def status_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield what controllers know only from their own status: a held-back revision, and a CronJob's running Jobs."""
-    running: dict[Id, list[Json]] = defaultdict(list)
+    running: dict[ObjectId, list[Json]] = defaultdict(list)
     for item in view.items:
-        created = view.own(item)
+        created = view.find_created(item)
         if not created:
             continue
         if item.current_revision not in ("", created.get("status.currentRevision")):
@@ -231,9 +233,9 @@ def reminding(view: Sight) -> Iterator[Change]:
                 yield _patch([created], {"status": {"currentRevision": item.current_revision}}, "status")
         elif item.id.kind == JOB and not has_ended("jobs", created.body):
             job = {"apiVersion": item.api_version, "kind": "Job", "namespace": item.id.namespace, "name": item.id.name}
-            cron_job = Id(CRON_JOB, item.id.namespace, controller_of(created.owners).get("name", ""))
+            cron_job = ObjectId(CRON_JOB, item.id.namespace, controller_of(created.owners).get("name", ""))
             running[cron_job].append(job | {"uid": created.uid})
-    for schedule in filter(None, map(view.lasting, running)):
+    for schedule in filter(None, map(view.find_lasting, running)):
         active = schedule.get("status.active") or []
         if unlisted := [
             job for job in running[schedule.id] if all(job["uid"] != active_job.get("uid") for active_job in active)
@@ -241,11 +243,11 @@ def reminding(view: Sight) -> Iterator[Change]:
             yield _patch([schedule], {"status": {"active": [*active, *unlisted]}}, "status")
 
 
-def _missing_owners(view: Sight, item: Item, created: Live) -> Iterator[Json]:
+def _missing_owners(view: ClusterObjects, item: ParcelItem, created: LiveObject) -> Iterator[Json]:
     adopted = any(current.get("controller") for current in created.owners)
     for reference in item.owners:
         if adopted and reference.get("controller"):
             continue
-        for owner in filter(None, map(view.lasting, dict.fromkeys(owner_ids(item, reference)))):
+        for owner in filter(None, map(view.find_lasting, dict.fromkeys(owner_ids(item, reference)))):
             if all(current["uid"] != owner.uid for current in created.owners):
                 yield {**reference, "uid": owner.uid}

@@ -12,10 +12,10 @@ import yaml
 
 from runbook.base.text import as_json, columns, listed, printable, visible
 from runbook.etcd_files.objects import controlled
-from runbook.etcd_files.objects.comparison import VERBS, Comparison
+from runbook.etcd_files.objects.comparison import VERBS, DatabaseComparison
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.extraction import Extraction
-from runbook.undelete.item import some
+from runbook.undelete.item import list_briefly
 
 _AMBIGUOUS = re.compile(r"[yYnN]|[-+.0-9][-+.0-9_a-fA-FoOxX]*")
 """Strings for PyYAML that kubectl may read as a boolean or a number: y, 1e3, 0o7, 089."""
@@ -29,7 +29,7 @@ _REASONS = {
 
 
 class _Dumper(yaml.SafeDumper):
-    def string(self, text: str) -> yaml.ScalarNode:
+    def represent_text(self, text: str) -> yaml.ScalarNode:
         style = None
         if _AMBIGUOUS.fullmatch(text) or not _is_printable(text):
             style = '"'
@@ -38,7 +38,7 @@ class _Dumper(yaml.SafeDumper):
         return self.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
-_Dumper.add_representer(str, _Dumper.string)
+_Dumper.add_representer(str, _Dumper.represent_text)
 
 
 def _is_printable(text: str) -> bool:
@@ -74,20 +74,20 @@ def as_list(extraction: Extraction) -> Json:
     return {"apiVersion": "v1", "kind": "List", "items": list(extraction.objects.values()), **rest}
 
 
-def notes(extraction: Extraction) -> Iterator[str]:
+def list_notes(extraction: Extraction) -> Iterator[str]:
     """Yield what the responder must know, even if the objects go into a pipe."""
     if stripped := dict.fromkeys(path for paths in extraction.stripped.values() for path in paths):
         yield f"Stripped (--raw keeps them): {listed(stripped)}"
     for reason in dict.fromkeys(extraction.left_out.values()):
         names = controlled.rare_first(name for name, why in extraction.left_out.items() if why == reason)
         max_names = 2 if reason == controlled.TRANSIENT else 20
-        yield f"Left out ({_REASONS[reason]}): {some(map(printable, names), max_names)}"
+        yield f"Left out ({_REASONS[reason]}): {list_briefly(map(printable, names), max_names)}"
     if extraction.finished:
-        finished = some(map(printable, extraction.finished))
+        finished = list_briefly(map(printable, extraction.finished))
         yield f"warning: these have finished, and run again if you apply them: {finished}"
     if owned := [printable(name) for name, paths in extraction.stripped.items() if "metadata.ownerReferences" in paths]:
-        yield f"These lose their owners, which `runbook undelete` links again: {some(owned)}"
-    if custom := some(map(printable, extraction.with_status)):
+        yield f"These lose their owners, which `runbook undelete` links again: {list_briefly(owned)}"
+    if custom := list_briefly(map(printable, extraction.with_status)):
         yield f"warning: kubectl drops a status that is a subresource, which `runbook undelete` sets: {custom}"
     for name, paths in extraction.unknown_fields.items():
         yield f"warning: {name} lacks fields that this version of runbook does not know: {listed(paths)}"
@@ -107,12 +107,12 @@ def _describe_volumes(extraction: Extraction) -> Iterator[str]:
         )
 
 
-def differences(comparison: Comparison) -> Iterator[str]:
+def format_differences(comparison: DatabaseComparison) -> Iterator[str]:
     """Yield the text piece by piece: a line for each object and each changed field, a table by kind, and the totals."""
     return (visible(f"{line}\n") for line in _format_difference_lines(comparison))
 
 
-def _format_difference_lines(comparison: Comparison) -> Iterator[str]:
+def _format_difference_lines(comparison: DatabaseComparison) -> Iterator[str]:
     yield from (f"- {name}" for name in comparison.removed())
     yield from (f"+ {name}" for name in comparison.added())
     for change in comparison.changed():
@@ -129,13 +129,13 @@ def _format_difference_lines(comparison: Comparison) -> Iterator[str]:
     yield f"{totals}, {comparison.unchanged} unchanged{ignored}"
 
 
-def _count_by_kind(comparison: Comparison) -> dict[str, dict[str, int]]:
+def _count_by_kind(comparison: DatabaseComparison) -> dict[str, dict[str, int]]:
     """Return the counts, for the kind with the most differences first."""
     ordered = sorted(comparison.kinds.items(), key=lambda pair: (-pair[1].total(), pair[0]))
     return {kind: {verb: counts[verb] for verb in VERBS} for kind, counts in ordered}
 
 
-def differences_as_json(sides: Json, comparison: Comparison) -> Iterator[str]:
+def differences_as_json(sides: Json, comparison: DatabaseComparison) -> Iterator[str]:
     """Yield one JSON document piece by piece. ``sides`` are its first keys."""
     yield as_json(sides, 2).removesuffix("\n}")
     yield from _format_json_array("added", comparison.added())

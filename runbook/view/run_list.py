@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
-from runbook.base.text import columns, duration, printable, stamp
+from runbook.base.text import columns, duration, format_timestamp, printable
 from runbook.guidance.run_selection import describe_unreadable
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs.run_history import RunHistory
@@ -45,7 +45,7 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
         step=procedure_of_run(history.header).name_of_step(history.current_step) or EMPTY_CELL,
         outage=duration(history.outage_seconds()) if history.outages else EMPTY_CELL,
         controllers_stopped=duration(history.controllers_stopped_seconds()) if history.outages else EMPTY_CELL,
-        last_activity=stamp(history.lines[-1]["at"]) if history.lines else EMPTY_CELL,
+        last_activity=format_timestamp(history.lines[-1]["at"]) if history.lines else EMPTY_CELL,
     )
 
 
@@ -58,17 +58,17 @@ def format_runs(rows: Sequence[RunRow], screen: Screen) -> str:
     """Return the list, in the given order."""
     rows = [RunRow(*map(printable, row)) for row in rows]
     table = columns([HEADING, *rows])
-    if screen.rows(table) == len(table):
+    if screen.count_rows(table) == len(table):
         return "\n".join(table)
     return "\n".join(line for row in rows for line in _format_paragraph(row, screen))
 
 
 def _format_paragraph(row: RunRow, screen: Screen) -> list[str]:
-    lines = screen.wrapped(f"{row.run}: {row.state}", rest="  ")
+    lines = screen.wrap(f"{row.run}: {row.state}", rest="  ")
     if row.step != EMPTY_CELL:
-        lines += screen.wrapped(f"last step, at {row.last_activity}: {row.step}", "  ")
+        lines += screen.wrap(f"last step, at {row.last_activity}: {row.step}", "  ")
     elif row.last_activity != EMPTY_CELL:
-        lines += screen.wrapped(row.last_activity, "  ")
+        lines += screen.wrap(row.last_activity, "  ")
     if row.outage != EMPTY_CELL:
-        lines += screen.wrapped(f"API down {row.outage}; controllers stopped {row.controllers_stopped}", "  ")
+        lines += screen.wrap(f"API down {row.outage}; controllers stopped {row.controllers_stopped}", "  ")
     return lines

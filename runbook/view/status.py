@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base import invocation
-from runbook.base.clock import between
-from runbook.base.errors import Halted, NextStep, closing, last_screen
-from runbook.base.layout import LABEL, Screen
+from runbook.base.clock import seconds_between
+from runbook.base.errors import Halted, NextStep, format_closing, format_last_screen
+from runbook.base.layout import LABEL_WIDTH, Screen
 from runbook.base.pasting import without_backticks
-from runbook.base.text import duration, printable, stamp, visible
+from runbook.base.text import duration, format_timestamp, printable, visible
 from runbook.guidance import explanation, host_facts, own_steps, run_commands
 from runbook.guidance.outage import (
     describe_controller_stop,
@@ -30,7 +30,7 @@ from runbook.runs.entries import HostCommand
 from runbook.runs.journal import Line
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.view.notify.undelivered import describe_undelivered, list_undelivered
-from runbook.view.preview.follow_up import sentence
+from runbook.view.preview.follow_up import describe_task
 from runbook.view.progress import sentences
 from runbook.view.report import aftercare, data_loss
 
@@ -99,7 +99,7 @@ def document(
         "absent": sorted(history.absent),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
         "means": explanation.describe_meaning(history),
-        **next_fields(_next(history, engine)),
+        **next_fields(_next_steps(history, engine)),
         "by_hand": list(history.manual_instructions),
         **aftercare.document(history, plan),
         "closed": history.closed,
@@ -115,12 +115,12 @@ def document(
 def next_fields(advice: Sequence[NextStep]) -> dict[str, list[str]]:
     """Return the next commands for programs."""
     return {
-        "next": [invocation.typed(step.command) for step in advice],
+        "next": [invocation.command_to_type(step.command) for step in advice],
         "next_notes": [step.note for step in advice],
     }
 
 
-def _next(history: RunHistory, engine: EngineProcess | None) -> tuple[NextStep, ...]:
+def _next_steps(history: RunHistory, engine: EngineProcess | None) -> tuple[NextStep, ...]:
     """Return the next commands. While an engine works on the run, there is only ``status``."""
     if engine:
         return (NextStep(f"runbook status {history.run_id}"),)
@@ -139,7 +139,7 @@ def exit_code(history: RunHistory, engine: EngineProcess | None) -> int:
     return 7 if history.status == RunStatus.UNVERIFIED else 4
 
 
-def text(
+def format_status(
     document: Mapping[str, Any],
     history: RunHistory,
     *,
@@ -152,9 +152,9 @@ def text(
     ``who_runs``: the sentence on that, if the hosts have shown the run. ``advice`` replaces the commands of the run's
     owner, if that is another machine. ``source_note``: why only the journal is shown although the hosts were asked.
     """
-    state = _state(history, is_unattended=not (advice or document["engine"]))
+    state = _describe_state(history, is_unattended=not (advice or document["engine"]))
     head = f"{printable(document['run'])}: {printable(state)}\n"
-    head += printable(who_runs or _who_runs(document["engine"]))
+    head += printable(who_runs or _describe_who_runs(document["engine"]))
     if source_note:
         head += f"\nNot confirmed: {source_note} {_describe_age(history)}."
     if history.pause:
@@ -163,20 +163,20 @@ def text(
         head += f"\nReason: {printable(history.why)}"
 
     screen = Screen.current()
-    advice = advice or _advice(document, history)
-    rows = _rows(document, history, were_hosts_asked=bool(who_runs or source_note))
+    advice = advice or _list_advice(document, history)
+    rows = _list_rows(document, history, were_hosts_asked=bool(who_runs or source_note))
     for count in range(len(DISPENSABLE_ROWS) + 1):
-        details = _format_details(document, _without(rows, DISPENSABLE_ROWS[:count]), screen)
-        lines = [*screen.wrapped(head), *details, *closing("", "", advice, screen)]
-        if not screen.columns or screen.rows(lines) <= screen.room:
+        details = _format_details(document, _drop_rows(rows, DISPENSABLE_ROWS[:count]), screen)
+        lines = [*screen.wrap(head), *details, *format_closing("", "", advice, screen)]
+        if not screen.columns or screen.count_rows(lines) <= screen.visible_rows:
             return visible("\n".join(lines))
 
     # The first lines will scroll away, so the last screen repeats them.
-    details = [*screen.wrapped(head), *_format_details(document, rows, screen)]
-    return visible("\n".join(last_screen(head, details, (), advice, screen, headed=False)))
+    details = [*screen.wrap(head), *_format_details(document, rows, screen)]
+    return visible("\n".join(format_last_screen(head, details, (), advice, screen, headed=False)))
 
 
-def _without(rows: Sequence[tuple[str, str]], labels: Sequence[str]) -> list[tuple[str, str]]:
+def _drop_rows(rows: Sequence[tuple[str, str]], labels: Sequence[str]) -> list[tuple[str, str]]:
     """Leave out the rows with these labels, and the unlabelled ones that continue them."""
     kept = []
     current_label = ""
@@ -187,36 +187,41 @@ def _without(rows: Sequence[tuple[str, str]], labels: Sequence[str]) -> list[tup
     return kept
 
 
-def _rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_asked: bool) -> list[tuple[str, str]]:
+def _list_rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_asked: bool) -> list[tuple[str, str]]:
     """Return the labels and texts below the first lines."""
-    caveats = [] if were_hosts_asked else _may_be_outdated(document, history)
+    caveats = [] if were_hosts_asked else _warn_if_outdated(document, history)
     return [
-        *_labelled("waiting", silent_hosts(document["engine"], history)),
-        ("step", _step(document, history)),
+        *_labelled("waiting", describe_silent_hosts(document["engine"], history)),
+        ("step", _describe_step(document, history)),
         ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
         *_labelled("own steps", own_steps.format_overview(history)),
         *_labelled("repair", [str(repair) for repair in history.repairs]),
-        *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_outage(history)]),
+        *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_describe_outage(history)]),
         *_host_rows(history),
         *_labelled("absent", explanation.absent_node_notes(history)),
-        *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
+        *_labelled("accepted", [_describe_accepted_manifest(m) for m in document["accepted_manifests"]]),
         *_labelled("means", [*explanation.list_statements(history), *caveats]),
         *_labelled("webhooks", describe_undelivered(document["undelivered"])),
-        *_labelled("other runs", [_other_run(other) for other in document["others"]]),
-        *_labelled("note", [*explanation.describe_builds(history), *_none_open(document["all_closed"])]),
-        *_labelled("lost", [aftercare.loss(data_loss.lost(history))] if aftercare.restored(history) else []),
+        *_labelled("other runs", [_describe_other_run(other) for other in document["others"]]),
+        *_labelled("note", [*explanation.describe_builds(history), *_describe_no_open_run(document["all_closed"])]),
+        *_labelled(
+            "lost",
+            [aftercare.describe_loss(data_loss.find_run_loss(history))] if aftercare.has_restored(history) else [],
+        ),
     ]
 
 
 def _format_details(document: Mapping[str, Any], rows: Sequence[tuple[str, str]], screen: Screen) -> list[str]:
     """Return the lines of the rows, the work by hand and the warnings."""
     shown = [(label, printable(description)) for label, description in rows]
-    warnings = _labelled("warnings", [printable(aftercare.warning(warning)) for warning in document["open_warnings"]])
-    width = 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
+    warnings = _labelled(
+        "warnings", [printable(aftercare.describe_warning(warning)) for warning in document["open_warnings"]]
+    )
+    width = 2 + min(LABEL_WIDTH, max(len(label) for label, _ in [*shown, *warnings]))
     lines = [line for label, text in shown for line in screen.labelled(f"{label} ", text, width)]
     for number, task in enumerate(document["follow_up"], 1):
-        task_lines = screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(task)}", width)
+        task_lines = screen.labelled("to do" if number == 1 else "", f"{number}. {describe_task(task)}", width)
         lines += map(without_backticks, task_lines)
         lines += screen.commands([NextStep(task["command"])], " " * (width + 3))
     lines += [line for label, text in warnings for line in screen.labelled(label, text, width)]
@@ -224,16 +229,16 @@ def _format_details(document: Mapping[str, Any], rows: Sequence[tuple[str, str]]
     return [*lines, *card]
 
 
-def position(document: Mapping[str, Any], history: RunHistory) -> str:
+def describe_progress(document: Mapping[str, Any], history: RunHistory) -> str:
     """Return where the run stands, in one line that does not change with the clock."""
-    parts = [_state(history, is_unattended=False), _step(document, history)]
+    parts = [_describe_state(history, is_unattended=False), _describe_step(document, history)]
     silent = (document["engine"] or {}).get("silent", {})
     if awaited := [host for host in silent if host not in history.absent]:
         parts.append(f"no answer from {', '.join(awaited)}")
     return printable("; ".join(parts))
 
 
-def _may_be_outdated(document: Mapping[str, Any], history: RunHistory) -> list[str]:
+def _warn_if_outdated(document: Mapping[str, Any], history: RunHistory) -> list[str]:
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
@@ -244,11 +249,11 @@ def _describe_age(history: RunHistory) -> str:
     at = last_answer_time(history)
     if not at:
         return "last"
-    seconds = between(datetime.fromisoformat(at), datetime.now(UTC))
-    return f"{duration(int(seconds))} ago, at {stamp(at)}"
+    seconds = seconds_between(datetime.fromisoformat(at), datetime.now(UTC))
+    return f"{duration(int(seconds))} ago, at {format_timestamp(at)}"
 
 
-def _none_open(all_closed: int) -> list[str]:
+def _describe_no_open_run(all_closed: int) -> list[str]:
     which, are = ("the only one", "is") if all_closed == 1 else (f"all {all_closed}", "are")
     return [f"no run is open: {which} known on this machine {are} closed"] * bool(all_closed)
 
@@ -257,7 +262,7 @@ def _labelled(label: str, lines: Sequence[str]) -> list[tuple[str, str]]:
     return [(label if index == 0 else "", line) for index, line in enumerate(lines)]
 
 
-def _state(history: RunHistory, *, is_unattended: bool) -> str:
+def _describe_state(history: RunHistory, *, is_unattended: bool) -> str:
     """Return the state, and where the run has stopped. ``is_unattended``: no process works on it."""
     if history.was_refused:
         return "refused, nothing was changed"
@@ -272,27 +277,30 @@ def _state(history: RunHistory, *, is_unattended: bool) -> str:
     return history.display_status
 
 
-def _who_runs(engine: Mapping[str, Any] | None) -> str:
+def _describe_who_runs(engine: Mapping[str, Any] | None) -> str:
     if engine is None:
         return "Nobody on this machine is running this run."
-    since = f", since {stamp(engine['since'])}" if engine["since"] else ""
+    since = f", since {format_timestamp(engine['since'])}" if engine["since"] else ""
     who = f"Process {engine['pid']} of {engine['holder']}" if engine["pid"] else "A process"
     return f"{who} on this machine is running this run{since}."
 
 
-def silent_hosts(engine: Mapping[str, Any] | None, history: RunHistory) -> list[str]:
+def describe_silent_hosts(engine: Mapping[str, Any] | None, history: RunHistory) -> list[str]:
     """Return which hosts do not answer the process that works on the run, and what happens next."""
     now = datetime.now(UTC)
     silent = {
-        host: between(datetime.fromisoformat(since), now) for host, since in (engine or {}).get("silent", {}).items()
+        host: seconds_between(datetime.fromisoformat(since), now)
+        for host, since in (engine or {}).get("silent", {}).items()
     }
     silent = {host: seconds for host, seconds in silent.items() if host not in history.absent}
     last = {command.host: command.event for command in history.entries(HostCommand)}
-    sentence_on_silence = sentences.silence(silent, acting=any(last.get(host) == Event.BEGIN for host in silent))
+    sentence_on_silence = sentences.describe_silence(
+        silent, acting=any(last.get(host) == Event.BEGIN for host in silent)
+    )
     return [sentence_on_silence] if sentence_on_silence else []
 
 
-def _outage(history: RunHistory) -> str:
+def _describe_outage(history: RunHistory) -> str:
     if not history.outages:
         return "none"
     api_text = format_total_outage(history)
@@ -301,7 +309,7 @@ def _outage(history: RunHistory) -> str:
     return f"API down {api_text}; {describe_controller_stop(history)}"
 
 
-def _step(document: Mapping[str, Any], history: RunHistory) -> str:
+def _describe_step(document: Mapping[str, Any], history: RunHistory) -> str:
     """Return the current step's title, its place among all steps, and its state."""
     procedure = procedure_of_run(history.header)
     step = procedure.find_step(document["step"])
@@ -337,7 +345,7 @@ def _host_rows(history: RunHistory) -> list[tuple[str, str]]:
 def _describe_time_ago(timestamp: str) -> str:
     """Return how long ago a time from the journal was; the time itself if that is over a day, or in the future."""
     seconds = (datetime.now(UTC) - datetime.fromisoformat(timestamp)).total_seconds()
-    return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else stamp(timestamp)
+    return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else format_timestamp(timestamp)
 
 
 def _describe_last_state(fact: host_facts.HostFact, history: RunHistory) -> str:
@@ -349,18 +357,18 @@ def _describe_last_state(fact: host_facts.HostFact, history: RunHistory) -> str:
     return description
 
 
-def _other_run(other: Mapping[str, str]) -> str:
+def _describe_other_run(other: Mapping[str, str]) -> str:
     command = (
         f"once all is well, close it with {other['close']}" if "close" in other else f"runbook status {other['run']}"
     )
     return f"{other['run']} ({other['display_state']}): {command}"
 
 
-def _accepted(manifest: Mapping[str, str]) -> str:
-    return f"{manifest['file']} as changed on {manifest['host']}, at {stamp(manifest['at'])}"
+def _describe_accepted_manifest(manifest: Mapping[str, str]) -> str:
+    return f"{manifest['file']} as changed on {manifest['host']}, at {format_timestamp(manifest['at'])}"
 
 
-def _advice(document: Mapping[str, Any], history: RunHistory) -> Sequence[NextStep]:
+def _list_advice(document: Mapping[str, Any], history: RunHistory) -> Sequence[NextStep]:
     """Return the next commands, each with a note."""
     if document["engine"]:
         return [NextStep(command, "wait: a runbook process is working on this run") for command in document["next"]]

@@ -38,7 +38,7 @@ class StatusReading:
 
     def format_text(self) -> str:
         """Return the status for people."""
-        return status.text(
+        return status.format_status(
             self.document, self.history, who_runs=self.who_runs, advice=self.advice, source_note=self.source_note
         )
 

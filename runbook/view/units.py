@@ -13,7 +13,7 @@ from runbook.base.errors import NextStep, Refused
 from runbook.model.cron import WEEKDAYS, Cron
 
 
-def calendar(cron: Cron) -> list[str]:
+def to_calendar_lines(cron: Cron) -> list[str]:
     """Convert a cron schedule to systemd calendar lines: two lines if either a day or a weekday is enough.
 
     A systemd line with both requires both, while cron accepts either. A timer combines all its lines.
@@ -35,10 +35,10 @@ def _format_field(numbers: Sequence[int], total: int) -> str:
 def quote(value: object, line: str) -> str:
     """Return a value as it is written on this line of a template."""
     text = str(value)
-    return text if line.startswith("OnCalendar=") else word(text, command=line.startswith("ExecStart="))
+    return text if line.startswith("OnCalendar=") else quote_word(text, command=line.startswith("ExecStart="))
 
 
-def word(text: str, *, command: bool = False) -> str:
+def quote_word(text: str, *, command: bool = False) -> str:
     """Quote a text as one word of a unit file, and escape everything that systemd would expand.
 
     In a command line that includes ``$``, which begins a variable.
@@ -50,14 +50,14 @@ def word(text: str, *, command: bool = False) -> str:
 
 
 # Keep one plan's systemd units from replacing those of another plan with the same name.
-SYSTEM = Path("/etc/systemd/system")
+SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
 _NAMES_A_PLAN = re.compile(r"^# Written by runbook \S+ from (.+); change that plan|^ExecStart=(.+)", re.MULTILINE)
 """A backup plan's drill runs a generated plan, so only its first line has the backup plan."""
 
 
-def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = None) -> None:
+def require_no_other_plan(plan: Path, services: Sequence[str], directory: Path | None = None) -> None:
     """Raise Refused if another plan has one of these services, installed or in ``directory``."""
-    for place in filter(None, (SYSTEM, directory)):
+    for place in filter(None, (SYSTEM_UNIT_DIRECTORY, directory)):
         others = {place / name: other for name in services if (other := _find_other_plan(place / name, plan))}
         if not others:
             continue
@@ -65,8 +65,8 @@ def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = 
         raise Refused(
             f"{unit} belongs to another plan of the same name, {other}",
             reference="units-of-another-plan",
-            true="no unit was written or installed",
-            means=f"the units of {plan} would replace it, and that plan would no longer run",
+            facts="no unit was written or installed",
+            meaning=f"the units of {plan} would replace it, and that plan would no longer run",
             next=(
                 NextStep(f"$EDITOR {shlex.quote(str(plan))}", "for another cluster: change metadata.name"),
                 NextStep(
@@ -80,7 +80,7 @@ def _removal_command(services: Sequence[Path], place: Path) -> str:
     timers = [service.with_suffix(".timer") for service in services]
     timers = [timer for timer in timers if timer.exists()]
     remove = shlex.join(["rm", "--", *map(str, (*timers, *services))])
-    if place != SYSTEM:
+    if place != SYSTEM_UNIT_DIRECTORY:
         return remove
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in os.environ else "sudo "
     return f"{sudo}systemctl disable --now {' '.join(unit.name for unit in (*timers, *services))}; {sudo}{remove}"

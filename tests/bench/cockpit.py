@@ -15,7 +15,7 @@ import pytest
 from runbook.base.text import columns
 from runbook.cli.main import cli
 from runbook.model.finding import Finding, Severity
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.fake.desk import Desk
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -39,7 +39,10 @@ def commands(command: click.Command = cli) -> Iterator[click.Command]:
 
 
 def dead(*names: str) -> list[Finding]:
-    return [Finding("Reachable", name, Severity.BLOCKS, "no answer", "boot", code=Cause.UNREACHABLE) for name in names]
+    return [
+        Finding("Reachable", name, Severity.BLOCKS, "no answer", "boot", code=HostFailureCause.UNREACHABLE)
+        for name in names
+    ]
 
 
 def lines(desk: Desk, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:

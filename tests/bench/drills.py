@@ -22,7 +22,7 @@ from runbook.lab.guest.etcdkv import Etcd
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.plan import StoreLocation
 from runbook.stores.registry import open_store
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.stores.conftest import access
 from tests.stores.servers import running
 from tests.support.drills import source
@@ -50,7 +50,7 @@ def stored(place: StoreLocation, mib: int) -> Path:
         etcd.etcdctl("snapshot", "save", "taken.db")
         with (etcd.box.directory / "taken.db").open("rb") as file:
             pieces = iter(lambda: file.read(1 << 20), b"")
-            ship(open_store(place, None), pieces, Facts("prod", datetime.now(UTC), revision))
+            upload_snapshot(open_store(place, None), pieces, SnapshotMetadata("prod", datetime.now(UTC), revision))
         return etcd.etcd.with_name("etcdutl")
 
 

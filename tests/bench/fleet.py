@@ -19,7 +19,7 @@ from runbook.drill.sandbox import RUNBOOK
 from runbook.etcd_files.format import content
 from runbook.model.plan import StoreLocation
 from runbook.stores.registry import open_store
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.bench.drills import stored, timed
 from tests.bench.tampering import Signed
 from tests.stores.conftest import access
@@ -62,7 +62,11 @@ def drill(home: Path, server: Server, count: int) -> None:
     timed(*RUNBOOK, "snapshot", "fetch", f"{home.as_uri()}?latest=verified", "-o", plain)
     revision, clusters = content.read(plain).revision, []
     for name in (f"c{number}" for number in range(count)):
-        ship(open_store(server.place(name), None), [plain.read_bytes()], Facts(name, datetime.now(UTC), revision))
+        upload_snapshot(
+            open_store(server.place(name), None),
+            [plain.read_bytes()],
+            SnapshotMetadata(name, datetime.now(UTC), revision),
+        )
         clusters.append({"name": name, "store": {"url": server.place(name).url}})
     store = {"endpoint": place.endpoint, "region": place.region}
     file = inventory(home, clusters, store=store, evidence={"url": place.url})

@@ -35,7 +35,7 @@ def bucket(home: Path, count: int, *, with_log: bool) -> Iterator[MockStore]:
     for age in range(1, count + 1):
         sidecar = store.put(now - timedelta(hours=age), count - age, "test")
         if with_log and age % 6 == 0 and age <= 48:
-            store.ship(sidecar, 0, sidecar.taken + timedelta(hours=6), sidecar.revision + 6)
+            store.ship(sidecar, 0, sidecar.taken_at + timedelta(hours=6), sidecar.revision + 6)
 
     def far_away(request: Request) -> Answer | None:
         time.sleep(DELAY)
@@ -60,7 +60,7 @@ def choose(home: Path, count: int) -> float:
         for _ in range(5):
             mock.requests.clear()
             began = time.process_time()
-            base = next(restoring.of_any_tool(mock.open(), "test", ""))
+            base = next(restoring.find_bases_of_any_tool(mock.open(), "test", ""))
             seconds.append(time.process_time() - began)
             assert base.sidecar.revision == count - 6
         print(f"?latest among {count}: {len(mock.requests)} requests, {statistics.median(seconds):.2f} CPU seconds")

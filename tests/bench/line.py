@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.lab.health import api_client
 from tests.bench.steps import seconds_by_step
 from tests.lab.kit import Desk
@@ -130,7 +130,7 @@ def writer(mb: float) -> None:
 
     def write(host) -> None:
         b.lab.enter_operator()
-        with contextlib.closing(etcd_of(b.lab, host, 5)) as etcd:
+        with contextlib.closing(connect_etcd(b.lab, host, 5)) as etcd:
             while not over.wait(0.1):
                 began = time.monotonic()
                 try:

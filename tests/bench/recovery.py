@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.etcdkv import b64
 from tests.lab.kit import Desk
 from tests.support.wal import begun, put
@@ -55,7 +55,7 @@ def write_log(directory: Path) -> None:
 
 def fill(lab: Lab, count: int, batch: int) -> None:
     value = b64(os.urandom(OBJECT))
-    with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+    with contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd:
         for first in range(0, count, batch):
             keys = (b64(b"/registry/lab.runbook/ballast/%d" % number) for number in range(first, first + batch))
             etcd.call("/v3/kv/txn", {"success": [{"request_put": {"key": key, "value": value}} for key in keys]})

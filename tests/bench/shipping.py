@@ -30,7 +30,7 @@ from pathlib import Path
 import yaml
 
 from runbook.lab import Lab
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.model.backup_plan import StoreLocation
 from tests.stores import building
 from tests.stores.servers import BUCKET, running
@@ -80,11 +80,11 @@ def fetched(path: Path, lab: str) -> Iterator[bytes]:
 
 def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = "") -> None:
     """In a process of its own, which says what memory it took."""
-    from runbook.stores.objects import Objects
-    from runbook.stores.sealing import Sealed
+    from runbook.stores.objects import ObjectStorage
+    from runbook.stores.sealing import SealedStream
 
-    sealed = Sealed(fetched(path, lab) if lab else pieces(path), [key])
-    Objects(StoreLocation(url, endpoint=endpoint)).write(name, sealed)
+    sealed = SealedStream(fetched(path, lab) if lab else pieces(path), [key])
+    ObjectStorage(StoreLocation(url, endpoint=endpoint)).write(name, sealed)
     peak = re.search(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())
     assert peak
     print(sealed.stored.size, int(peak[1]) // 1024)
@@ -179,7 +179,7 @@ def main() -> None:
     mib, rounds = [*numbers, 1024, 3][:2] if len(numbers) != 1 else (numbers[0], 3)
     try:
         age = building.go_program("age")
-    except Missing as missing:
+    except MissingProgram as missing:
         raise SystemExit(f"shipping: not measured: {missing}") from None
     for name in ("zstd", "curl"):
         if not shutil.which(name):

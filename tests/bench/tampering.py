@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from runbook.drill.evidence import archive, signatures
-from runbook.drill.evidence.audit import Policy, audit
-from runbook.drill.evidence.statement import statement
-from runbook.drill.record import Record
+from runbook.drill.evidence.audit import AuditPolicy, audit
+from runbook.drill.evidence.statement import build_statement
+from runbook.drill.record import DrillRecord
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 
@@ -23,7 +23,11 @@ class Signed:
     def __init__(self, folder: Path) -> None:
         folder.mkdir(exist_ok=True)
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
-        self.folder, self.allowed, self.key = folder, folder / "signers", signatures.signing_key(folder / "key", print)
+        self.folder, self.allowed, self.key = (
+            folder,
+            folder / "signers",
+            signatures.load_signing_key(folder / "key", print),
+        )
         self.allowed.write_text(f"drills@example.org {(folder / 'key.pub').read_text()}")
         self.count = 0
 
@@ -31,9 +35,11 @@ class Signed:
         """Sign a statement with these facts, and return its path."""
         self.count += 1
         file = self.folder / f"prod-{self.count}.drill.json"
-        made = statement(Drill(StoreLocation("s3://backups/prod")), Record(print, "prod", rpo=3600, rto=4.2), None)
+        made = build_statement(
+            Drill(StoreLocation("s3://backups/prod")), DrillRecord(print, "prod", rpo=3600, rto=4.2), None
+        )
         made["predicate"] |= {"file": file.name, **facts}
-        for name, content in archive.files(made, self.key).items():
+        for name, content in archive.render_files(made, self.key).items():
             (self.folder / name).write_bytes(content)
         return file
 
@@ -45,7 +51,7 @@ def accepted(signed: Signed, count: int) -> int:
 
     def passes(mask: int) -> bool:
         changed = (int.from_bytes(both) ^ mask).to_bytes(len(both))
-        return not audit(file.name, changed[:cut], changed[cut:], Policy(signed.allowed.read_bytes())).refusal
+        return not audit(file.name, changed[:cut], changed[cut:], AuditPolicy(signed.allowed.read_bytes())).refusal
 
     assert passes(0)
     bits = random.Random(1).sample(range(8 * len(both)), count)  # noqa: S311 - a sample

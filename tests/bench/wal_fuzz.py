@@ -10,24 +10,24 @@ import resource
 import sys
 import time
 
-from runbook.etcd_files.wal.reader import Reader
-from runbook.etcd_files.wal.records import Entry
+from runbook.etcd_files.wal.reader import WalReader
+from runbook.etcd_files.wal.records import RaftEntry
 from tests.support.members import cluster
 
 
 class Seen:
     def __init__(self) -> None:
-        self.calls: list[Entry | int] = []
+        self.calls: list[RaftEntry | int] = []
 
-    def add(self, entry: Entry) -> None:
+    def add(self, entry: RaftEntry) -> None:
         self.calls.append(entry)
 
     def truncate(self, last: int) -> None:
         self.calls.append(last)
 
 
-def read(data: bytes) -> list[Entry | int]:
-    reader = Reader(known=0, sink=(seen := Seen()))
+def read(data: bytes) -> list[RaftEntry | int]:
+    reader = WalReader(known=0, sink=(seen := Seen()))
     reader.begin("0.wal")
     all(reader.feed(data[at : at + 1000]) for at in range(0, len(data), 1000))
     reader.finish()

@@ -12,7 +12,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.repair.walk import INTERRUPTS
+from runbook.checks.repair.walk import API_IS_INTERRUPTED
 from runbook.survey.causes.data import RENAMED
 from runbook.triage.decision import RESTORES
 from tests.broken.generator import Fault
@@ -209,7 +209,9 @@ class Loop:
         code, said = self._type(*words)
         events = [json.loads(line) for line in said.splitlines()]
         outage = min((_at(event) for event in events if event.get("to") == "outage"), default=float("inf"))
-        warnings = (event for event in events if event.get("severity") == "warns" and INTERRUPTS in event["saw"])
+        warnings = (
+            event for event in events if event.get("severity") == "warns" and API_IS_INTERRUPTED in event["saw"]
+        )
         warned = {(event.get("host"), event["saw"]): _at(event) for event in reversed(list(warnings))}
         self.commands[-1] = replace(self.commands[-1], outage=outage, warned=tuple(warned.values()))
         if code:

@@ -100,7 +100,7 @@ class Life:
 
     def __init__(self, box: Sandbox, series: str, home: Path, seed: int) -> None:
         self.box, self.series, self.home, self.copies = box, series, home, 0
-        self.members = [Member(box, programs.etcd(None, series).path, name) for name in ("m1", "m2", "m3")]
+        self.members = [Member(box, programs.find_etcd(None, series).path, name) for name in ("m1", "m2", "m3")]
         self.writer = Writer(self.members[0], seed)
         self.running: list[Member] = []
         self.reached: dict[str, int] = {}

@@ -18,7 +18,7 @@ import pytest
 from runbook.cluster import identity
 from runbook.etcd_files.wal import log_end
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Data
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
 from runbook.triage import depth, disk_reading, member_data, membership
 from tests.damage.cases import Case
 from tests.damage.corpus import DATABASE
@@ -61,7 +61,7 @@ class _Host(ShellHost):
         self.answers = {key: answer for key, answer in self.answers.items() if f"{place}/" not in key}
 
 
-def _with_the_hosts_urls(c: Cluster, *_: object) -> Cluster:
+def _with_the_hosts_urls(c: ClusterFacts, *_: object) -> ClusterFacts:
     """The disks are from members on one machine's loopback, with which hosts apart could form no quorum."""
     urls = {m.id: m.node.peer_urls for m in c.members}
     roster = tuple(replace(entry, peer_urls=urls.get(entry.id, entry.peer_urls)) for entry in c.roster)
@@ -73,32 +73,32 @@ def only_disks(work: Path) -> Iterator[_Host]:
     """Leave out the backups and the search for other hosts. A skim begins with so little that it has only an end."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(identity, "setup_of", lambda _: _ByPods("Pod", "/pods/"))
-        patch.setattr(depth, "SMALL", 0)
-        patch.setattr(log_end, "FIRST", 48 * 1024)
+        patch.setattr(depth, "SMALL_DISKS_BYTES", 0)
+        patch.setattr(log_end, "FIRST_READ_BYTES", 48 * 1024)
         patch.setattr(disk_reading, "_with_other_data", lambda c, *_: c)
-        patch.setattr(membership, "completed", _with_the_hosts_urls)
+        patch.setattr(membership, "match_member_list", _with_the_hosts_urls)
         host = _Host(patch, work)
         yield host
         shutil.rmtree(host.bin)
 
 
-def triaged(disks: Mapping[str, Path], *, deep: bool) -> Cluster:
+def triaged(disks: Mapping[str, Path], *, deep: bool) -> ClusterFacts:
     c = cluster(" ".join("stopped" for _ in disks), voters=0, roster=())
-    unread = {"data": Data.UNKNOWN, "unverified": True}
+    unread = {"data": MemberDataState.UNKNOWN, "unverified": True}
     members = tuple(replace(m, has_database=(disks[m.name] / DATABASE).exists(), **unread) for m in c.members)
     c = replace(c, members=members)
     visit = SimpleNamespace(
         nodes=[target(disks[m.name], m.name) for m in members],
-        places=dict.fromkeys(disks, SimpleNamespace(running_on="")),
+        data_locations=dict.fromkeys(disks, SimpleNamespace(running_on="")),
         facts=facts_of(c),
-        search=SimpleNamespace(with_members=member_data.judge),
+        search=SimpleNamespace(judge_members=member_data.judge_disks),
         tell=lambda _: None,
         deep=deep,
         monitor=False,
         since=0,
         prefix="/registry",
-        configured={},
-        hosts_of=disks,
+        has_setup_object={},
+        facts_by_member=disks,
         plan=None,
         draft=None,
         hosts=None,
@@ -107,7 +107,7 @@ def triaged(disks: Mapping[str, Path], *, deep: bool) -> Cluster:
     return disk_reading.with_disks(c, visit)
 
 
-def compared(skimmed: Cluster, deep: Cluster) -> tuple[Skim, str]:
+def compared(skimmed: ClusterFacts, deep: ClusterFacts) -> tuple[Skim, str]:
     """A skim may miss damage only if it says so, and if the undamaged members are a majority that keeps every write."""
     quick, thorough = decide(skimmed)[0], decide(deep)[0]
     said = f"skimmed: {quick.id}, loses {quick.loses}; deep: {thorough.id}, loses {thorough.loses}"
@@ -122,9 +122,9 @@ def compared(skimmed: Cluster, deep: Cluster) -> tuple[Skim, str]:
     admitted = {gap.host for gap in skimmed.not_checked if gap.id == "large-disk"}
     if admitted != unread or quick.id is not Cure.RESTART or not all(name in quick.loses for name in unread):
         return Skim.WORSE, said
-    if not deep.broken:
+    if not deep.broken_members:
         return Skim.SAME, said
-    return Skim.SAYS_SO if deep.viable and deep.complete else Skim.WORSE, said
+    return Skim.SAYS_SO if deep.is_viable and deep.complete else Skim.WORSE, said
 
 
 def sweep(found: Sequence[Case], work: Path) -> Iterator[tuple[Case, Skim, str]]:

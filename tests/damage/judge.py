@@ -50,7 +50,7 @@ def recover(disks: Mapping[str, Path], out: Path, member: str = "freshest") -> R
         found = [held.enter_context(contextlib.closing(CopiedDisk(path, name))) for name, path in disks.items()]
         for disk in found:
             disk.read_position()
-        return sources.from_members(found, Recovery(member=member), held.enter_context(out.open("w+b")))
+        return sources.build_from_members(found, Recovery(member=member), held.enter_context(out.open("w+b")))
 
 
 def preferred(corpus: Corpus, work: Path) -> str:
@@ -201,7 +201,7 @@ def opens_in_etcd(series: str, snapshot: Path) -> str:
     with sandbox() as box:
         shutil.copy(snapshot, box.directory / BUILT)
         try:
-            with Member(box, programs.etcd(None, series).path, "m").restored() as member:
+            with Member(box, programs.find_etcd(None, series).path, "m").restored() as member:
                 revision, keys = served(member)
         except Exception as error:
             return f"etcd does not start from the snapshot: {str(error)[-600:]}"

@@ -61,7 +61,7 @@ def enter(ip):
     assert os.getpid() == 1
     subprocess.run([ip, "link", "set", "lo", "up"], check=True)
     kernel.mount("tmpfs", "/dev/shm", "tmpfs", 0, "size=8g")
-    for path in filter(os.path.lexists, machine.OF_A_NODE):
+    for path in filter(os.path.lexists, machine.NODE_PATHS):
         whiteout = Path(f"{LAYERS}/upper{path}")
         whiteout.parent.mkdir(parents=True, exist_ok=True)
         os.mknod(whiteout, stat.S_IFCHR)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.demo import shell
-from runbook.demo.cluster import running
+from runbook.demo.cluster import running_cluster
 from runbook.demo.desk import RUNBOOK
 from runbook.demo.story import KILLED_IN, PREFIX
 from tests.lab.conftest import eventually
@@ -26,9 +26,9 @@ def plain_copies(home):
 
 
 def test_a_restore_is_killed_resumed_and_rolled_back_and_leaves_no_plain_copy(tmp_path):
-    with running() as cluster:
+    with running_cluster() as cluster:
         home = cluster.desk.home
-        env = shell.furnish(cluster)
+        env = shell.prepare_shell(cluster)
         env |= {"PYTHONPATH": str(Path(__file__).with_name("mac")), "FULL_SYNCS": str(tmp_path / "synced")}
         assert MARK in (home / "nightly.db").read_bytes()
         on_the_node = (home / "nightly.db").rename(cluster.hosts[0].path("/root/nightly.db"))

@@ -12,7 +12,7 @@ import paramiko
 import pytest
 
 from runbook.demo import machine
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.guest import kernel
 from runbook.lab.programs import cache_dir
 from runbook.model.transport import HOST_LOCK_PATH
@@ -108,7 +108,7 @@ def test_root_that_must_stay_root_on_a_node_gets_only_the_tour():
     assert machine.examine().user is None
     for sign in ("/usr/local/bin/kubelet", "/run/crio/crio.sock", "/var/lib/etcd", HOST_LOCK_PATH):
         decoys.plant(sign, "")
-        with pytest.raises(Missing, match=sign):
+        with pytest.raises(MissingProgram, match=sign):
             machine.examine()
         os.remove(sign)
     decoys.process_named("kubelet")

@@ -8,7 +8,7 @@ import pytest
 
 from runbook.demo import machine, programs
 from runbook.demo.desk import RUNBOOK
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 
 
 @pytest.mark.demo
@@ -17,7 +17,7 @@ def test_three_members_are_restored_and_rolled_back(tmp_path):
     try:
         machine.examine()
         programs.provide(spare=tmp_path)
-    except Missing as missing:
+    except MissingProgram as missing:
         end = pytest.fail if os.environ.get("CI") else pytest.skip
         end(f"the real restore cannot run, because {missing}")
     done = subprocess.run([*RUNBOOK, "demo", "--output", "json"], cwd=tmp_path, capture_output=True, text=True)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from runbook.lab.health import answers
+from runbook.lab.health import is_port_open
 from runbook.runs.journal import Line
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk
@@ -75,7 +75,7 @@ class Row(Desk):
                 self.lab.boot(host)
         for host in hosts:
             ip = self.lab.host(host).ip
-            eventually(f"{host} takes logins", partial(self.lab.in_operator, partial(answers, ip, 22)), within=120)
+            eventually(f"{host} takes logins", partial(self.lab.in_operator, partial(is_port_open, ip, 22)), within=120)
 
     def later(self, undo: Callable[[], object]) -> None:
         """To be done when the row has ended, however it did."""

@@ -56,7 +56,7 @@ def _mkfs(kind):
     if found := programs.on_path(f"mkfs.{kind}"):
         return [found, *options]
     with programs.locked(cache := programs.cache_dir() / "mkfs"):
-        tree = toolchain.unpacked(cache, package, [package], purpose=f"mkfs.{kind}")
+        tree = toolchain.ensure_unpacked(cache, package, [package], purpose=f"mkfs.{kind}")
     libraries = os.pathsep.join(map(str, tree.glob("usr/lib/*-linux-gnu*")))
     return ["env", f"LD_LIBRARY_PATH={libraries}", tree / f"usr/sbin/mkfs.{kind}", *options]
 

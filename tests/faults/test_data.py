@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.engine.recent_answers import ANSWER_LIFETIME
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
@@ -210,7 +210,7 @@ def test_an_alarm_in_the_snapshot(row: Row) -> None:
 
     def alarm(action: str) -> None:
         def call() -> None:
-            etcd = etcd_of(row.lab, row.lab.nodes[0])
+            etcd = connect_etcd(row.lab, row.lab.nodes[0])
             own = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
             etcd.call("/v3/maintenance/alarm", {"action": action, "memberID": own, "alarm": "NOSPACE"})
             etcd.close()

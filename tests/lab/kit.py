@@ -27,7 +27,7 @@ import zstandard
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
-from runbook.triage.depth import SMALL
+from runbook.triage.depth import SMALL_DISKS_BYTES
 from tests import launcher
 from tests.patience import PATIENT
 from tests.support.closing_terminal import window
@@ -49,7 +49,7 @@ def mentions(text: str, *facts: str) -> bool:
 
 def enlarged(lab: Lab) -> Lab:
     """As in production, make each database so large that triage only skims it, even on a lone survivor."""
-    lab.fill(objects=0, mb=math.ceil(SMALL / 2**20))
+    lab.fill(objects=0, mb=math.ceil(SMALL_DISKS_BYTES / 2**20))
     return lab
 
 

@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from runbook.base.clock import RealClock
-from runbook.cluster.member_view import planned
+from runbook.cluster.member_view import planned_cluster
 from runbook.engine.probing import ask_once, ask_until
 from runbook.hosts.parallel import SshHosts, connect
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Worker
 from runbook.model.states import HostAnswer, ProbeVerdict, judge_answer
 from runbook.model.step import Action, Command, Probe, Question, Result, RunInputs, Target
@@ -63,7 +63,7 @@ def end_leases(lab: Lab) -> None:
     """Revoke the leases of stopped API servers. Each would expire up to 15 s later, and so move the revision."""
 
     def revoke() -> bool:
-        with contextlib.suppress(OSError), contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+        with contextlib.suppress(OSError), contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd:
             leases = etcd.call("/v3/lease/leases", {}).get("leases", [])
             for lease in leases:
                 etcd.call("/v3/lease/revoke", {"ID": lease["ID"]})  # fails for one that has just expired
@@ -125,7 +125,7 @@ class Rig:
     @property
     def cluster_id(self) -> str:
         """The id of the restored cluster, as messages show it."""
-        return f"{planned(self.nodes[0])[0]:x}"
+        return f"{planned_cluster(self.nodes[0])[0]:x}"
 
     def close(self) -> None:
         """Drop the connections."""

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import yaml
 
-from runbook.drill.level_cluster import KEYS, install
+from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH, install
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
 from tests.real.building import program
@@ -49,12 +49,12 @@ def real_api(name: str) -> Iterator[Lab]:
         key = {"name": "one", "secret": base64.b64encode(os.urandom(32)).decode()}
         secrets = {"resources": ["secrets"], "providers": [{"aescbc": {"keys": [key]}}, {"identity": {}}]}
         config = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [secrets]}
-        install(lab, "m1", KEYS, json.dumps(config))
+        install(lab, "m1", ENCRYPTION_CONFIG_PATH, json.dumps(config))
         pod = yaml.safe_load(lab.exec("m1", ["cat", MANIFEST], check=True).stdout)
         command = pod["spec"]["containers"][0]["command"]
         command[command.index("--authorization-mode=Node,RBAC")] = "--authorization-mode=AlwaysAllow"
         command += [
-            f"--encryption-provider-config={KEYS}",
+            f"--encryption-provider-config={ENCRYPTION_CONFIG_PATH}",
             "--etcd-compaction-interval=0",
             "--feature-gates=ListFromCacheSnapshot=false",
         ]

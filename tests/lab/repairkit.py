@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from tests.faults.triage.damage import NAMESPACE, do, takes_writes
 from tests.faults.triage.kit import Responder
 
@@ -96,7 +96,7 @@ def writing(desk: Responder, host: str) -> Iterator[Writes]:
         while not stop.wait(0.2):
             key = f"writer/{desk.home.name}/{len(log.acknowledged) + log.failed}"
             try:
-                with contextlib.closing(etcd_of(desk.lab, desk.lab.host(host), 10)) as etcd:
+                with contextlib.closing(connect_etcd(desk.lab, desk.lab.host(host), 10)) as etcd:
                     etcd.put(key.encode(), b"x")
                 log.acknowledged.append(key)
             except OSError:

@@ -35,7 +35,7 @@ def _copy_programs(tree: Path, layer: Path) -> None:
 def _gnu(layer: Path) -> None:
     """As on Red Hat's systems: GNU awk, and bash as sh."""
     with programs.locked(cache := programs.cache_dir() / "systems"):
-        _copy_programs(toolchain.unpacked(cache, "gawk", ["gawk"], purpose="GNU awk"), layer)
+        _copy_programs(toolchain.ensure_unpacked(cache, "gawk", ["gawk"], purpose="GNU awk"), layer)
     (layer / "usr/bin/awk").symlink_to("gawk")
     (layer / "usr/bin/sh").symlink_to("bash")
 
@@ -70,7 +70,7 @@ def _old(layer: Path) -> None:
 
 def _skopeo(layer: Path) -> None:
     with programs.locked(cache := programs.cache_dir() / "systems"):
-        _copy_programs(toolchain.unpacked(cache, "skopeo", ["skopeo"], purpose="CRI-O's store"), layer)
+        _copy_programs(toolchain.ensure_unpacked(cache, "skopeo", ["skopeo"], purpose="CRI-O's store"), layer)
 
 
 def _current_sshd(layer: Path) -> None:

@@ -20,7 +20,7 @@ from cryptography.x509.oid import NameOID
 from runbook.base.clock import RealClock
 from runbook.checks.preflight.connectivity import PeerNames
 from runbook.checks.runner import inspect
-from runbook.cluster.etcd_versions import BAD
+from runbook.cluster.etcd_versions import KNOWN_BUGS
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.check import Check, CheckList
@@ -93,7 +93,7 @@ def told(found: Sequence[Finding]) -> Told:
     The lab's etcd may be of a version with known faults, the cluster has changed since the snapshot, and it is healthy.
     """
     odd = [f for f in found if f.severity is not Severity.OK and f.check not in ("WhatIsLost", "RestoreNeeded")]
-    return {(f.check, f.host, f.severity.value) for f in odd if not any(bug in f.saw for *_, bug in BAD)}
+    return {(f.check, f.host, f.severity.value) for f in odd if not any(bug in f.saw for *_, bug in KNOWN_BUGS)}
 
 
 def test_all_are_silent_on_a_healthy_lab(lab: Lab, plan: Plan) -> None:

@@ -85,7 +85,7 @@ def test_somebody_else_at_work(lab: Lab, plan: Plan, program: str, severity: str
     lab.exec("m2", ["sh", "-c", begin], check=True)
     try:
         found = asked(lab, plan, "OtherJobs")
-        seen, pid, *_ = lab.exec("m2", ["sh", "-c", host_locks.JOBS], check=True).stdout.split()
+        seen, pid, *_ = lab.exec("m2", ["sh", "-c", host_locks.RUNNING_JOBS_SCRIPT], check=True).stdout.split()
     finally:
         lab.exec("m2", ["sh", "-c", "kill $(cat /root/job); rm -rf /root/job /root/never* /root/x.db*"])
     assert told(found) == {("OtherJobs", "m2", severity)}

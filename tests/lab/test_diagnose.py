@@ -13,7 +13,7 @@ import pytest
 import yaml
 import zstandard
 
-from runbook.diagnose.questions import topics
+from runbook.diagnose.questions import list_topics
 from runbook.lab import Lab
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
@@ -168,7 +168,7 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
 
     plan = load(desk.plan)
     for node in plan.nodes[:2]:
-        for topic in topics(Target(plan, RunInputs(), node)):
+        for topic in list_topics(Target(plan, RunInputs(), node)):
             assert files[f"hosts/{node.name}/{topic.name}.txt"].startswith("# command:    "), topic.name
     assert [name for name in files if "/m3/" in name] == ["hosts/m3/no-answer.txt"]
     m1 = {name.split("/")[-1]: text for name, text in files.items() if "/m1/" in name}

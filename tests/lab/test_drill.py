@@ -131,7 +131,7 @@ def test_a_wrong_key_a_missing_role_and_a_failing_check(drills: Drills, cluster:
 def test_the_procedure_is_killed_and_resumed_on_a_lab(
     drills: Drills, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runbook.drill.level_cluster.LARGE", 0)  # the lab also gets another quota
+    monkeypatch.setattr("runbook.drill.level_cluster.LARGE_SNAPSHOT_BYTES", 0)  # the lab also gets another quota
     drills.put_taken(cluster.snapshot)
     result = drills.run(level="cluster", nodes=3, verify={"encryptionConfig": str(cluster.keys)})["drill"]
     assert {"hash", "kinds", "procedure", "member/m1", "member/m2", "member/m3"} <= set(result["passedTests"])

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.drill.game_day.faults import FAULTS, scenario
+from runbook.drill.game_day.faults import FAULTS, choose_scenario
 from runbook.drill.record import Json
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
@@ -54,8 +54,8 @@ def named(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 
 def argv(plan: Path, fault: str) -> list[str]:
-    games = (scenario(seed, NAMES) for seed in itertools.count())
-    seed = next(game.seed for game in games if game.fault.id == fault and game.calm < 11)
+    games = (choose_scenario(seed, NAMES) for seed in itertools.count())
+    seed = next(game.seed for game in games if game.fault.id == fault and game.calm_seconds < 11)
     return [sys.executable, "-m", "runbook", "drill", str(plan), "--game-day", f"--seed={seed}", "--output=json"]
 
 

@@ -20,7 +20,7 @@ from runbook.hosts import remote_command
 from runbook.hosts.connection import Link
 from runbook.hosts.known_hosts import fingerprint
 from runbook.model.step import Command, Result
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
@@ -38,7 +38,7 @@ def only(answers: dict[str, tuple[Result, ...]], host: str = "m1") -> Result:
     return answers[host][0]
 
 
-def cause(answer: Result) -> Cause | None:
+def cause(answer: Result) -> HostFailureCause | None:
     return answer.trouble.cause if answer.trouble else None
 
 
@@ -74,7 +74,7 @@ def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Ben
     kind, blob = seen_key(bench)
     assert answer.unknown
     assert answer.trouble
-    assert answer.trouble.cause is Cause.KEY_UNKNOWN
+    assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
     for words in (
         "10.0.1.10",
         str(hosts_file),
@@ -98,7 +98,7 @@ def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins:
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
     assert logins == ["m1"], "not tried again"
-    assert cause(answer) is Cause.KEY_CHANGED
+    assert cause(answer) is HostFailureCause.KEY_CHANGED
     _, blob = seen_key(bench)
     for words in (
         str(hosts_file),
@@ -114,7 +114,7 @@ def test_a_key_of_another_type_than_the_file_holds_is_refused(bench: Bench, host
     hosts_file.write_text("10.0.1.10 " + (tmp_path / "k.pub").read_text())
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
-    assert cause(answer) is Cause.KEY_CHANGED
+    assert cause(answer) is HostFailureCause.KEY_CHANGED
     assert "ecdsa-sha2-nistp256" in answer.err
 
 
@@ -189,7 +189,7 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
         ssh_hosts.wait_idle_and_claim(["m1"], 1)["m1"],
     ):
         assert answer.code == 1
-        assert cause(answer) is Cause.SUDO_REFUSED
+        assert cause(answer) is HostFailureCause.SUDO_REFUSED
         assert refusal in answer.err
         assert "NOPASSWD" in answer.err
     assert bench.sh("ls /root/t") == ""
@@ -201,7 +201,7 @@ def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_
     assert answer.unknown
     assert logins == ["m1"]
     assert answer.trouble
-    assert answer.trouble.cause is Cause.LOGIN_REFUSED
+    assert answer.trouble.cause is HostFailureCause.LOGIN_REFUSED
     assert mentions(answer.trouble.text, " root ", str(tmp_path / "k"))
     assert answer.err.endswith(f"ssh -i {tmp_path / 'k'} root@{bench.lab.nodes[0].ip} true")
     subprocess.run(["ssh-keygen", "-q", "-p", "-N", "secret", "-f", str(tmp_path / "k")], check=True)
@@ -210,7 +210,7 @@ def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_
     assert locked.err != answer.err, "a key with a passphrase has a reason of its own"
     assert "encrypted" not in locked.err, "and not paramiko's"
     answer = only(bench.connect(identity_file=tmp_path / "none").ask({"m1": [ID]}))
-    assert cause(answer) is Cause.SETTINGS
+    assert cause(answer) is HostFailureCause.SETTINGS
     assert str(tmp_path / "none") in answer.err
 
 
@@ -245,7 +245,7 @@ def test_a_login_shell_that_talks_and_one_that_is_none(bench: Bench) -> None:
     user(bench, "nobodyhome", "/usr/sbin/nologin")
     answer = only(bench.connect(user="nobodyhome").ask({"m1": [ID]}))
     assert answer.code == 1
-    assert cause(answer) is Cause.SHELL_UNUSABLE
+    assert cause(answer) is HostFailureCause.SHELL_UNUSABLE
 
 
 @pytest.mark.parametrize("shell", ["tcsh", "csh", "fish", "zsh", "ksh"])
@@ -271,13 +271,13 @@ def test_through_a_jump_host_with_strict_keys_at_each(bench: Bench, hosts_file: 
     assert answer.unknown
     assert "10.0.1.10:22" in answer.err
     assert answer.trouble
-    assert answer.trouble.cause is Cause.KEY_UNKNOWN
+    assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
     hosts_file.write_text("\n".join(bench.known(without="m2").values()))
     answer = only(bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file).ask({"m2": [ID]}), "m2")
     assert "10.0.1.10:22" not in answer.err
     assert "10.0.1.11" in answer.err
     assert answer.trouble
-    assert answer.trouble.cause is Cause.KEY_UNKNOWN
+    assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
 
 
 @pytest.mark.parametrize("way", ["ProxyCommand ssh -F {config} -W %h:%p m1", "ProxyJump root@m1"])
@@ -318,7 +318,7 @@ def test_a_fabric_file_changes_nothing_and_a_broken_ssh_config_is_named(
     (tmp_path / ".ssh" / "config").write_text("Match nonsense\n")
     answer = only(bench.connect().ask({"m1": [ID]}))
     assert answer.unknown
-    assert cause(answer) is Cause.SETTINGS
+    assert cause(answer) is HostFailureCause.SETTINGS
     assert f"{tmp_path}/.ssh/config" in answer.err
 
 
@@ -333,7 +333,11 @@ def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:
     assert time.monotonic() - begun < patient(10)
     assert all(a[0].unknown for a in answers.values())
     causes = {host: answer[0].trouble and answer[0].trouble.cause for host, answer in answers.items()}
-    assert causes == {"m1": Cause.UNREACHABLE, "m2": Cause.SSH_UNAVAILABLE, "m3": Cause.NAME_UNKNOWN}
+    assert causes == {
+        "m1": HostFailureCause.UNREACHABLE,
+        "m2": HostFailureCause.SSH_UNAVAILABLE,
+        "m3": HostFailureCause.NAME_UNKNOWN,
+    }
     assert "4711" in answers["m2"][0].err
 
 
@@ -489,7 +493,7 @@ def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> N
     finally:
         bench.sh("cp /root/t/passwd /etc/passwd")
     assert (answer.ok, answer.unknown) == (False, False)
-    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, Cause.SHELL_UNUSABLE)
+    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, HostFailureCause.SHELL_UNUSABLE)
 
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,7 +18,7 @@ from runbook.hosts.remote_command import UNKNOWN_OUTCOME_NOTE
 from runbook.hosts.upload import Delivery
 from runbook.model.step import Result, Upload
 from runbook.model.transport import Claim
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit, test_hosts_upload
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
@@ -156,7 +156,10 @@ def test_another_host_key_and_an_unknown_one_are_refused_in_our_words(
     home.mkdir()
     (home / "config").write_text("Host *\n StrictHostKeyChecking no\n")
     monkeypatch.setenv("HOME", str(tmp_path))
-    for line, cause in ((f"10.0.1.10 {other}\n", Cause.KEY_CHANGED), (f"m2 {other}\n", Cause.KEY_UNKNOWN)):
+    for line, cause in (
+        (f"10.0.1.10 {other}\n", HostFailureCause.KEY_CHANGED),
+        (f"m2 {other}\n", HostFailureCause.KEY_UNKNOWN),
+    ):
         known.write_text(line)
         ssh_hosts = bench.connect(known_hosts_file=known)
         result = ssh_hosts.act({"m1": [upload(large)]}, bench.key(), ListRecorder())["m1"]

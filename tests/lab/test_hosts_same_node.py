@@ -7,7 +7,7 @@ import pytest
 
 from runbook.model.step import RunInputs, Upload
 from runbook.model.transport import FileChunk
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from runbook.procedures.etcd import host
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN, RUN_DIR, ListRecorder, ask, do
@@ -18,7 +18,7 @@ quiet_lab = hosts_kit.quiet_lab
 
 
 def test_an_address_that_leads_to_another_node(bench, tmp_path):
-    run = RunInputs(run=RUN, holder="ops@desk")
+    run = RunInputs(run=RUN, user_at_machine="ops@desk")
     m1 = replace(bench.target("m1"), inputs=run)
     moved = replace(bench.target("m9", host=m1.node.host), inputs=run)
     hosts = bench.fleet(m1, moved)
@@ -37,5 +37,5 @@ def test_an_address_that_leads_to_another_node(bench, tmp_path):
         results.append(hosts.act({"m9": [action]}, bench.key(), ListRecorder())["m9"])
 
     assert "trace" not in bench.sh(f"ls {RUN_DIR}")
-    assert [(result.code, result.trouble.cause) for result in results] == [(None, Cause.OTHER_NODE)] * 6
+    assert [(result.code, result.trouble.cause) for result in results] == [(None, HostFailureCause.OTHER_NODE)] * 6
     assert hosts.act({"m1": [upload]}, bench.key(), ListRecorder())["m1"].ok

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from runbook.base.lab_network import ROOT, holder_of
+from runbook.base.lab_network import ROOT, find_holder_pid
 from runbook.cli.lab import lab as cli
 from runbook.lab import Lab
 from runbook.lab.errors import LabUsageError
@@ -214,10 +214,10 @@ def test_only_one_of_a_name_and_only_what_makes_sense(lab: Lab) -> None:
 
 
 def test_a_known_hosts_file_names_its_lab(lab: Lab, tmp_path: Path) -> None:
-    assert holder_of(lab.known_hosts) == lab.holder()
+    assert find_holder_pid(lab.known_hosts) == lab.holder()
     (tmp_path / "known_hosts").write_bytes(lab.known_hosts.read_bytes())
-    assert holder_of(tmp_path / "known_hosts") is None
-    assert holder_of(ROOT / "no-such-lab" / "known_hosts") is None
+    assert find_holder_pid(tmp_path / "known_hosts") is None
+    assert find_holder_pid(ROOT / "no-such-lab" / "known_hosts") is None
 
 
 def test_the_operators_network_is_only_the_callers(lab: Lab) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import etcdbuild, toolchain
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from tests.patience import patient
 
 pytestmark = pytest.mark.lab
@@ -38,7 +38,7 @@ def says_what_is_missing(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> 
 def bare(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """A machine without the programs, with an empty cache; and no etcd is chosen, whatever these tests run with."""
     monkeypatch.setenv("RUNBOOK_CACHE_DIR", str(tmp_path))
-    monkeypatch.delenv(toolchain.CHOICE, raising=False)
+    monkeypatch.delenv(toolchain.ETCD_VARIABLE, raising=False)
     for module in (toolchain, etcdbuild):
         monkeypatch.setattr(module, "on_path", lambda _name: None)
 
@@ -57,7 +57,7 @@ def test_without_go_it_says_in_one_sentence_what_etcd_3_6_needs(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """That etcd is built, not downloaded: apt is no matter to it."""
-    monkeypatch.setenv(toolchain.CHOICE, "3.6")
+    monkeypatch.setenv(toolchain.ETCD_VARIABLE, "3.6")
     said = says_what_is_missing(tmp_path, capsys)
     assert "etcd 3.6 is built from its Go modules" in said
     assert "install Go" in said
@@ -69,7 +69,7 @@ def test_what_is_quickly_found_missing_is_told_before_etcd_3_6_is_built(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The build takes minutes: kubectl, which cannot be downloaded without apt, is asked for before it."""
-    monkeypatch.setenv(toolchain.CHOICE, "3.6")
+    monkeypatch.setenv(toolchain.ETCD_VARIABLE, "3.6")
     monkeypatch.setattr(etcdbuild, "on_path", Path)
     monkeypatch.setattr(etcdbuild, "_build", lambda *_: pytest.fail("it is built before"))
     said = says_what_is_missing(tmp_path, capsys)
@@ -79,7 +79,7 @@ def test_what_is_quickly_found_missing_is_told_before_etcd_3_6_is_built(
 def test_a_cache_that_cannot_be_written_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     monkeypatch.setenv("RUNBOOK_CACHE_DIR", str(tmp_path / "file"))
-    with pytest.raises(Missing, match="RUNBOOK_CACHE_DIR"):
+    with pytest.raises(MissingProgram, match="RUNBOOK_CACHE_DIR"):
         toolchain.ensure()
 
 

@@ -43,12 +43,14 @@ def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, 
 
     loaded = load.read(plan.read_bytes(), plan)[0]
     leases = lab.exec(
-        "m1", node_listing.all_heartbeats(Target(loaded, RunInputs(), loaded.nodes[0])).unmasked_argv(), check=True
+        "m1",
+        node_listing.all_heartbeats_question(Target(loaded, RunInputs(), loaded.nodes[0])).unmasked_argv(),
+        check=True,
     )
-    assert sorted(node_listing.heartbeats(leases.stdout)) == ["m1", "m2", "m3"]
-    first = node_listing.ask(Target(loaded, RunInputs(), loaded.nodes[0]), 30)
+    assert sorted(node_listing.parse_heartbeats(leases.stdout)) == ["m1", "m2", "m3"]
+    first = node_listing.nodes_question(Target(loaded, RunInputs(), loaded.nodes[0]), 30)
     whole, short = (lab.exec("m1", one.unmasked_argv(), check=True).stdout for one in (first, first.sequel.command))
-    assert node_listing.nodes(short) == node_listing.nodes(whole)
+    assert node_listing.parse_nodes(short) == node_listing.parse_nodes(whole)
 
     with SshBytes(lab) as moved:
         desk.runbook("rollback", "--discard-writes")

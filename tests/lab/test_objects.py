@@ -19,7 +19,7 @@ import yaml
 
 from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
-from runbook.etcd_files.objects.decoding import Json, decode, table
+from runbook.etcd_files.objects.decoding import Json, decode, load_table
 from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
@@ -41,7 +41,7 @@ NAMESPACE = "etcdstoragepathtestnamespace"
 
 @needs_go
 def test_the_committed_table_is_the_generated_one() -> None:
-    assert kubernetes_types.generate() == table()
+    assert kubernetes_types.generate() == load_table()
 
 
 @needs_go
@@ -74,7 +74,7 @@ class Api:
         ]
         header = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
         self.config.write_text(json.dumps({**header, "resources": entries}))
-        self.program, tls = programs.apiserver(None), box.credentials()
+        self.program, tls = programs.find_apiserver(None), box.create_credentials()
         self.client = Client(
             level_api.start(box, tls, self.program.path, member.url, self.config, locked=False), tls, 60
         )
@@ -235,8 +235,8 @@ def test_add_ons_are_found_through_a_real_api_server(api: Api) -> None:
         api.kubectl("create", "deployment", name, "--image=a")
     api.kubectl("label", "deployment/source-controller", f"{add_ons.PART_OF}=flux")
     listing = api.kubectl("get", "--raw", add_ons.GITOPS_DEPLOYMENTS)
-    assert (add_ons.gitops(listing), len(json.loads(listing)["items"])) == (["default/flux"], 1)
-    assert add_ons.network(api.kubectl("get", "--raw", add_ons.DAEMON_SETS)) == ([], [])
+    assert (add_ons.find_gitops_tools(listing), len(json.loads(listing)["items"])) == (["default/flux"], 1)
+    assert add_ons.find_network_add_ons(api.kubectl("get", "--raw", add_ons.DAEMON_SETS)) == ([], [])
 
 
 def test_a_snapshot_against_the_living_cluster(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

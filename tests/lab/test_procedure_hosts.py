@@ -98,7 +98,7 @@ def test_an_etcd_in_a_crash_loop_is_stopped_before_its_data_moves(walk: Walk) ->
 
     def crashed() -> bool:
         label = "io.kubernetes.container.name=etcd"
-        found = crictl.containers(sh(walk.lab, "m2", f"crictl ps -a -o json --label {label}"))
+        found = crictl.parse_containers(sh(walk.lab, "m2", f"crictl ps -a -o json --label {label}"))
         return not any(c.running for c in found) and found[0].attempt > 1
 
     eventually("it crashed again, and waits", crashed)
@@ -290,7 +290,7 @@ def healthy(lab: Lab) -> bool:
 def panicked_again(lab: Lab) -> bool:
     """Whether m1's etcd met a member that its data does not know, and not for the first time."""
     label = "io.kubernetes.container.name=etcd"
-    found = crictl.containers(sh(lab, "m1", f"crictl ps -a -o json --label {label}"))
+    found = crictl.parse_containers(sh(lab, "m1", f"crictl ps -a -o json --label {label}"))
     again = [c.id for c in found if c.attempt and not c.running]
     # The kubelet may remove one of them meanwhile; then the next is looked at.
     return any(UNKNOWN_MEMBER in sh(lab, "m1", 'crictl logs "$1" 2>&1 || :', id_) for id_ in again)

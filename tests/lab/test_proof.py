@@ -15,9 +15,9 @@ from typing import Any
 
 import pytest
 
-from runbook.cluster.member_view import planned
+from runbook.cluster.member_view import planned_cluster
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.model.plan import Cluster
 from runbook.model.states import ProbeVerdict
 from runbook.model.step import Probe, Question, Result
@@ -108,7 +108,7 @@ def alarm(lab: Lab, action: str, kind: str = "NOSPACE") -> None:
     """Raise or end an alarm of m1, as etcd itself does where its quota is used up."""
 
     def call() -> None:
-        with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+        with contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd:
             own = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
             etcd.call("/v3/maintenance/alarm", {"action": action, "memberID": own, "alarm": kind})
 
@@ -150,7 +150,7 @@ def on_every_host(found: dict[str, dict[str, str]], clauses: set[str]) -> dict[s
 def other_members(rig: Rig, saw: str) -> bool:
     """Whether the objection lists the ids of members, and not just the planned ones."""
     ids = {int(id_, 16) for id_ in etcd_ids(saw)}
-    cluster, members = planned(rig.nodes[0])
+    cluster, members = planned_cluster(rig.nodes[0])
     return bool(ids) and cluster not in ids and ids != set(members)
 
 

@@ -13,8 +13,8 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
-from runbook.members.recovery.disks import HostDisk, host_disks
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.disks import HostDisk, open_host_disks
+from runbook.members.recovery.rebuild import open_database
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from tests.lab.kit import BUMP, Desk, enlarged
@@ -97,12 +97,12 @@ def test_a_cluster_with_quorum_must_be_asked_for(desk: Desk) -> None:
 @pytest.mark.long
 def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = load(desk.write_plan())
-    monkeypatch.setattr(HostDisk, "_copied", lambda *_: False)
+    monkeypatch.setattr(HostDisk, "_try_file_copy", lambda *_: False)
 
     def copied() -> int:
-        with host_disks([Target(plan, RunInputs(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
+        with open_host_disks([Target(plan, RunInputs(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
             disk.copy_database(out)
-            return opened(out).revision()
+            return open_database(out).revision()
 
     assert desk.revision("m1") <= desk.lab.in_operator(copied)
 

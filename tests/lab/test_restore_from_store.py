@@ -16,9 +16,9 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line
-from runbook.stores.files import Files
-from runbook.stores.sealing import Sealed
-from runbook.stores.sidecar import SUFFIX, Sidecar, Stored, new_name
+from runbook.stores.files import LocalStore
+from runbook.stores.sealing import SealedStream
+from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk, mentions
 from tests.lab.test_restore import begins, ends
@@ -33,7 +33,7 @@ class Keeper(Desk):
         super().__init__(lab, home)
         for name in ("store", "tmp"):
             (home / name).mkdir()
-        self.store = Files(home / "store")
+        self.store = LocalStore(home / "store")
         self.identity = pyrage.x25519.Identity.generate()
         self.keys = home / "keys.txt"
         self.keys.write_text(f"{self.identity}\n")
@@ -47,12 +47,12 @@ class Keeper(Desk):
         at = datetime.now(UTC) - timedelta(hours=hours)
         name = new_name("lab", at, compressed=True, encrypted=True)
         recipients = (str(self.identity.to_public()),)
-        sealed = Sealed(pieces(self.snapshot), recipients)
+        sealed = SealedStream(pieces(self.snapshot), recipients)
         self.store.write(name, sealed)
-        stored = Stored(sealed.stored.size, sealed.stored.sha256, "zstd", recipients)
+        stored = StoredFile(sealed.stored.size, sealed.stored.sha256, "zstd", recipients)
         when, now = at.isoformat(), datetime.now(UTC).isoformat()
         told = Sidecar(name, "lab", when, sealed.plain.sha256, sealed.plain.size, stored, 1, verified=now)
-        self.store.write(name + SUFFIX, [told.json().encode()])
+        self.store.write(name + SUFFIX, [told.to_json().encode()])
         self.snapshot.unlink()
         return name
 

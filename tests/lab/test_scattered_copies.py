@@ -12,7 +12,7 @@ import pytest
 
 from runbook.base import age_keys
 from runbook.lab import Lab
-from runbook.triage.depth import SMALL
+from runbook.triage.depth import SMALL_DISKS_BYTES
 from tests import seeds
 from tests.lab.conftest import NAME
 from tests.lab.kit import Desk
@@ -62,7 +62,9 @@ def site(tmp_path_factory):
     try:
         objects = {key: value for key, value in served(Desk(lab, home), "/registry/").items() if "leases/" not in key}
         for number in range(10):
-            objects[f"/registry/lab.runbook/ballast/{number}"] = base64.b85encode(os.urandom(SMALL // 10)).decode()
+            objects[f"/registry/lab.runbook/ballast/{number}"] = base64.b85encode(
+                os.urandom(SMALL_DISKS_BYTES // 10)
+            ).decode()
         peers, ca = {"m1": f"https://{lab.nodes[0].ip}:2380"}, on(lab, "m1", "cat /etc/kubernetes/pki/ca.crt")
         yield lab, lab.in_operator(lambda: pools.make(home, peers, ca, objects))
     finally:
@@ -73,7 +75,7 @@ def site(tmp_path_factory):
 @pytest.fixture
 def scene(site, tmp_path, monkeypatch, story, number):
     lab, pool = site
-    monkeypatch.setenv(age_keys.IDENTITY, str(pool.key))
+    monkeypatch.setenv(age_keys.IDENTITY_VARIABLE, str(pool.key))
     drawn = seeds.chance((story, number)).sample(range(10**6), 1000)
     scenes = filter(has_an_answer, (scatter(pool, seed) for seed in drawn))
     made = next(filter(STORIES[story], scenes))

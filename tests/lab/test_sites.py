@@ -6,14 +6,14 @@ import re
 import pytest
 import yaml
 
-from runbook.cluster.cluster_api import Cluster
+from runbook.cluster.cluster_api import ClusterApiCluster
 from tests.faults.kit import begins
 from tests.lab import systems
 from tests.lab.console import sh
 from tests.lab.kit import Desk
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
-PAUSE, RESUME = (Cluster("eu", "prod").command(paused=paused) for paused in (True, False))
+PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))
 EXEMPTION = re.compile(r"`(Defaults:.*?)`")
 
 

@@ -15,7 +15,7 @@ import yaml
 import zstandard
 
 from runbook.backup.schedule.render import render
-from runbook.cluster.certificates import certificate
+from runbook.cluster.certificates import parse_certificate
 from runbook.lab import Lab
 from runbook.planfile.load import load_backup
 from tests.lab.kit import Desk
@@ -79,7 +79,7 @@ def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path)
     assert sidecar["member"] == pod.host
     assert sidecar["etcd"] == desk.etcdctl(pod.host, "version").split()[2]
     pem = desk.lab.exec(pod.host, ["cat", "/etc/kubernetes/pki/etcd/ca.crt"], check=True).stdout
-    assert sidecar["fingerprints"]["etcd/ca.crt"] == certificate(pem).fingerprint
+    assert sidecar["fingerprints"]["etcd/ca.crt"] == parse_certificate(pem).fingerprint
     assert sidecar["stored"]["recipients"] == [str(identity.to_public())]
     modes = pod.lab.exec(pod.host, ["stat", "-c", "%a %u", f"{STORE}/{name}"], check=True).stdout
     assert modes == "600 65532\n"

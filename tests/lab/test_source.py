@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from runbook.cluster import kept_server
-from runbook.cluster.kept_server import ask_server, kept_version
-from runbook.etcd_files.wal.source import Source, source_of
-from runbook.etcd_files.wal.summary import Log, Tail
+from runbook.cluster.kept_server import parse_kept_version, version_question
+from runbook.etcd_files.wal.source import ReplaySource, source_of
+from runbook.etcd_files.wal.summary import Log, LogTail
 from runbook.lab import Lab
 from runbook.model.step import Probe, Target, probe
 from runbook.operate.late_rollback.rollback_source import scan_host_log
@@ -79,14 +79,14 @@ def kill_and_put_aside(rig: Rig) -> tuple[set[str], int]:
     return written, revision
 
 
-def old(target: Target, log: Log) -> Source:
+def old(target: Target, log: Log) -> ReplaySource:
     return source_of(
         log,
         data=f"{DATA}/.{RUN}.old",
         wal="",
         work=f"{DATA}/.{RUN}.back-1.source",
         out=f"{target.run_dir}/back-1.db",
-        server=kept_server.server(target),
+        server=kept_server.server_path(target),
     )
 
 
@@ -94,15 +94,15 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
     lab, nodes = rig.lab, {target.name: target for target in rig.nodes}
     succeeded(rig.act({target.name: [source_snapshot.keep_etcd_server(target)] for target in rig.nodes}, "keep"))
     said(rig.ask({target.name: server_kept(target) for target in rig.nodes}))
-    answers = rig.answers({target.name: [kept_server.ask_server(target)] for target in rig.nodes})
-    versions = {kept_server.kept_version(result) for (result,) in answers.values()}
+    answers = rig.answers({target.name: [kept_server.version_question(target)] for target in rig.nodes})
+    versions = {kept_server.parse_kept_version(result) for (result,) in answers.values()}
     assert len(versions) == 1
     assert None not in versions
     written, revision = kill_and_put_aside(rig)
 
     kept = f"{DATA}/.{RUN}.old/member/wal"
     logs = lab.in_operator(lambda: {name: scan_host_log(rig._fleet, name, kept) for name in nodes})
-    assert {log.tail for log in logs.values()} <= {Tail.WHOLE, Tail.TORN}
+    assert {log.tail for log in logs.values()} <= {LogTail.WHOLE, LogTail.TORN}
     winner = max(logs, key=lambda name: (logs[name].last_term, logs[name].last_index))
     assert logs[winner].voters == frozenset(log.node_id for log in logs.values())
 
@@ -120,9 +120,9 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
     strings = sh(lab, winner, f"grep -aoE '/w/[0-9]+' {taken.out} | sort -u").split()
     assert written <= set(strings)
 
-    full = Source(**{**taken.__dict__, "out": f"{target.run_dir}/again.db"})
+    full = ReplaySource(**{**taken.__dict__, "out": f"{target.run_dir}/again.db"})
     sh(lab, winner, "mkdir -p /root/small && mount -t tmpfs -o size=90m none /root/small")
-    small = Source(**{**full.__dict__, "work": "/root/small/work"})
+    small = ReplaySource(**{**full.__dict__, "work": "/root/small/work"})
     refused = rig.act({winner: [source_snapshot.take_snapshot(target, small)]}, "full")[winner]
     assert refused.code == errno.ENOSPC, refused
     said(rig.ask({winner: source_snapshot.probe_snapshot_removed(target, small)}))
@@ -132,5 +132,7 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
 
 def server_kept(target: Target) -> Probe:
     return probe(
-        "an etcd server is kept", ask_server(target), lambda r: "" if kept_version(r) else r.tail() or "none is"
+        "an etcd server is kept",
+        version_question(target),
+        lambda r: "" if parse_kept_version(r) else r.tail() or "none is",
     )

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.lab import ssh_kit
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
 
@@ -222,7 +222,7 @@ def test_it_logs_in_as_ssh_does(laptop: Laptop, name: str) -> None:
     if name == "proxy jump none" and uses_later_proxy_command(laptop):
         assert (theirs.returncode, theirs.stdout) == (255, "")
         for transport in ("auto", "openssh"):
-            assert laptop.who(case.word, transport=transport).trouble.cause is Cause.PROXY
+            assert laptop.who(case.word, transport=transport).trouble.cause is HostFailureCause.PROXY
         return
     assert theirs.stdout == f"{case.user}\n", theirs.stderr
 

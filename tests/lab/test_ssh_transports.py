@@ -25,7 +25,7 @@ from runbook.hosts.throughput import measure
 from runbook.model.plan import Node, Paths, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
 from runbook.model.transport import Claim
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from runbook.stores.copying.host_files import script_output
 from tests.lab import ssh_kit
 from tests.lab.conftest import eventually
@@ -61,7 +61,7 @@ def sh(text: str, *words: object, changes: bool = False) -> Command:
     return Command(("sh", "-c", text, "sh", *map(str, words)), 60, changes=changes)
 
 
-def cause(result: Result) -> Cause | None:
+def cause(result: Result) -> HostFailureCause | None:
     return result.trouble.cause if result.trouble else None
 
 
@@ -214,16 +214,18 @@ ONLY_NODE, ONLY_BASTION = "[127.0.0.1]:{node} {host}\n", "[127.0.0.1]:{bastion} 
 @pytest.mark.parametrize(
     ("way", "known", "expected"),
     [
-        ("", OTHER, Cause.KEY_CHANGED),
-        (JUMP, ONLY_NODE, Cause.KEY_UNKNOWN),
-        pytest.param("", "", Cause.KEY_UNKNOWN, marks=long),
-        pytest.param("", "@revoked * {host}\n" + KNOWN, Cause.KEY_REVOKED, marks=long),
-        pytest.param(JUMP, ONLY_BASTION, Cause.KEY_UNKNOWN, marks=long),
-        pytest.param(" UserKnownHostsFile /dev/null\n", "", Cause.KEY_UNKNOWN, marks=long),
+        ("", OTHER, HostFailureCause.KEY_CHANGED),
+        (JUMP, ONLY_NODE, HostFailureCause.KEY_UNKNOWN),
+        pytest.param("", "", HostFailureCause.KEY_UNKNOWN, marks=long),
+        pytest.param("", "@revoked * {host}\n" + KNOWN, HostFailureCause.KEY_REVOKED, marks=long),
+        pytest.param(JUMP, ONLY_BASTION, HostFailureCause.KEY_UNKNOWN, marks=long),
+        pytest.param(" UserKnownHostsFile /dev/null\n", "", HostFailureCause.KEY_UNKNOWN, marks=long),
     ],
     ids=["changed", "bastion unknown", "unknown", "revoked", "unknown behind a bastion", "no file"],
 )
-def test_host_keys_stay_strict(laptop: Laptop, transport: str, way: str, known: str, expected: Cause) -> None:
+def test_host_keys_stay_strict(
+    laptop: Laptop, transport: str, way: str, known: str, expected: HostFailureCause
+) -> None:
     laptop.write("config", NODE + way + LAX + KEY)
     file = laptop.write("known_hosts", known)
     before = file.read_text()
@@ -266,14 +268,14 @@ def test_a_refused_login_is_tried_once(laptop: Laptop, transport: str, agent: st
     laptop.write("config", NODE)
     laptop.agent(agent)
     link = laptop.link(transport=transport)
-    assert [cause(ask(link)) for _ in range(3)] == [Cause.LOGIN_REFUSED] * 3
+    assert [cause(ask(link)) for _ in range(3)] == [HostFailureCause.LOGIN_REFUSED] * 3
     assert laptop.logged("Connection from") == 1
 
 
 def test_a_failing_proxy_is_quoted(laptop: Laptop, transport: str) -> None:
     laptop.write("config", NODE + " ProxyCommand {keys}/relay {node} %r other\n ControlPersist 60\n" + KEY)
     answer = laptop.who(transport=transport)
-    assert cause(answer) is Cause.PROXY
+    assert cause(answer) is HostFailureCause.PROXY
     assert "the login of ops has expired" in answer.err
 
 
@@ -289,14 +291,16 @@ def ports() -> Iterator[dict[str, int]]:
 @pytest.mark.parametrize(
     ("port", "way", "expected"),
     [
-        ("closed", "", Cause.SSH_UNAVAILABLE),
-        ("mute", "", Cause.SSH_UNAVAILABLE),
-        ("closed", JUMP, Cause.JUMP_HOST),
-        ("closed", " ProxyCommand sleep 600\n", Cause.PROXY),
+        ("closed", "", HostFailureCause.SSH_UNAVAILABLE),
+        ("mute", "", HostFailureCause.SSH_UNAVAILABLE),
+        ("closed", JUMP, HostFailureCause.JUMP_HOST),
+        ("closed", " ProxyCommand sleep 600\n", HostFailureCause.PROXY),
     ],
     ids=["closed", "mute", "closed behind a bastion", "a proxy that hangs"],
 )
-def test_a_host_without_sshd(laptop: Laptop, transport: str, ports: dict, port: str, way: str, expected: Cause) -> None:
+def test_a_host_without_sshd(
+    laptop: Laptop, transport: str, ports: dict, port: str, way: str, expected: HostFailureCause
+) -> None:
     laptop.write("config", NODE + way + KEY)
     limit = 30.0 if way == JUMP else 1.0
     assert cause(laptop.who(f"ops@cp1:{ports[port]}", transport=transport, connect_timeout=limit)) is expected
@@ -313,7 +317,7 @@ def test_the_plans_values_win(laptop: Laptop, transport: str) -> None:
     word, keys = f"ops@cp1:{laptop.server.words['node']}", laptop.server.keys
     plan = {"transport": transport, "jump": "bastion", "identity_file": keys / "with blank"}
     assert laptop.who(word, **plan, known_hosts_file=laptop.write("my hosts", KNOWN)).out == "ops\n"
-    assert cause(laptop.who(word, **plan, known_hosts_file=laptop.write("empty", ""))) is Cause.KEY_UNKNOWN
+    assert cause(laptop.who(word, **plan, known_hosts_file=laptop.write("empty", ""))) is HostFailureCause.KEY_UNKNOWN
 
 
 @long
@@ -334,13 +338,13 @@ def test_revoked_keys_are_not_ignored_without_ssh(laptop: Laptop) -> None:
     laptop.write("config", NODE + " RevokedHostKeys {keys}/host.pub\n" + KEY)
     laptop.write("known_hosts", KNOWN)
     laptop.without_ssh()
-    assert cause(laptop.who()) is Cause.SETTINGS
+    assert cause(laptop.who()) is HostFailureCause.SETTINGS
     assert laptop.logged("Accepted publickey") == 0
 
 
 def test_openssh_needs_ssh(laptop: Laptop) -> None:
     laptop.without_ssh()
-    assert cause(laptop.who(transport="openssh")) is Cause.SETTINGS
+    assert cause(laptop.who(transport="openssh")) is HostFailureCause.SETTINGS
 
 
 # --- control masters and questions ----------------------------------------------------------------------------------
@@ -351,7 +355,9 @@ def test_a_master_that_hangs_is_not_used_and_none_is_ended(laptop: Laptop) -> No
     laptop.write("config", NODE + " ControlPath {home}/master\n" + KEY)
     master = laptop.start(*laptop.ssh(), "-M", "-N", "cp1", socket=laptop.home / "master")
     assert (laptop.who().out, laptop.logged("Accepted publickey")) == ("ops\n", 1)
-    assert cause(laptop.who(known_hosts_file=laptop.write("empty", ""))) is Cause.KEY_UNKNOWN, "the plan's file wins"
+    assert cause(laptop.who(known_hosts_file=laptop.write("empty", ""))) is HostFailureCause.KEY_UNKNOWN, (
+        "the plan's file wins"
+    )
     ssh_master.close_all()
     assert master.poll() is None
     master.send_signal(signal.SIGSTOP)

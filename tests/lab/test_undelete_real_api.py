@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.drill.level_cluster import KEYS
+from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH
 from runbook.lab import Lab
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
@@ -99,11 +99,11 @@ def test_a_definition_and_single_objects(desk: Responder, ledger: Ledger) -> Non
     ledger("delete", f"crd/{ledger.books}", "secret/password", "service/web", "deployment/web", "--ignore-not-found")
     address = before["Service/web"]["spec"]["clusterIP"]
     kubectl(desk.lab, "create", "service", "clusterip", ledger.name, "--tcp=80", f"--clusterip={address}")
-    on(desk, "m1", f"mv {KEYS} {KEYS}.away")
+    on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
     try:
         undelete(desk, f"crd/{ledger.books}", "svc/web", "deploy/web", "-n", ledger.name)
     finally:
-        on(desk, "m1", f"mv {KEYS}.away {KEYS}")
+        on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
     after = ledger.state()
     old, new = (state.pop("Service/web")["spec"] for state in (before, after))
     assert after == before
@@ -169,9 +169,9 @@ def test_the_bundle_has_the_keys_that_the_host_has_lost(desk: Responder, monkeyp
     secret("delete", "secret/old")
     desk.etcdctl("m1", "compact", str(desk.revision("m1")))
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(keeper.identity))
-    on(desk, "m1", f"mv {KEYS} {KEYS}.away")
+    on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
     try:
         undelete(desk, "secret/default/old", "--snapshot", f"file://{keeper.store}?latest=verified")
     finally:
-        on(desk, "m1", f"mv {KEYS}.away {KEYS}")
+        on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
     assert secret.get("secret/old")["data"] == {"a": "Yg=="}

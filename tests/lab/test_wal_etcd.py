@@ -16,9 +16,9 @@ import pytest
 
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.integrity import inspect_file
-from runbook.etcd_files.wal.reader import Reader
-from runbook.etcd_files.wal.source import Source, source_of
-from runbook.etcd_files.wal.summary import Log, Tail, highest_revision
+from runbook.etcd_files.wal.reader import WalReader
+from runbook.etcd_files.wal.source import ReplaySource, source_of
+from runbook.etcd_files.wal.summary import Log, LogTail, highest_revision
 from runbook.lab import toolchain
 from runbook.model.step import Result
 from runbook.procedures import kept_data
@@ -89,7 +89,7 @@ class Member:
             self.process.wait(30)
 
     def read(self, **how: int) -> Log:
-        reader = Reader(sink=None, **how)
+        reader = WalReader(sink=None, **how)
         for file in sorted(self.logs.glob("*.wal")):
             reader.begin(file.name)
             with file.open("rb") as open_:
@@ -101,7 +101,7 @@ class Member:
     def applied(self) -> int:
         return read_database(Local(), str(self.data)).applied
 
-    def source(self, log: Log, **how: bool) -> Source:
+    def source(self, log: Log, **how: bool) -> ReplaySource:
         return source_of(
             log,
             applied=self.applied(),
@@ -113,7 +113,7 @@ class Member:
             **how,
         )
 
-    def words(self, source: Source, seconds: int = 60) -> list[str]:
+    def words(self, source: ReplaySource, seconds: int = 60) -> list[str]:
         """The command as ``procedure.take`` makes it."""
         return [
             *("sh", "-c", scripts.TAKE_SOURCE, "runbook", source.data, source.wal, source.work, source.out),
@@ -121,20 +121,20 @@ class Member:
             *(str(source.offset), source.record, "yes" if source.gently else "no", str(seconds), "yes", *source.beyond),
         ]
 
-    def take(self, source: Source, code: int = 0) -> str:
+    def take(self, source: ReplaySource, code: int = 0) -> str:
         # what a host's own environment must not change
         env = {**os.environ, "ETCD_DATA_DIR": "/nowhere", "ETCDCTL_USER": "x:y", "ETCD_UNSAFE_NO_FSYNC": "maybe"}
         done = subprocess.run(self.words(source), capture_output=True, text=True, env=env, timeout=120, check=False)
         assert done.returncode == code, done.stderr
         return done.stderr
 
-    def figures(self, source: Source) -> kept_data.SnapshotStats:
+    def figures(self, source: ReplaySource) -> kept_data.SnapshotStats:
         words = ["sh", "-c", scripts.SOURCE_FIGURES, "runbook", str(self.programs["etcdutl"]), source.out]
         return kept_data.parse_snapshot_stats(
             Result(0, subprocess.run(words, capture_output=True, text=True, check=True).stdout)
         )
 
-    def kept(self, source: Source) -> set[str]:
+    def kept(self, source: ReplaySource) -> set[str]:
         """The keys that a member restored from the snapshot serves."""
         again = Member(self.programs, self.home / "again")
         shutil.rmtree(again.home, ignore_errors=True)
@@ -177,7 +177,7 @@ def test_what_the_log_says_is_what_etcd_says(member: Member) -> None:
         assert (seen.last_index, seen.last_term) == (said["index"], said["term"])
         assert (seen.cluster_id, seen.node_id) == (said["cluster_id"], said["member_id"])
         assert seen.voters == frozenset([said["member_id"]])
-        assert (seen.tail, seen.first_index) == (Tail.WHOLE, 1)
+        assert (seen.tail, seen.first_index) == (LogTail.WHOLE, 1)
     assert log.snapshot_index >= 90
     assert log.commit >= log.last_index - 1
 
@@ -199,7 +199,7 @@ def test_many_files_and_purged_ones(member: Member) -> None:
     member.kill()
     log = member.read()
     assert len(log.files) > 1
-    assert (log.last_index, log.tail, log.why) == (said["index"], Tail.WHOLE, "")
+    assert (log.last_index, log.tail, log.why) == (said["index"], LogTail.WHOLE, "")
     assert log.first_index > 1
     assert log.voters == frozenset([said["member_id"]])
     source = member.source(log, gently=False)
@@ -251,13 +251,13 @@ def test_a_torn_tail_at_every_byte(member: Member) -> None:
     file = member.logs / whole.end.file
     data = file.read_bytes()[: whole.end.offset]
     for size in range(len(data) - 200, len(data)):
-        reader = Reader()
+        reader = WalReader()
         reader.begin(file.name)
         reader.feed(data[:size])
         reader.finish()
         log = reader.log()
         assert log.end.offset <= size
-        assert log.tail is (Tail.TORN if log.end.offset < size else Tail.WHOLE)
+        assert log.tail is (LogTail.TORN if log.end.offset < size else LogTail.WHOLE)
         assert said["index"] - 5 <= log.last_index <= said["index"]
     os.truncate(file, len(data) - 3)
     log = member.read()
@@ -363,7 +363,7 @@ def test_ended_by_its_time_limit_it_cleans_up(member: Member) -> None:
     member.write(5)
     member.kill()
     source = member.source(member.read())
-    source = Source(**{**source.__dict__, "index": 10**6})
+    source = ReplaySource(**{**source.__dict__, "index": 10**6})
     words = member.words(source, seconds=3)
     done = subprocess.run(words, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 1

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.jsonhttp import Stream, StreamEnded
 from runbook.lab.health import api_client
 from tests.lab.conftest import eventually
@@ -64,7 +64,7 @@ def raise_revision(lab: Lab, count: int) -> None:
     """Write a key of nobody's so many times."""
 
     def write() -> None:
-        with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+        with contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd:
             for _ in range(count):
                 etcd.put(b"/test/watchkit", b"")
 

@@ -25,7 +25,7 @@ def test_it_refuses_this_machine_and_prints_the_same_on_its_own(tmp_path):
     assert (refused.returncode, "aarch64" in refused.stderr) == (2, True)
 
     with programs.locked(cache := programs.cache_dir() / "systems"):
-        tools = toolchain.unpacked(cache, "qemu", ["qemu-user-static", "libc6-arm64-cross"], purpose="qemu-user")
+        tools = toolchain.ensure_unpacked(cache, "qemu", ["qemu-user-static", "libc6-arm64-cross"], purpose="qemu-user")
     libraries = tools / "usr/aarch64-linux-gnu"
     # The file's own script unpacks it. Only what the kernel of an arm64 machine would provide is replaced.
     emulated = {

@@ -11,8 +11,8 @@ from http import HTTPStatus
 from typing import Any
 
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
-from runbook.lab.guest.etcdkv import b64, end_of
+from runbook.lab.fill import connect_etcd
+from runbook.lab.guest.etcdkv import b64, range_end
 from runbook.lab.health import api_client
 from runbook.lab.layout import Host
 from tests.lab.conftest import eventually
@@ -128,8 +128,10 @@ class Client:
         """A linearizable read needs the quorum that a write needs."""
 
         def ask() -> dict[str, Any]:
-            with contextlib.closing(etcd_of(self.lab, host, patient(PATIENCE))) as etcd:
-                return etcd.call("/v3/kv/range", {"key": b64(KEYS), "range_end": b64(end_of(KEYS)), "keys_only": True})
+            with contextlib.closing(connect_etcd(self.lab, host, patient(PATIENCE))) as etcd:
+                return etcd.call(
+                    "/v3/kv/range", {"key": b64(KEYS), "range_end": b64(range_end(KEYS)), "keys_only": True}
+                )
 
         if self.lab.host_pid(host.name):
             with contextlib.suppress(OSError):

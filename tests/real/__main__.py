@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from runbook.lab import Lab
-from runbook.lab.errors import LabError, Missing
+from runbook.lab.errors import LabError, MissingProgram
 from tests.real.building import NEWEST, apiserver, ensure, passed_file, versions
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
@@ -71,7 +71,7 @@ def main(argv: list[str]) -> int:
             print(f"the real cluster {'is gone' if down() else 'was not up'}")
         else:
             return run(chosen.scenario, chosen.kubernetes, chosen.etcd, chosen.junit)
-    except (Missing, LabError) as error:
+    except (MissingProgram, LabError) as error:
         print(f"real: {error}", file=sys.stderr)
         return 1
     return 0
@@ -96,7 +96,7 @@ def _pytest_id(scenario: str) -> str:
     for file in SCENARIOS:
         if f"\ndef test_{scenario.partition('[')[0]}(" in Path(file).read_text():
             return f"{file}::test_{scenario}"
-    raise Missing(f"there is no scenario {scenario}; each is a test in tests/real, named without test_")
+    raise MissingProgram(f"there is no scenario {scenario}; each is a test in tests/real, named without test_")
 
 
 def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> int:

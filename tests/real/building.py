@@ -15,7 +15,7 @@ from pathlib import Path
 
 from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked
 from tests.real import gobuild, releases
 from tests.real.images import PLACE, write_image
@@ -55,14 +55,16 @@ def ensure(kubernetes: str = releases.DEFAULT, etcd: str = "") -> Parts:
         _room(home, kubernetes)
         built = pool.submit(gobuild.TOOLS.programs)  # Go compiles while the rest is downloaded
         programs = _kubernetes(kubernetes, KUBERNETES)
-        packages = toolchain.unpacked(home, "packages", PACKAGES, purpose="containerd, runc and systemd")
-        if etcd in etcdbuild.SERIES and not etcdbuild.built(cache_dir(), etcd):
+        packages = toolchain.ensure_unpacked(home, "packages", PACKAGES, purpose="containerd, runc and systemd")
+        if etcd in etcdbuild.SERIES and not etcdbuild.find_built(cache_dir(), etcd):
             condaforge.provide_go()
         # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
         tools = lab_tools(etcd)
         found = tools.etcd_version()
         if not found.startswith(f"{etcd}."):
-            raise Missing(f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {found or 'no etcd'}")
+            raise MissingProgram(
+                f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {found or 'no etcd'}"
+            )
         programs |= built.result()
         if kubernetes == NEWEST:
             programs |= gobuild.CONTAINERD.programs()
@@ -118,7 +120,7 @@ def _room(home: Path, kubernetes: str) -> None:
     needed = ROOM["building" if building else "running"]
     free = shutil.disk_usage(home).free / (1 << 30)
     if free < needed:
-        raise Missing(f"{home} needs {needed} GiB of free disk for the real cluster, and has {free:.1f}")
+        raise MissingProgram(f"{home} needs {needed} GiB of free disk for the real cluster, and has {free:.1f}")
 
 
 # --- programs -----------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from runbook.lab.disk import HostDisk, hide_the_rest
+from runbook.lab.disk import HostDisk, make_opaque
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host
 from tests.real.building import ON_HOSTS, Parts
 
@@ -37,7 +37,7 @@ def write_base(base: Path, parts: Parts, layer: Path | None) -> list[tuple[str, 
         (guest / folder).mkdir(parents=True)
     for folder in HIDDEN:
         (base / folder).mkdir(parents=True, exist_ok=True)
-        hide_the_rest(base / folder)
+        make_opaque(base / folder)
     shutil.copy2(FILES / "init", guest / "bin/init")
     shutil.copy(FILES / "kernel-settings", guest / "etc")
     (guest / "etc/gateway").write_text(OPERATOR_IP)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab import etcdbuild
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, on_path
 from tests.real.releases import PACKAGE_OF
 from tools import condaforge
@@ -68,9 +68,9 @@ class Source:
                 argv, cwd=self.path, env=env, capture_output=True, text=True, timeout=LONGEST, check=False
             )
         except subprocess.TimeoutExpired:
-            raise Missing(f"`go build {package}` did not end within {LONGEST // 3600} hours") from None
+            raise MissingProgram(f"`go build {package}` did not end within {LONGEST // 3600} hours") from None
         if done.returncode != 0:
-            raise Missing(f"`go build {package}` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
+            raise MissingProgram(f"`go build {package}` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
         beside.replace(folder / name)
         print(f"real: {name} took {time.monotonic() - begun:.0f} s", file=sys.stderr, flush=True)
 

@@ -16,10 +16,10 @@ from pathlib import Path
 
 from runbook.base.sshsig import new_key
 from runbook.lab import Lab
-from runbook.lab.build import bridge, hold, ssh_config, write_private
+from runbook.lab.build import bridge_commands, ssh_config, start_holder, write_private
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
-from runbook.lab.errors import LabError, LabUsageError, Missing
-from runbook.lab.layout import GUEST, Host, counts
+from runbook.lab.errors import LabError, LabUsageError, MissingProgram
+from runbook.lab.layout import GUEST, Host, host_counts
 from runbook.lab.toolchain import Toolchain
 from tests.real.building import Parts
 from tests.real.disks import pod_subnet, remove_cgroups, write_base, write_host
@@ -45,9 +45,9 @@ class Part(Lab):
 def check_machine() -> None:
     """Say what this machine lacks. Raises Missing."""
     if os.geteuid() != 0:
-        raise Missing("the real cluster needs root, for its namespaces, mounts and cgroups")
+        raise MissingProgram("the real cluster needs root, for its namespaces, mounts and cgroups")
     if sys.platform != "linux":
-        raise Missing(f"the real cluster needs Linux; this is {sys.platform}")
+        raise MissingProgram(f"the real cluster needs Linux; this is {sys.platform}")
     lines = Path("/proc/self/cgroup").read_text().splitlines()
     controllers = {name for line in lines for name in line.split(":")[1].split(",")}
     needed = {"cpu", "cpuset", "memory", "pids"}
@@ -56,7 +56,9 @@ def check_machine() -> None:
     else:
         needed |= {"cpuacct", "devices", "freezer"}
     if lacking := needed - controllers:
-        raise Missing(f"the real cluster needs cgroups, and this machine has none for {', '.join(sorted(lacking))}")
+        raise MissingProgram(
+            f"the real cluster needs cgroups, and this machine has none for {', '.join(sorted(lacking))}"
+        )
 
 
 def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
@@ -70,9 +72,9 @@ def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
             lab.dir.mkdir(mode=0o700)
             for folder in (lab.dir / "hosts", lab.layout.pki):
                 folder.mkdir()
-            hold(lab, lock, DISK, hosts)
+            start_holder(lab, lock, DISK, hosts)
             _furnish(lab, parts, tools, hosts)
-            lab._net(bridge())
+            lab._net(bridge_commands())
             _route_pods(lab, hosts)
             lab.boot_all(hosts)
         except BaseException:
@@ -110,7 +112,7 @@ def _furnish(lab: Lab, parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) 
     write_private(lab.dir / "hosts/names", hosts_file(hosts).encode())
     (lab.dir / "hosts/names").chmod(0o644)
     write_private(lab.ssh_config, ssh_config(lab, hosts).encode())
-    spec = {"name": lab.name, **counts(hosts), "user": USER, "disk": DISK, "binds": binds}
+    spec = {"name": lab.name, **host_counts(hosts), "user": USER, "disk": DISK, "binds": binds}
     spec |= {"etcd": parts.etcd_version, "kubernetes": parts.version}
     spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
     write_private(lab.layout.spec, json.dumps(spec, indent=2).encode())

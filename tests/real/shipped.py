@@ -43,7 +43,9 @@ def image() -> Path:
     made = pyz.with_name("image.tar")
     with locked(_home()), tempfile.TemporaryDirectory(dir=_home()) as work:
         if not made.exists():
-            tools = toolchain.unpacked(_home(), "tools", ["buildah", "debootstrap"], purpose="buildah and debootstrap")
+            tools = toolchain.ensure_unpacked(
+                _home(), "tools", ["buildah", "debootstrap"], purpose="buildah and debootstrap"
+            )
             base = _base(tools)
             with said("buildah builds the Containerfile"):
                 _build(tools, base, pyz, Path(work)).rename(made)

@@ -67,7 +67,7 @@ def test_unit_syntax(desk: RealDesk) -> None:
             sh(desk.lab, host, "systemctl daemon-reload; systemctl restart probe")
             said = desk.lab.exec(host.name, list(unit.read("probe.service").unmasked_argv()), check=True).stdout
             sh(desk.lab, host, "systemctl stop probe")
-            probe = unit.units(said)["probe.service"]
+            probe = unit.parse_units(said)["probe.service"]
             assert probe.process, name
             assert case.of(probe.process) == case.of(probe.start) == case.expected, name
     finally:

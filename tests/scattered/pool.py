@@ -23,7 +23,7 @@ from runbook.backup.follow.follower import Follower
 from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
 from runbook.model.generation import REVISION_MARGIN, round_up_bump
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests import seeds
 from tests.support import cluster_data
 from tests.support.backup_plan import backup
@@ -105,7 +105,7 @@ class Writer:
         self.store = pool.home / f"store-{history}"
         self.store.mkdir()
         plan = backup(pool.home, name="prod", store={"url": self.store.as_uri()}, encrypt={"recipients": [PUBLIC]})
-        self.follower = Follower(plan, Files(self.store), [LocalMember(plan, self.etcd.data, self.etcd)], str)
+        self.follower = Follower(plan, LocalStore(self.store), [LocalMember(plan, self.etcd.data, self.etcd)], str)
 
     def set_up(self, objects: dict[str, str], ca: str) -> None:
         name = "extension-apiserver-authentication"
@@ -158,7 +158,7 @@ class Writer:
         self.pool.states.setdefault(self.history, []).append(state)
         if self.history in OURS:
             with _clock(state.at + 2):
-                self.follower.round()
+                self.follower.run_round()
             for file in sorted(self.store.iterdir()):
                 self.pool.shipped.setdefault(file, state)
 
@@ -178,7 +178,7 @@ def _clock(at: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _writer(pool: Pool, history: str, restored: State | None = None, *flags: str) -> Iterator[Writer]:
-    program = programs.etcd(None, "3.5").path
+    program = programs.find_etcd(None, "3.5").path
     with sandbox() as box:
         members = [Member(box, program, name) for name in (pool.peers if history in OURS else ["m1"])]
         is_at_home = history not in (*CLONES, "foreign")

@@ -7,7 +7,7 @@ import pytest
 from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import of_content
+from runbook.sources.copies.copy import copy_from_content
 from tests import seeds
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
@@ -76,7 +76,7 @@ def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_p
 
 def test_no_snapshot_seems_to_continue_one_that_has_not_led_to_it(triage):
     states = [state for history in triage.pool.states.values() for state in history]
-    copies = {state: of_content(state.home.name, content.read(state.snapshot)) for state in states}
+    copies = {state: copy_from_content(state.home.name, content.read(state.snapshot)) for state in states}
     for later, earlier in product(states, repeat=2):
         seems_to = lineage.continues(copies[later], copies[earlier])
         if later.history in (earlier.history, "new-ca", "bumped"):

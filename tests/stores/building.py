@@ -18,7 +18,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked, on_path
 from runbook.lab.toolchain import Apt
 from tools import condaforge
@@ -49,7 +49,9 @@ def azurite() -> list[str]:
     """The command that runs Azurite's blob server. Raises Missing."""
     node, npm = on_path("node"), on_path("npm")
     if not node or not npm:
-        raise Missing("Azurite needs Node.js, and there is no node and npm on PATH (Debian: apt-get install npm)")
+        raise MissingProgram(
+            "Azurite needs Node.js, and there is no node and npm on PATH (Debian: apt-get install npm)"
+        )
     source = HERE / "npmsource"
     tree = made("azurite", (source / "package-lock.json").read_bytes(), lambda to: _npm(npm, source, to))
     return [str(node), str(tree / "node_modules/azurite/dist/src/blob/main.js")]
@@ -100,7 +102,7 @@ def made(name: str, pins: bytes, make: Callable[[Path], None]) -> Path:
 def _go(name: str, to: Path) -> None:
     go = on_path("go")
     if go is None:
-        raise Missing(
+        raise MissingProgram(
             f"{name} is built from its Go modules, and there is no go on PATH (Debian: apt-get install golang)"
         )
     flags = "-mod=readonly -trimpath -buildvcs=false"
@@ -122,10 +124,10 @@ def _run(argv: list[str], cwd: Path, env: dict[str, str]) -> None:
     try:
         done = subprocess.run(argv, cwd=cwd, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise Missing(f"`{' '.join(argv[:3])} …` did not end well: {error}") from None
+        raise MissingProgram(f"`{' '.join(argv[:3])} …` did not end well: {error}") from None
     if done.returncode != 0:
         last = " / ".join((done.stderr or done.stdout).strip().splitlines()[-3:])
-        raise Missing(f"`{' '.join(argv[:3])} …` failed: {last}")
+        raise MissingProgram(f"`{' '.join(argv[:3])} …` failed: {last}")
 
 
 PROGRAMS: dict[str, Callable[[], object]] = {
@@ -146,7 +148,7 @@ def main(names: list[str]) -> int:
         begun = time.monotonic()
         try:
             print(f"{name}: {PROGRAMS[name]()} ({time.monotonic() - begun:.0f} s)")
-        except Missing as missing:
+        except MissingProgram as missing:
             lacking += 1
             print(f"{name}: FAILED: {missing}", file=sys.stderr)
     return 1 if lacking else 0

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from runbook.model.backup_plan import StoreLocation
 from runbook.stores.base import Store
-from runbook.stores.files import Files
-from runbook.stores.objects import Objects
+from runbook.stores.files import LocalStore
+from runbook.stores.objects import ObjectStorage
 from tests.stores.servers import KINDS, Server, closed_port, isolate, running
 from tests.waits import set_waits
 
@@ -40,8 +40,8 @@ class Site:
     def open(self, end: str = "") -> Store:
         """The store there; ``end`` is what the URL has after the prefix."""
         if self.server is None:
-            return Files(self.room)
-        return Objects(self.place(end))
+            return LocalStore(self.room)
+        return ObjectStorage(self.place(end))
 
     def place(self, end: str = "") -> StoreLocation:
         assert self.server
@@ -72,7 +72,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Serv
             def __missing__(self, kind: str) -> Server | str:
                 try:
                     self[kind] = stack.enter_context(running(kind, tmp_path_factory.mktemp(kind)))
-                except Missing as missing:
+                except MissingProgram as missing:
                     self[kind] = str(missing)
                 return self[kind]
 

@@ -27,7 +27,7 @@ def everything(store: Store) -> dict[str, Callable[[], Any]]:
         "read": lambda: list(store.read(NAME)),
         "write": lambda: store.write(NAME, [b"x"]),
         "write much": lambda: store.write(NAME, pieces(20)),
-        "write over": lambda: store.write(NAME, [b"x"], over=True),
+        "write over": lambda: store.write(NAME, [b"x"], overwrite=True),
         "remove": lambda: store.remove(NAME),
     }
 

@@ -10,8 +10,8 @@ from runbook.backup import pruning
 from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.base import AlreadyThere
-from runbook.stores.objects import PART, Objects
-from runbook.stores.upload import Facts, ship
+from runbook.stores.objects import PART_BYTES, ObjectStorage
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.stores.ceph import Ceph
 from tests.stores.conftest import access
 from tests.stores.kit import NAME, pieces, told
@@ -42,15 +42,15 @@ def ceph(server, monkeypatch, tmp_path):
 @pytest.mark.parametrize("bucket", ["snapshots", "locked"])
 def test_snapshots_are_stored_found_fetched_and_pruned(ceph, bucket):
     place, now = ceph.place("prod", bucket), datetime.now(UTC)
-    store = Objects(place)
+    store = ObjectStorage(place)
     small = snapshot(keyspace([(7, b"/registry/secrets/default/a", b"x")]))
-    large = snapshot(keyspace([(7, b"/registry/secrets/default/a", os.urandom(2 * PART))]))
-    old = ship(store, [small], Facts("prod", now - timedelta(hours=1), 7))
-    new = ship(store, [large], Facts("prod", now, 7))
-    assert new.stored.size > PART
+    large = snapshot(keyspace([(7, b"/registry/secrets/default/a", os.urandom(2 * PART_BYTES))]))
+    old = upload_snapshot(store, [small], SnapshotMetadata("prod", now - timedelta(hours=1), 7))
+    new = upload_snapshot(store, [large], SnapshotMetadata("prod", now, 7))
+    assert new.stored.size > PART_BYTES
     url = f"{place.url}?latest=verified"
     assert answer("verify", url, "--endpoint", place.endpoint)["sha256"] == hashlib.sha256(large).hexdigest()
-    judged = pruning.judge(catalogue.read(store, now), "prod", RetentionCounts(last=1), now)
+    judged = pruning.decide(catalogue.read(store, now), "prod", RetentionCounts(last=1), now)
     assert list(pruning.carry_out(store, judged)) == [old.name]
     assert [entry.name for entry in store.entries()] == [new.name, f"{new.name}.json"]
     assert ceph.unfinished(bucket) == []
@@ -58,7 +58,7 @@ def test_snapshots_are_stored_found_fetched_and_pruned(ceph, bucket):
 
 @pytest.mark.parametrize("size", [1, 20])
 def test_nothing_is_overwritten(ceph, size):
-    store = Objects(ceph.place(f"taken-{size}"))
+    store = ObjectStorage(ceph.place(f"taken-{size}"))
     store.write(NAME, [b"old"])
     with pytest.raises(AlreadyThere):
         store.write(NAME, pieces(size))
@@ -66,6 +66,6 @@ def test_nothing_is_overwritten(ceph, size):
 
 
 def test_its_refusals(ceph, monkeypatch):
-    told(Objects(ceph.place("p", "no-such-bucket")).entries, "no-bucket")
+    told(ObjectStorage(ceph.place("p", "no-such-bucket")).entries, "no-bucket")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
-    told(Objects(ceph.place("p")).entries, "wrong-credentials")
+    told(ObjectStorage(ceph.place("p")).entries, "wrong-credentials")

@@ -45,7 +45,7 @@ def test_what_is_written_is_read(site: Site, size: int) -> None:
     assert b"".join(store.read(NAME)) == data
     [entry] = store.entries()
     assert (entry.name, entry.size) == (NAME, size)
-    assert abs(entry.at - datetime.now(UTC)) < timedelta(minutes=2)
+    assert abs(entry.modified_at - datetime.now(UTC)) < timedelta(minutes=2)
     assert site.left() == []
 
 
@@ -57,7 +57,7 @@ def test_a_name_that_is_taken(site: Site, size: int) -> None:
         store.write(NAME, pieces(os.urandom(size)))
     assert b"".join(store.read(NAME)) == b"old"
     new = os.urandom(size)
-    store.write(NAME, pieces(new), over=True)
+    store.write(NAME, pieces(new), overwrite=True)
     assert b"".join(store.read(NAME)) == new
     assert site.left() == []
 
@@ -83,7 +83,7 @@ def test_a_source_that_breaks_leaves_what_was_there(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"old"])
     with pytest.raises(ConnectionError):
-        store.write(NAME, broken(), over=True)
+        store.write(NAME, broken(), overwrite=True)
     assert b"".join(store.read(NAME)) == b"old"
 
 
@@ -118,7 +118,7 @@ def test_a_version_changes_with_the_content(site: Site) -> None:
     store.write(NAME, [b"one"])
     first = store.version(NAME)
     assert (bool(first), store.version(NAME), store.version("missing.db")) == (bool(site.server), first, "")
-    store.write(NAME, [b"two"], over=True)
+    store.write(NAME, [b"two"], overwrite=True)
     assert not first or store.version(NAME) != first
 
 
@@ -129,7 +129,7 @@ def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     store = site.open()
     found = find(store, SnapshotReference(store.url, latest="verified"), datetime.now(UTC))
     held_copy.release_all()
-    assert (found.name, len(found.chosen.reading.skipped(found.chosen.ranking))) == (
+    assert (found.name, len(found.choice.reading.find_skipped(found.choice.ranking))) == (
         "etcd-2026-04-09_02:00:01/snapshot.db",
         2,
     )
@@ -224,8 +224,8 @@ def test_a_prefix_is_no_beginning_of_a_name(bucket: Site) -> None:
 PEAK = r"""
 import os, re, sys
 from runbook.model.backup_plan import StoreLocation
-from runbook.stores.objects import Objects
-store, count = Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
+from runbook.stores.objects import ObjectStorage
+store, count = ObjectStorage(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
 block = os.urandom(1 << 20)
 store.write("big.db", (block for _ in range(count)))
 assert sum(map(len, store.read("big.db"))) == count << 20

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.stores.conftest import Site
 from tests.support.drills import DATA, Drills
 from tests.support.store import REVISION
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.stores
 
 
 def test_the_evidence_is_next_to_the_snapshot(bucket: Site, drills: Drills) -> None:
-    ship(bucket.open(), [DATA], Facts("prod", datetime.now(UTC), REVISION))
+    upload_snapshot(bucket.open(), [DATA], SnapshotMetadata("prod", datetime.now(UTC), REVISION))
     place = bucket.place()
     access = ("--endpoint", place.endpoint, "--region", place.region)
     ended = drills.run(f"{place.url}?latest=verified", *access)

@@ -49,7 +49,7 @@ def test_every_index_and_then_the_report(aws: Site, drills: Drills, nobody: str)
         clusters,
         store={"endpoint": place.endpoint, "region": place.region},
         targets={"rpo": "2h"},
-        tools={"etcd": str(programs.etcd(None, "3.5").path.parent)},
+        tools={"etcd": str(programs.find_etcd(None, "3.5").path.parent)},
         evidence={"url": place.url, "sign": "/etc/runbook/keys/key"},
         schedule={"image": "runbook:1", "secret": "store", "keys": "keys"},
     )

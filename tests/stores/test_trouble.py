@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.backup_plan import StoreLocation
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told
 from tests.stores.servers import BUCKET, S3, Azure, closed_port
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.stores
 
 def test_a_bucket_that_is_not_there(bucket: Site) -> None:
     assert bucket.server
-    store = Objects(bucket.server.place("p", "no-such-bucket"))
+    store = ObjectStorage(bucket.server.place("p", "no-such-bucket"))
     works = everything(store)
     del works["remove"]  # what is not there need not be removed: a provider that does not tell is no trouble
     for work in works.values():
@@ -111,7 +111,7 @@ def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("runbook.stores.providers.aws._is_amazon", lambda _: True)
     aws.server.make_locked_bucket(name := f"locked-{size}")
     with wire(aws.server.port) as one:
-        store = Objects(replace(aws.server.place("p", name), endpoint=f"http://127.0.0.1:{one.port}"))
+        store = ObjectStorage(replace(aws.server.place("p", name), endpoint=f"http://127.0.0.1:{one.port}"))
         store.write(NAME, pieces(size))
         assert b"x-amz-checksum-sha256: " in one.sent
         assert [entry.size for entry in store.entries()] == [size << 20]
@@ -119,7 +119,7 @@ def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatc
 
 def test_the_bucket_is_elsewhere(aws: Site) -> None:
     assert aws.server
-    for work in everything(Objects(replace(aws.place(), region="eu-central-1"))).values():
+    for work in everything(ObjectStorage(replace(aws.place(), region="eu-central-1"))).values():
         assert "(AuthorizationHeaderMalformed: " in told(work, "wrong-region")
 
 
@@ -127,14 +127,14 @@ def test_the_bucket_is_elsewhere(aws: Site) -> None:
     "url", ["s3://", "s3:///x", "http://x/y", "s3://key:secret@bucket/x", "s3://bucket/x?secret=1", ""]
 )
 def test_no_place(url: str) -> None:
-    text = told(lambda: Objects(StoreLocation(url)))
+    text = told(lambda: ObjectStorage(StoreLocation(url)))
     assert "s3://BUCKET/PREFIX" in text
     assert "secret@" not in text
 
 
 @pytest.mark.parametrize("url", ["gs://bucket/x", "az://bucket/x"])
 def test_encryption_is_s3s(url: str) -> None:
-    assert "serverSideEncryption" in told(lambda: Objects(StoreLocation(url, server_side="AES256")))
+    assert "serverSideEncryption" in told(lambda: ObjectStorage(StoreLocation(url, server_side="AES256")))
 
 
 @pytest.mark.parametrize("size", [1, 20])
@@ -144,18 +144,18 @@ def test_encryption_is_asked_for(aws: Site, size: int) -> None:
     with wire(aws.server.port) as one:
         key = f"arn:aws:kms:{S3.kms_key}"
         place = replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}", server_side="aws:kms", kms_key=key)
-        Objects(place).write(NAME, pieces(size))
+        ObjectStorage(place).write(NAME, pieces(size))
         assert b"x-amz-server-side-encryption: aws:kms\r\n" in one.sent
         assert f"x-amz-server-side-encryption-aws-kms-key-id: {key}\r\n".encode() in one.sent
         one.sent.clear()
-        Objects(replace(place, server_side="AES256", kms_key="")).write("b.db", pieces(size))
+        ObjectStorage(replace(place, server_side="AES256", kms_key="")).write("b.db", pieces(size))
         assert b"x-amz-server-side-encryption: AES256\r\n" in one.sent
 
 
 def test_nobody_listens(bucket: Site, soon: None, monkeypatch: pytest.MonkeyPatch) -> None:
     with closed_port() as port:
         place = replace(bucket.place(), endpoint=bucket.place().endpoint.replace(str(bucket.server.port), str(port)))
-        works = everything(Objects(place))
+        works = everything(ObjectStorage(place))
         for what in ("list", "read", "write much"):
             golden(told(works[what], "unreachable").replace(place.url, "<URL>"))
 
@@ -182,12 +182,12 @@ def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, t
     server.start()
     try:
         place = StoreLocation(f"s3://{BUCKET}/p", endpoint=f"https://127.0.0.1:{server.port}")
-        golden(told(Objects(place).entries, "unreachable"))
+        golden(told(ObjectStorage(place).entries, "unreachable"))
         monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "ca.pem"))
-        store = Objects(place)
+        store = ObjectStorage(place)
         store.write(NAME, pieces(20))
         assert [entry.size for entry in store.entries()] == [20 << 20]
         monkeypatch.setenv("AWS_CA_BUNDLE", "/nowhere.pem")
-        assert "/nowhere.pem (AWS_CA_BUNDLE)" in told(lambda: Objects(place))
+        assert "/nowhere.pem (AWS_CA_BUNDLE)" in told(lambda: ObjectStorage(place))
     finally:
         server.kill()

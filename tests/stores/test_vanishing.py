@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 from tests.stores.conftest import Site, access, case
 from tests.stores.kit import NAME, pieces, told
 from tests.stores.servers import KINDS, Server
@@ -74,7 +74,7 @@ def test_who_waits_for_a_server_that_vanished_is_told_so(
     lines: list[str] = []
     server = own.server
     assert server
-    store = Objects(own.place(), lines.append)
+    store = ObjectStorage(own.place(), lines.append)
 
     def source() -> Iterator[bytes]:
         yield from pieces(30)
@@ -97,7 +97,7 @@ def test_who_reads_from_a_server_that_vanished_is_told_so(
     set_waits(monkeypatch, store_notice=1.0)
     lines: list[str] = []
     assert own.server
-    store = Objects(own.place(), lines.append)
+    store = ObjectStorage(own.place(), lines.append)
     own.foreign(NAME, b"".join(pieces(60)))  # the short patience is for the read only
     reading = iter(store.read(NAME))
     next(reading)
@@ -178,7 +178,7 @@ def test_a_connection_that_breaks_again_and_again(aws: Site) -> None:
     aws.open().write(NAME, data)
     with wire(aws.server.port) as one:
         one.broken_times(12, 3 << 20)
-        store = Objects(replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}"))
+        store = ObjectStorage(replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}"))
         assert b"".join(store.read(NAME)) == b"".join(data)
         assert one.breaks == 0
 
@@ -188,7 +188,7 @@ def test_a_link_that_is_lost_in_an_upload(aws: Site, soon: None) -> None:
     assert aws.server
     with wire(aws.server.port) as one:
         one.cut_up = 20 << 20
-        store = Objects(replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}"))
+        store = ObjectStorage(replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}"))
         told(lambda: store.write(NAME, pieces(60)), "unreachable")
     assert aws.open().entries() == []
 
@@ -200,7 +200,7 @@ def test_it_is_written_over_while_it_is_read(bucket: Site) -> None:
     store.write(NAME, pieces(60))
     reading = iter(store.read(NAME))
     had = len(next(reading))
-    store.write(NAME, [b"y"] * 10, over=True)
+    store.write(NAME, [b"y"] * 10, overwrite=True)
     try:
         for piece in reading:
             had += len(piece)
@@ -243,7 +243,7 @@ def test_somebody_else_was_there_in_between(bucket: Site, monkeypatch: pytest.Mo
 WRITER = """
 import os, sys, time
 from runbook.model.backup_plan import StoreLocation
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 def slow():
     for _ in range(int(sys.argv[3])):
         yield os.urandom(1 << 20)
@@ -253,7 +253,7 @@ def slow():
         time.sleep(0.05)
     yield os.urandom(1 << 20)
 try:
-    Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])).write("a.db", slow())
+    ObjectStorage(StoreLocation(sys.argv[1], endpoint=sys.argv[2])).write("a.db", slow())
 except KeyboardInterrupt:
     print("interrupted", flush=True)
     sys.exit(130)

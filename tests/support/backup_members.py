@@ -21,7 +21,10 @@ class WithoutPrograms:
         return {host: [self._answer(host, asked) for asked in commands] for host, commands in questions.items()}
 
     def _answer(self, host: str, asked: Command) -> Result:
-        own = {etcd_tools.MISSING: "crictl\n", tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n"}
+        own = {
+            etcd_tools.MISSING_TOOLS_SCRIPT: "crictl\n",
+            tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n",
+        }
         own |= {TIDY: ""}
         known = [out for word, out in own.items() if word in asked.argv]
         return Result(0, known[0]) if known else healthy(Target(PLAN, BOUND, PLAN.node(host)), asked)

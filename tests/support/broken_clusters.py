@@ -109,11 +109,11 @@ def lock(text: str) -> Change:
 def room(text: str, on: str = "m2") -> Change:
     """Give the workspace and the data directory these figures, one line for each."""
     said = "".join(map(disk_line, text.splitlines())) + disk_line()  # the manifests
-    return where(disks.LOOK, says(said), on=on)
+    return where(disks.READ_DISKS, says(said), on=on)
 
 
 def look(text: str) -> Change:
-    return where(data_directory.LOOK, says(f"path /var/lib/etcd\n{text}"))
+    return where(data_directory.DIRECTORIES_SCRIPT, says(f"path /var/lib/etcd\n{text}"))
 
 
 def rename(item: Any, name: str, address: str) -> None:

@@ -1,9 +1,9 @@
 """Give one check its facts, from the answers that a test has written down."""
 
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.model.check import plan_hosts
 from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.collecting import Job, Visit
+from runbook.survey.collecting import CollectorJob, Visit
 
 OWN = None
 
@@ -24,12 +24,12 @@ def surveyed(plan, answers, *receivers, looked=None):
         results_by_command = {}
         for fact in dict.fromkeys(receiver for receiver, _ in pairs if receiver):
             results = iter([result for receiver, result in pairs if receiver is fact])
-            job = Job(fact, Visit(Target(plan, RunInputs(), host)))
+            job = CollectorJob(fact, Visit(Target(plan, RunInputs(), host)))
             while job.questions:
                 for command in job.questions.values():
                     if command not in results_by_command:
                         results_by_command[command] = next(results, Result(1))
-                job.go_on({name: results_by_command[command] for name, command in job.questions.items()})
-            if job.found is not None:
-                facts[fact.field][host] = job.found
-    return Seen({name: results for name, results in own_answers.items() if results or not name}, facts, looked)
+                job.advance({name: results_by_command[command] for name, command in job.questions.items()})
+            if job.fact is not None:
+                facts[fact.field][host] = job.fact
+    return SurveyAnswers({name: results for name, results in own_answers.items() if results or not name}, facts, looked)

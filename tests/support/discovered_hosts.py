@@ -14,7 +14,7 @@ from runbook.cluster import certificate_files, member_database, tools
 from runbook.discovery import surveying
 from runbook.discovery.draft import Draft
 from runbook.discovery.plan_writer import render
-from runbook.discovery.validation import judge
+from runbook.discovery.validation import make_draft
 from runbook.model.plan import Node, Paths, Plan, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.planfile import load as planfile
@@ -25,7 +25,7 @@ from runbook.survey.collectors import machine
 from runbook.survey.discovering import data, setup
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import HostSetup
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.healthy_cluster import (
     BOUND,
     LIVING,
@@ -125,7 +125,7 @@ class Machine:
         return self._kubectl(words[-1], usual) if "kubectl" in words[0] else usual
 
     def _script(self, text: str, words: Sequence[str], usual: str) -> str:
-        if text in (setup.LOOK, machine.LOOK):
+        if text in (setup.READ_SETUP, machine.READ_MACHINE):
             changed = self.words | ({"tool": "-"} if "no tools" in self.more else {})
             lines = [line for line in usual.splitlines() if line.partition(" ")[0] not in changed]
             lines += [f"{word} {value}" for word, value in changed.items() if value != "-"]
@@ -139,7 +139,7 @@ class Machine:
         if text == tools.WHERE:
             origin = "image" if "no tools" in self.more else "host"
             return "" if self._toolless else usual.replace("host 3.5.24", f"{origin} {self.version}")
-        if text == client_access.TRY:
+        if text == client_access.TRY_CERTIFICATES_SCRIPT:
             return self._handshakes(words[3 : words.index("--") : 2])
         if text == certificate_files.READ:
             return certificates_text(self.node, self.pki)
@@ -148,7 +148,7 @@ class Machine:
         told = {
             setup.READ_LOCK: self.lock,
             data.KIND: self.kind,
-            etcd_tools.MISSING: self.missing,
+            etcd_tools.MISSING_TOOLS_SCRIPT: self.missing,
             member_database.NAMED: self.written,
             SEARCH: self.backups,
         }
@@ -221,7 +221,7 @@ def places(machines: Sequence[Machine]) -> list[Node]:
 
 
 def survey(hosts: Machines, nodes: Sequence[Node]) -> tuple[HostFacts, ...]:
-    return surveying.added(hosts, surveying.survey(hosts, nodes), *surveying.FOR_A_PLAN, data.BACKUPS)
+    return surveying.add_facts(hosts, surveying.survey(hosts, nodes), *surveying.PLAN_COLLECTORS, data.BACKUPS)
 
 
 def setup_of(answer, paths: Paths | None = None) -> HostSetup:
@@ -238,15 +238,15 @@ def seen_of(machines: Sequence[Machine]) -> tuple[HostFacts, ...]:
     return survey(hosts, places(machines))
 
 
-def drafted(machines: Sequence[Machine], source: Source | None = None) -> Draft:
+def drafted(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> Draft:
     seen = seen_of(machines)
-    return judge(seen, source or Source(), {s.name: {s.name} for s in seen if s.silent})
+    return make_draft(seen, source or SnapshotCandidate(), {s.name: {s.name} for s in seen if s.why_silent})
 
 
-def written(machines: Sequence[Machine], source: Source | None = None) -> tuple[str, Plan]:
+def written(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> tuple[str, Plan]:
     """The plan's text, and what the loader makes of it."""
     seen = seen_of(machines)
-    draft = judge(seen, source or Source(), {s.name: {s.name} for s in seen if s.silent})
+    draft = make_draft(seen, source or SnapshotCandidate(), {s.name: {s.name} for s in seen if s.why_silent})
     text = render(draft, seen, "0", AT, "plan.yaml")
     return text, planfile.read(text.encode(), Path("plan.yaml"))[0]
 

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.drill import level_data, programs
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import Sandbox, sandbox
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
@@ -36,7 +36,7 @@ class Drills:
         self.scratch.mkdir()
         patch.setenv("TMPDIR", str(self.scratch))
         patch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))
-        patch.setattr("runbook.base.process.hurry", lambda *_: None)
+        patch.setattr("runbook.base.process.limit_output_wait", lambda *_: None)
 
     def put(self, data: bytes | None = None, **facts: Any) -> Path:
         """Store a snapshot of the cluster prod, by default one hour old."""
@@ -84,13 +84,13 @@ class Source:
     """A real etcd that a test fills and takes snapshots of."""
 
     def __init__(self, box: Sandbox, series: str) -> None:
-        self.box, self.tls, self.etcd = box, box.credentials(), programs.etcd(None, series).path
-        self.url = level_data.prove(box, self.tls, self.etcd, open_snapshot(SAMPLE, Use.DRILL), Record(print))
+        self.box, self.tls, self.etcd = box, box.create_credentials(), programs.find_etcd(None, series).path
+        self.url = level_data.run_level(box, self.tls, self.etcd, open_snapshot(SAMPLE, Use.DRILL), DrillRecord(print))
 
     def etcdctl(self, *words: str) -> str:
         access = [f"--endpoints={self.url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key", *PATIENT]
         self.box.run("etcdctl", [self.etcd.with_name("etcdctl"), *access, *words], 60)
-        return self.box.log("etcdctl").read_text()
+        return self.box.log_path("etcdctl").read_text()
 
     def snapshot(self) -> bytes:
         self.etcdctl("snapshot", "save", "taken.db")

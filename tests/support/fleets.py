@@ -10,8 +10,8 @@ import yaml
 
 from runbook.base.sshsig import Key
 from runbook.drill.evidence import archive
-from runbook.drill.evidence.statement import SUFFIX, statement
-from runbook.drill.record import Json, Record
+from runbook.drill.evidence.statement import SUFFIX, build_statement
+from runbook.drill.record import DrillRecord, Json
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.stores.upload import rfc3339
@@ -33,14 +33,16 @@ def inventory(folder: Path, clusters: list[Any], **spec: Any) -> Path:
 def invented(name: str, hours: float, **facts: Any) -> Json:
     """Return the statement of a drill of this cluster, so many hours ago."""
     at = datetime.now(UTC) - timedelta(hours=hours)
-    made = statement(Drill(StoreLocation(f"s3://backups/{name}")), Record(print, name, rpo=3600, rto=4), None)
+    made = build_statement(
+        Drill(StoreLocation(f"s3://backups/{name}")), DrillRecord(print, name, rpo=3600, rto=4), None
+    )
     made["predicate"] |= {"file": f"{name}-{at:%Y%m%dt%H%M%Sz}-0000{SUFFIX}", "finished": rfc3339(at), **facts}
     return made
 
 
 def put(folder: Path, key: Key, name: str, hours: float, **facts: Any) -> Path:
     """Write such a statement with its signature and pages, and return its path."""
-    files = archive.files(invented(name, hours, **facts), key)
+    files = archive.render_files(invented(name, hours, **facts), key)
     for file, content in files.items():
         (folder / file).write_bytes(content)
     return folder / [*files][-1]

@@ -25,12 +25,12 @@ from tests.support.members import Json, Member
 from tests.support.store import IDENTITY, PUBLIC, Shelf
 
 
-class LocalMember(followed.Member):
+class LocalMember(followed.FollowedMember):
     """A stand-in for SSH and TLS. The scripts that read the log are the real ones."""
 
     def __init__(self, plan: Backup, data: Path, etcd: Member | None = None) -> None:
         super().__init__(targets(plan)[0])
-        self.name, self.etcd, self._logs = data.name, etcd, str(data / "member/wal")
+        self.name, self.etcd, self._wal_dir = data.name, etcd, str(data / "member/wal")
 
     def describe(self) -> tuple[str, dict[str, str]]:
         return "", {}
@@ -82,8 +82,8 @@ class Site:
     def follow(self, **spec: Any) -> Follower:
         """Start a new follower, and return it after its first round."""
         follower = self.follower(**spec)
-        follower.look()
-        follower.round()
+        follower.sync_with_store()
+        follower.run_round()
         return follower
 
     def files(self, ending: str) -> list[Path]:

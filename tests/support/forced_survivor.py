@@ -50,8 +50,8 @@ def _skip_terms(member, terms, skipped=0):
     with disks_of([member]) as (disk,):
         disk.read_log()
     assert disk.log
-    state = records.hard_state(disk.log.last_term + terms, 0, disk.applied - skipped)
+    state = records.encode_hard_state(disk.log.last_term + terms, 0, disk.applied - skipped)
     with (member.data / "member/wal" / disk.log.end.file).open("r+b") as file:
         file.seek(disk.log.end.offset)
-        file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
+        file.write(records.encode_record(records.STATE, state, disk.log.end.crc)[0])
     return disk.log.end

@@ -27,7 +27,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
 from runbook.checks import step_syntax
-from runbook.checks.facts.host import SERVER
+from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight import (
     api_servers,
     client_access,
@@ -76,7 +76,7 @@ from runbook.model.services import CONTROLLERS
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import CommandRecorder
 from runbook.sources.copies.search import SEARCH
-from runbook.sources.opening.on_node import Fetched, There
+from runbook.sources.opening.on_node import Fetched, HostSnapshot
 from runbook.supervisors import access, flag_trial, observing
 from runbook.supervisors.static_pods import manifest_files, observer
 from runbook.supervisors.static_pods.blank_host import IS_BLANK
@@ -296,19 +296,24 @@ def _credential(node: Node, path: str, at: int) -> str:
         return issue(by="tokens")
     if path.endswith("ca.crt"):
         return issue("")
-    if path == credentials.ROTATED:
+    if path == credentials.KUBELET_CERTIFICATE_PATH:
         return issue(names, subject=f"system:node:{node.name}")
-    if not path.endswith(certificate_files.KUBECONFIGS):
+    if not path.endswith(certificate_files.KUBECONFIG_ENDINGS):
         return issue(names, usage="client") if path.endswith("-client.crt") else issue(names)
     server = ENDPOINT if path.endswith(("admin.conf", "config")) else f"https://{node.address}:6443"
-    embedded, named = ("", credentials.ROTATED) if path.endswith("kubelet.conf") else (b64(issue(names)), "")
+    embedded, named = (
+        ("", credentials.KUBELET_CERTIFICATE_PATH) if path.endswith("kubelet.conf") else (b64(issue(names)), "")
+    )
     return f"{embedded}\nserver {server}\ntrusts {b64(issue(''))}\nnames {named}\n"
 
 
 def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: int = 0) -> str:
     """What ``certificates.READ`` prints, now or ``at`` a time; ``changes`` by the path's end replaces a file's text."""
     text = f"now {at or int(time.time())}\n"
-    files = (*credentials.expected(PLAN, node, HostConfig()), *credentials.personal(node, ""))
+    files = (
+        *credentials.list_expected_files(PLAN, node, HostConfig()),
+        *credentials.list_personal_kubeconfigs(node, ""),
+    )
     paths = [path for file in files for path in (file.path, file.key) if path]
     for path in dict.fromkeys([*paths, "/etc/kubernetes/pki/etcd/healthcheck-client.key"]):
         changed = [new for end, new in (changes or {}).items() if path.endswith(end)]
@@ -317,7 +322,7 @@ def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: 
 
 
 def disk_line(figures: str = "66305 4096 2621440 2000000 655360 600000") -> str:
-    """One line of ``disks.LOOK``: device, block size, blocks, free blocks, inodes and free inodes."""
+    """One line of ``disks.READ_DISKS``: device, block size, blocks, free blocks, inodes and free inodes."""
     return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1", ""]) + "\n"
 
 
@@ -346,27 +351,33 @@ def healthy(target: Target, command: Command) -> Result:
 
 def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     silent = (
-        *(etcd_tools.MISSING, etcd_tools.OPTIONS, setup.READ_LOCK, kubelets.OWNER, new_directory.CONTENT),
+        *(
+            etcd_tools.MISSING_TOOLS_SCRIPT,
+            etcd_tools.MISSING_OPTIONS_SCRIPT,
+            setup.READ_LOCK,
+            kubelets.MISSING_OWNER_SCRIPT,
+            new_directory.CONTENT_SCRIPT,
+        ),
         *(api.READ_SECRETS, routes.THROUGH_PROXY, services.RECENT_ERRORS, writes.DRY_RUN, data.SECRET_NAMES, SEARCH),
         *(
             api_servers.RESOLVE,
             below_prefix.GET,
-            connectivity.RESOLVE,
+            connectivity.UNKNOWN_NAMES_SCRIPT,
             data_location.LOOK,
-            rollback_requirements.IDENTITY,
+            rollback_requirements.IDENTITY_SCRIPT,
             member_database.NAMED,
-            step_syntax.PARSE,
+            step_syntax.PARSE_SCRIPT,
             outside_members.ASK,
             outside_members.LISTS,
-            workspace_programs.NOEXEC,
-            rollback_requirements.FAULT,
-            host_locks.JOBS,
+            workspace_programs.NOEXEC_SCRIPT,
+            rollback_requirements.FAULT_SCRIPT,
+            host_locks.RUNNING_JOBS_SCRIPT,
             observer.scripts.UNCONTAINED,
             observer.LAST_EXIT,
             kubelet.ERRORS,
-            encryption.NAMES,
-            manifests.REPLACED,
-            newest_data.WRITTEN,
+            encryption.KEY_NAMES_SCRIPT,
+            manifests.REPLACED_LINKS_SCRIPT,
+            newest_data.LAST_WRITE_SCRIPT,
         ),
     )
     if text in silent:
@@ -381,11 +392,11 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     }
     if text in for_each_path:
         return for_each_path[text] * len(arguments)
-    if text == disks.LOOK:
+    if text == disks.READ_DISKS:
         return disk_line() * len(arguments[::2])
     if text == probes.PROBE:
         return "200\n" * len(arguments[::2])
-    if text == setup.LOOK:
+    if text == setup.READ_SETUP:
         found = "".join(f"tool {name} {name}\n" for name in tools.ETCD_TOOLS)
         return (
             f"uid 0\nmachine-id id-{target.name}\nboot boot-{target.name}\nmachine x86_64\nhost-key "
@@ -410,28 +421,28 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return TOOLS_FOUND
     if text == manifest_files.READ:
         return framed(four(target.node))
-    if text == listeners.LOOK:
+    if text == listeners.LISTENERS_SCRIPT:
         return listening(target.node)
     if text == certificate_files.READ:
         return certificates_text(target.node)
-    if text == distribution.LOOK:
+    if text == distribution.SIGNS_SCRIPT:
         return "pod etcd\npod kube-apiserver\n"
     if text == member_behind.ASK:
         return ""  # as on a host without curl
     if text == REACH:
         everyone = [urlsplit(o.peer_urls[0]) for o in target.plan.nodes]
         return "".join(f"0 {url.hostname} {url.port} \n" for url in everyone)
-    if text == SERVER:
+    if text == API_URLS_SCRIPT:
         return f"https://{target.node.address}:6443\n" * 2
-    if text == client_access.TRY:
+    if text == client_access.TRY_CERTIFICATES_SCRIPT:
         return f"accepted {target.node.paths.etcd_cert} \n"
-    if text == data_directory.OWNER:
+    if text == data_directory.OWNER_SCRIPT:
         return "owner 0 0 700\nmember 0 0 700\n"
-    if text == workspace.LOOK:
+    if text == workspace.OWNERS_SCRIPT:
         return f"0 0 700 {target.node.paths.workspace}\n0 0 755 /var/lib\n0 0 755 /var\n0 0 755 /\n"
-    if text == rollback_requirements.LOOK:
+    if text == rollback_requirements.REQUIREMENTS_SCRIPT:
         return "server running\nbytes 20480\nbytes 64000000\n"
-    if text == machine.LOOK:
+    if text == machine.READ_MACHINE:
         address = f"address {target.node.address}\n" if isinstance(target.host, Node) else ""
         memory = f"MemTotal: {8 << 20}\nMemAvailable: {4 << 20}\n"
         return f"now {time.time()}\nhostname {target.name}\naddress 127.0.0.1\n{address}{memory}"
@@ -441,22 +452,22 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return f"{NOW}\n" + json.dumps(
             {"containers": [_container(target, name) for name in target.plan.pod_services(target.node)]}
         )
-    if text == disk_space.DISCARDED:
+    if text == disk_space.DISCARDED_SIZE_SCRIPT:
         return "20480\n"
-    if text == data_directory.LOOK:
+    if text == data_directory.DIRECTORIES_SCRIPT:
         told = f"path {target.node.paths.data_dir}\ndirectory 66305\nmember 66305\nhidden .\nhidden ..\n"
         return told + (f"path {target.node.paths.wal_dir}\ndirectory 66306\n" if target.node.paths.wal_dir else "")
-    if text == snapshot_integrity.READ:
+    if text == snapshot_integrity.CHECKSUMS_SCRIPT:
         return f"size 24608\nmagic edda0ced\nwhole {'a' * 64}\nbody {'b' * 64}\ntrailer {'b' * 64}\n"
     if text == LIST:
         return listing() if target.name == "m1" else "elsewhere https://10.0.1.10:2379\n"
-    if text == workloads.UNWELL:
+    if text == workloads.UNHEALTHY_PODS_SCRIPT:
         return "counted 0 12\n"
-    if text == workers.PAUSE:
+    if text == workers.AFTER_A_PAUSE_SCRIPT:
         return leases_json(w1=1_000_001_006)
-    if text == workloads.THERE:
+    if text == workloads.OBJECT_EXISTS_SCRIPT:
         return "there\n"
-    if text == workloads.PROBES:
+    if text == workloads.PROBES_SCRIPT:
         return ""  # as on a host without curl
     if text == etcd.HASHES:
         return hash_json(target.plan)
@@ -470,7 +481,7 @@ def unanswered(question: str, function: str) -> str:
 
 
 def listening(node: Node) -> str:
-    """What ``listeners.LOOK`` prints where etcd and the API server run as kubeadm makes them."""
+    """What ``listeners.LISTENERS_SCRIPT`` prints where etcd and the API server run as kubeadm makes them."""
     at = (f"{node.address}:2380", f"{node.address}:2379", "127.0.0.1:2379")
     sockets = [f'listen LISTEN 0 4096 {a} 0.0.0.0:* users:(("etcd",pid=100,fd=7))' for a in at]
     sockets.append('listen LISTEN 0 4096 *:6443 *:* users:(("kube-apiserver",pid=200,fd=3))')
@@ -624,9 +635,9 @@ class Fetching:
     path: Path = DB
     sha256: str = "a" * 64
     fails: Exception | None = None
-    asked: list[There] = field(default_factory=list)
+    asked: list[HostSnapshot] = field(default_factory=list)
 
-    def __call__(self, there: There) -> Future[Fetched]:
+    def __call__(self, there: HostSnapshot) -> Future[Fetched]:
         self.asked.append(there)
         future: Future[Fetched] = Future()
         if self.fails:
@@ -635,7 +646,7 @@ class Fetching:
             future.set_result(self._copy(there))
         return future
 
-    def _copy(self, there: There) -> Fetched:
+    def _copy(self, there: HostSnapshot) -> Fetched:
         facts = inspect_file(self.path, allow_missing_trailer=there.allow_missing_trailer)
         facts = replace(facts, sha256=self.sha256, has_trailer=not there.allow_missing_trailer)
         return Fetched(facts, read(self.path, there.wanted))
@@ -660,7 +671,7 @@ def findings(
     fake = hosts or FakeHosts(plan, changes, silent)
     targets = [Target(plan, inputs, p) for p in plan_hosts(plan) if p.name not in inputs.absent]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(snapshot_content, "begin_there", fetching or Fetching())
+        patch.setattr(snapshot_content, "begin_fetch", fetching or Fetching())
         return inspect(LISTS[group], plan, inputs, fake, targets, FakeClock())
 
 
@@ -676,7 +687,13 @@ def plain(command: Command) -> tuple[str, ...]:
 
 def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
     """The command that is left without the scripts that only start it."""
-    own = {kube.ONCE_ALLOWED: 1, kube.WITHOUT_ETCD: 1, snapshot_integrity.STATUS: 1, tools.WITH_CRICTL: 1, tools.RUN: 3}
+    own = {
+        kube.ONCE_ALLOWED: 1,
+        kube.WITHOUT_ETCD: 1,
+        snapshot_integrity.STATUS_SCRIPT: 1,
+        tools.WITH_CRICTL: 1,
+        tools.RUN: 3,
+    }
     own[kube.CUT_OFF] = 0
     if kube.WITHOUT_LEADER in words[2:3]:
         words = words[7 + int(words[6]) :]

@@ -9,8 +9,8 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.discovering.setup import SETUP
-from runbook.survey.facts.etcd import Cluster, Data, Listed, Member
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.subjects import collectors
 from tests.support.healthy_cluster import BOUND, NOW, WORKERS, FakeHosts, certificates_text, where
 
@@ -46,8 +46,16 @@ def healthy(count=3):
     facts = collected(*map(_node, range(1, count + 1)))
     statuses = {host.node: host.member.status for host in facts.hosts}
     members = tuple(
-        Member(node, Data.INTACT, id=own.member_id, revision=own.revision, has_database=True, answers=True, serves=True)
+        MemberFacts(
+            node,
+            MemberDataState.INTACT,
+            id=own.member_id,
+            revision=own.revision,
+            has_database=True,
+            answers=True,
+            serves=True,
+        )
         for node, own in statuses.items()
     )
-    roster = tuple(Listed(m.id, m.name, m.node.peer_urls) for m in members)
-    return replace(facts, etcd=Cluster(members, count, Source(), "member://freshest", roster=roster))
+    roster = tuple(MemberListEntry(m.id, m.name, m.node.peer_urls) for m in members)
+    return replace(facts, etcd=ClusterFacts(members, count, SnapshotCandidate(), "member://freshest", roster=roster))

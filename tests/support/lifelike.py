@@ -77,7 +77,7 @@ class Told(NamedTuple):
     plan: Plan
 
     def contents(self) -> dict[str, Any]:
-        return document.contents(self.lines, replay(self.lines), self.plan)
+        return document.gather_contents(self.lines, replay(self.lines), self.plan)
 
 
 def timed(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
@@ -181,4 +181,4 @@ if __name__ == "__main__":
     with pytest.MonkeyPatch.context() as patched:
         checked(patched)
         for name, make in ALL.items():
-            Path(sys.argv[1], f"{name}.html").write_text(html.page(make().contents()))
+            Path(sys.argv[1], f"{name}.html").write_text(html.render_page(make().contents()))

@@ -57,7 +57,7 @@ class Member:
                 if "header" in self.call("kv/range", key=b64("x")):
                     return
             time.sleep(0.02)
-        raise AssertionError(self.box.log(self.name).read_text()[-2000:])
+        raise AssertionError(self.box.log_path(self.name).read_text()[-2000:])
 
     def has_cluster_version(self) -> bool:
         """A new cluster serves before it has stored its version, by which a drill chooses its etcd."""
@@ -116,7 +116,7 @@ class Member:
 
 @contextlib.contextmanager
 def cluster(count: int = 1, series: str = "3.5", *flags: str) -> Iterator[list[Member]]:
-    program = programs.etcd(None, series).path
+    program = programs.find_etcd(None, series).path
     with sandbox() as box:
         members = [Member(box, program, f"m{number + 1}") for number in range(count)]
         for member in members:
@@ -139,9 +139,11 @@ def recover(members: Sequence[Member], until: object = "", base: Path | None = N
     """Build ``built.db`` in the sandbox."""
     with disks_of(members) as disks, (members[0].box.directory / "built.db").open("w+b") as out:
         if base is None:
-            return sources.from_members(disks, Recovery(how.pop("member", FRESHEST), until=str(until), **how), out)
+            return sources.build_from_members(
+                disks, Recovery(how.pop("member", FRESHEST), until=str(until), **how), out
+            )
         with base.open("rb") as file:
-            return sources.from_snapshot(file, disks, Recovery(base=str(base), until=str(until), **how), out)
+            return sources.build_from_snapshot(file, disks, Recovery(base=str(base), until=str(until), **how), out)
 
 
 def noted(account: RecoveryReport) -> dict[str, Json]:

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.members.followed.segment import Header, Segment
-from runbook.stores.base import FULL, AlreadyThere, Entry, NotThere, Store, StoreTrouble
-from runbook.stores.sidecar import SUFFIX, Sidecar, Stored, new_name, segment_name
+from runbook.stores.base import FULL, AlreadyThere, NotThere, Store, StoreEntry, StoreTrouble
+from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name, segment_name
 from runbook.stores.upload import rfc3339
 
 DATA = b"data"
@@ -21,16 +21,16 @@ class MemoryStore(Store):
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
-        self.listing: dict[str, Entry] = {}
+        self.listing: dict[str, StoreEntry] = {}
         self.reads: list[str] = []
         self.now: datetime | None = None
         self.most_files: int | None = None
 
-    def trial(self) -> None:
+    def require_writable(self) -> None:
         if self.most_files is not None and len(self.files) >= self.most_files:
             raise StoreTrouble("the store is full", "", FULL)
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         return list(self.listing.values())
 
     def read(self, name: str) -> Iterator[bytes]:
@@ -39,12 +39,12 @@ class MemoryStore(Store):
             raise NotThere(name, "")
         yield self.files[name]
 
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
-        self.trial()
-        if name in self.files and not over:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
+        self.require_writable()
+        if name in self.files and not overwrite:
             raise AlreadyThere(name, "")
         self.files[name] = b"".join(pieces)
-        self.listing[name] = Entry(name, len(self.files[name]), self.now or datetime.now(UTC))
+        self.listing[name] = StoreEntry(name, len(self.files[name]), self.now or datetime.now(UTC))
 
     def remove(self, name: str) -> None:
         self.files.pop(name, None)
@@ -53,9 +53,11 @@ class MemoryStore(Store):
     def put(self, at: datetime, revision: int, cluster: str = "prod", **facts: Any) -> Sidecar:
         name = new_name(cluster, at, compressed=False, encrypted=False)
         facts = {"verified": rfc3339(at), "cluster_id": "a", **facts}
-        sidecar = Sidecar(name, cluster, rfc3339(at), SHA256, len(DATA), Stored(len(DATA), SHA256), revision, **facts)
+        sidecar = Sidecar(
+            name, cluster, rfc3339(at), SHA256, len(DATA), StoredFile(len(DATA), SHA256), revision, **facts
+        )
         self.write(name, [DATA])
-        self.write(name + SUFFIX, [sidecar.json().encode()])
+        self.write(name + SUFFIX, [sidecar.to_json().encode()])
         return sidecar
 
     def ship(self, base: Sidecar, number: int, at: datetime, revision: int) -> str:
@@ -63,5 +65,5 @@ class MemoryStore(Store):
         name = segment_name(base.name, number)
         header = Header(revision, "", int(at.timestamp()), revision, body=SHA256)
         self.write(name, Segment(header, b"", DATA).pieces())
-        self.listing[name] = Entry(name, len(self.files[name]), self.now or at)
+        self.listing[name] = StoreEntry(name, len(self.files[name]), self.now or at)
         return name

@@ -84,8 +84,8 @@ class MockStore:
     def place(self, scheme: str = "s3") -> StoreLocation:
         return StoreLocation(f"{scheme}://bucket/p", self.endpoint + (f"/{ACCOUNT}" if scheme == "az" else ""))
 
-    def open(self, scheme: str = "s3") -> objects.Objects:
-        return objects.Objects(self.place(scheme))
+    def open(self, scheme: str = "s3") -> objects.ObjectStorage:
+        return objects.ObjectStorage(self.place(scheme))
 
     def refuse(self, when: Callable[[Request], object], answer: Answer, *, times: int = -1, done: bool = False) -> None:
         """Give this answer to some requests; with ``done`` after carrying them out."""

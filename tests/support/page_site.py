@@ -22,9 +22,9 @@ from runbook.procedures.replay import replay, replay_run
 from runbook.runs.directory import EngineProcess, Run
 from runbook.runs.journal import Line
 from runbook.runs.signing import as_text
-from runbook.view.status_page.access import Access
-from runbook.view.status_page.content import Content, content
-from runbook.view.status_page.server import PageServer, page
+from runbook.view.status_page.access import PageAccess
+from runbook.view.status_page.content import PageContent, build_content
+from runbook.view.status_page.server import PageServer, render_page
 from tests.support import lifelike
 
 ENGINE = EngineProcess(4711, "ops@laptop", "2026-04-09T14:02:11Z")
@@ -46,7 +46,7 @@ class Site:
     home: Path
     lines: Sequence[Line]
     plan: Plan | None = None
-    access: Access = field(default_factory=Access)
+    access: PageAccess = field(default_factory=PageAccess)
     patience: float = 5.0
     tls: Any = None
     working: bool = True
@@ -65,8 +65,8 @@ class Site:
         new.write_text("".join(f"{as_text(line)}\n" for line in part), encoding="utf-8")
         new.replace(self.run.journal_path)  # at once: a reader never sees a shorter journal
 
-    def _read(self) -> Content:
-        return content(replay_run(self.run), ENGINE if self.working else None, self.plan)
+    def _read(self) -> PageContent:
+        return build_content(replay_run(self.run), ENGINE if self.working else None, self.plan)
 
     @contextlib.contextmanager
     def up(self) -> Iterator[Site]:
@@ -124,9 +124,9 @@ def main(folder: Path) -> None:
         lifelike.checked(patch)
         for name, make in lifelike.ALL.items():
             told = make()
-            (folder / f"{name}.html").write_text(page(content(replay(told.lines), None, told.plan))[0])
+            (folder / f"{name}.html").write_text(render_page(build_content(replay(told.lines), None, told.plan))[0])
             half = told.lines[: len(told.lines) * 2 // 3]
-            (folder / f"{name}-running.html").write_text(page(content(replay(half), ENGINE, told.plan))[0])
+            (folder / f"{name}-running.html").write_text(render_page(build_content(replay(half), ENGINE, told.plan))[0])
 
 
 if __name__ == "__main__":

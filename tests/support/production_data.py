@@ -7,7 +7,7 @@ import contextlib
 import json
 import random
 
-from runbook.lab.fill import db_size, etcd_of
+from runbook.lab.fill import connect_etcd, db_size
 
 PREFIX = "/registry/example.com/releases/"
 """A kind that nothing lists, because the lab's API server is too slow for that."""
@@ -38,7 +38,7 @@ def fill(lab, mb: float, seed: int = 0) -> int:
 
     def work() -> int:
         keys = 0
-        with contextlib.closing(etcd_of(lab, host)) as etcd:
+        with contextlib.closing(connect_etcd(lab, host)) as etcd:
             while int(etcd.call("/v3/maintenance/status", {})["dbSize"]) < mb * 1e6:
                 for _ in range(3):
                     etcd.call("/v3/kv/txn", {"success": [put(keys + n) for n in range(AT_ONCE)]})

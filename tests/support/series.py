@@ -8,7 +8,9 @@ from runbook.lab import etcdbuild
 from runbook.lab.programs import cache_dir
 
 BUILT = [
-    pytest.param(name, marks=pytest.mark.skipif(not etcdbuild.built(cache_dir(), name), reason=f"make etcd-{name}"))
+    pytest.param(
+        name, marks=pytest.mark.skipif(not etcdbuild.find_built(cache_dir(), name), reason=f"make etcd-{name}")
+    )
     for name in etcdbuild.SERIES
 ]
 """A build takes minutes, so no test starts one."""

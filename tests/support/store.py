@@ -10,9 +10,9 @@ from typing import Any
 
 import pyrage
 
-from runbook.stores.files import Files
-from runbook.stores.sealing import Sealed
-from runbook.stores.sidecar import SUFFIX, Sidecar, Stored, new_name
+from runbook.stores.files import LocalStore
+from runbook.stores.sealing import SealedStream
+from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 
 SAMPLE = Path(__file__).parent / "samples/etcd-3.5.16-kubernetes.db"
 REVISION = 51
@@ -31,7 +31,7 @@ class Shelf:
 
     def __init__(self, path: Path) -> None:
         path.mkdir(exist_ok=True)
-        self.path, self.store = path, Files(path)
+        self.path, self.store = path, LocalStore(path)
         self.url = self.store.url
 
     def put(
@@ -49,9 +49,9 @@ class Shelf:
         """A snapshot that is so many hours old, with its sidecar, of which ``told`` is another."""
         at = now - timedelta(hours=hours)
         name = new_name(cluster, at, compressed=compress, encrypted=bool(recipients))
-        sealed = Sealed(pieces(SAMPLE.read_bytes() if data is None else data), recipients, compress=compress)
+        sealed = SealedStream(pieces(SAMPLE.read_bytes() if data is None else data), recipients, compress=compress)
         self.store.write(name, sealed)
-        stored = Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", recipients)
+        stored = StoredFile(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", recipients)
         sidecar = Sidecar(
             name,
             cluster,
@@ -67,4 +67,4 @@ class Shelf:
 
     def write(self, sidecar: Sidecar, name: str = "") -> None:
         """A sidecar, over the one that is there."""
-        self.store.write((name or sidecar.name) + SUFFIX, [sidecar.json().encode()], over=True)
+        self.store.write((name or sidecar.name) + SUFFIX, [sidecar.to_json().encode()], overwrite=True)

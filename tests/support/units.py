@@ -65,7 +65,7 @@ class FakeUnit:
         )
 
     def parsed(self) -> Unit:
-        return unit.units(self.answer())[self.name]
+        return unit.parse_units(self.answer())[self.name]
 
 
 def _b64(text: str) -> str:

@@ -132,18 +132,18 @@ class WaitingCluster:
         if any(isinstance(check, SnapshotWhole) for check in checks):  # the fake's snapshot is no database
             sha256 = hashlib.sha256(self.source.read_bytes()).hexdigest()
             whole = replace(SnapshotWhole().ok("", "whole"), value=sha256)
-            findings.append(SnapshotWhole().changed(inputs, "", "s.db", sha256) or whole)
+            findings.append(SnapshotWhole().report_if_replaced(inputs, "", "s.db", sha256) or whole)
         findings += [check.blocks("m1", "it fails", "mend it") for check in checks if check.id() == self.failing_check]
         return findings
 
     def _reply(self, _, command, usual):
         words = healthy.plain(command)
 
-        if rollback_requirements.FAULT in words and self.is_damaged and words[-1] != "true":
+        if rollback_requirements.FAULT_SCRIPT in words and self.is_damaged and words[-1] != "true":
             return Result(0, "the database is damaged")
-        if rollback_requirements.FAULT in words:
+        if rollback_requirements.FAULT_SCRIPT in words:
             return Result(0, "" if self.directory else rollback_requirements.NO_DATA)
-        if rollback_requirements.LOOK in words or rollback_requirements.IDENTITY in words:
+        if rollback_requirements.REQUIREMENTS_SCRIPT in words or rollback_requirements.IDENTITY_SCRIPT in words:
             identity = f"directory {self.directory}\nfiles {self.files}\nwritten {self.is_damaged:016}\n"
             return Result(0, usual.out + identity if self.directory else usual.out)
         if key_listing.LIST in words:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.reader import Reader
+from runbook.etcd_files.wal.reader import WalReader
 from runbook.etcd_files.wal.summary import Log
 
 CLUSTER, NODE = 0xCAFE, 0xA1
@@ -16,9 +16,9 @@ def proto(*fields: tuple[int, int | bytes]) -> bytes:
     out = b""
     for number, value in fields:
         if isinstance(value, int):
-            out += records.written(number << 3) + records.written(value)
+            out += records.encode_varint(number << 3) + records.encode_varint(value)
         else:
-            out += records.written(number << 3 | 2) + records.written(len(value)) + value
+            out += records.encode_varint(number << 3 | 2) + records.encode_varint(len(value)) + value
     return out
 
 
@@ -34,7 +34,7 @@ class Files:
         self.crc, self.cluster, self.node, self.name = 0, cluster, node, ""
 
     def add(self, kind: int, data: bytes) -> Files:
-        frame, self.crc = records.encoded(kind, data, self.crc)
+        frame, self.crc = records.encode_record(kind, data, self.crc)
         self.files[self.name] += frame
         return self
 
@@ -54,7 +54,7 @@ class Files:
         return self.entry(index, term, proto((1, 7), (2, change), (3, node)), records.CONF_CHANGE)
 
     def state(self, term: int, vote: int, commit: int) -> Files:
-        return self.add(records.STATE, records.hard_state(term, vote, commit))
+        return self.add(records.STATE, records.encode_hard_state(term, vote, commit))
 
 
 def begun(voters: Iterable[int] = (NODE,)) -> Files:
@@ -67,13 +67,13 @@ def begun(voters: Iterable[int] = (NODE,)) -> Files:
 
 def read(files: Mapping[str, bytes], piece: int = 4096, others: Iterable[str] = (), **how: int) -> Log:
     """Read these files, in pieces of so many bytes."""
-    reader = Reader(sink=None, **how)
+    reader = WalReader(sink=None, **how)
     for name, data in sorted(files.items()):
         reader.begin(name)
         for at in range(0, len(data), piece):
             if not reader.feed(data[at : at + piece]):
                 break
         reader.finish()
-        if reader.broken:
+        if reader.is_broken:
             break
     return reader.log({*others, *files})

@@ -49,7 +49,7 @@ VERIFY: tuple'''
 LIFE = """
 from runbook.procedures.replay import replay
 from runbook.view import status
-from runbook.view.report.attempts import read
+from runbook.view.report.attempts import read_activity
 from tests.fake import sweep
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import BOUND, RUN, Life, plan
@@ -63,7 +63,7 @@ print("killed", replay(life.lines).steps.get("ToyStep"))
 print("resumed", life.session("forward"), replay(life.lines).steps["ToyStep"])
 past = replay(life.lines)
 print("status", status.document(life.lines, past)["hosts"]["m1"])
-print("report", read(life.lines).attempts[-1].step)
+print("report", read_activity(life.lines).attempts[-1].step)
 other = Life(plan())
 other.until("SwapData", "DONE")
 print("rolled back", other.session("backward"))
@@ -73,11 +73,11 @@ from runbook.model.step import EMPTY_PROBE, Command, probe
 """
 STORE = '''"""A store from scratch."""
 
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 
 
 def open_store(place, hosts, tell):
-    return Files(DIRECTORY)
+    return LocalStore(DIRECTORY)
 '''
 VERB = '''"""Say hello."""
 

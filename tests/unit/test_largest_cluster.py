@@ -114,7 +114,9 @@ def test_a_plan_may_name_every_worker_with_its_login():
 @pytest.mark.slow
 def test_of_all_pods_only_a_few_lines_travel(tmp_path):
     (tmp_path / "table").write_text("".join(f"shop p{number} 0/1 Pending 0 5d\n" for number in range(150_000)))
-    said = subprocess.check_output(["sh", "-c", workloads.UNWELL, "runbook", "sh", "-c", "cat table"], cwd=tmp_path)
+    said = subprocess.check_output(
+        ["sh", "-c", workloads.UNHEALTHY_PODS_SCRIPT, "runbook", "sh", "-c", "cat table"], cwd=tmp_path
+    )
     assert (len(said) < 200, said.split()[-2:]) == (True, [b"150000", b"150000"])
 
 

@@ -20,7 +20,7 @@ from runbook.operate.adopt import host_copies, journal_choice
 from runbook.planfile import load as planfile
 from runbook.sources import selection
 from runbook.stores import catalogue
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import Sidecar, new_name
 from tests.compat.files import Laptop, host_copy
 from tests.compat.releases import SECOND
@@ -28,7 +28,7 @@ from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
 from tests.unit.hosts.test_scripts import Host, end
 
-TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken
+TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at
 NEWER = new_name("lab", TAKEN + timedelta(minutes=1), compressed=True, encrypted=True)
 NONCE = "cd" * 16
 
@@ -54,11 +54,16 @@ def edit(path, change):
     + [(named, False) for named in ("runbook/journal/v1", "runbook/lock/v2", "runbook/journal/v2\n", "", None, 2, [])],
 )
 def test_only_a_higher_version_of_the_same_format_is_later(named, later):
-    assert bool(formats.JOURNAL.later(named)) is later
+    assert bool(formats.JOURNAL.describe_if_later(named)) is later
 
 
 def test_versions_are_compared_as_numbers():
-    assert formats.release("0.10.0") > formats.release("0.9.1") > formats.release("0.2.0.dev1") > formats.release("x")
+    assert (
+        formats.parse_release("0.10.0")
+        > formats.parse_release("0.9.1")
+        > formats.parse_release("0.2.0.dev1")
+        > formats.parse_release("x")
+    )
 
 
 # Runs.
@@ -212,7 +217,7 @@ def test_unknown_keys_of_a_sidecar_survive_a_verification(laptop, store):
 def test_a_segment_names_its_format_and_unknown_keys_count_in_its_hash(laptop, store):
     path = max(store.glob("*.log"))
     edit(path, lambda header: header.update(format="runbook/segment/v1", colour="blue"))
-    header = segment.read(Files(store), path.name).header
+    header = segment.read(LocalStore(store), path.name).header
     assert header.sha256 == hashlib.sha256(path.read_bytes().partition(b"\n")[0]).hexdigest()
     laptop.type("snapshot", "extract", f"file://{store}?latest", "secret/default/known", *laptop.key)
     recipients = json.loads(next(store.glob("*.age.json")).read_text())["stored"]["recipients"]
@@ -231,9 +236,9 @@ def test_a_later_segment_is_not_called_broken(which, laptop, store):
     older = laptop.type("snapshot", "verify", f"file://{store}?latest=verified", *laptop.key)
     assert "runbook/segment/v2" in older.stderr
     plan, _ = planfile.load_backup(backup_plan(laptop, store))
-    listed = catalogue.read(Files(store), datetime.now(UTC))
+    listed = catalogue.read(LocalStore(store), datetime.now(UTC))
     with pytest.raises(Refused) as refused:
-        chain.newest(plan, Files(store), None, listed)
+        chain.find_newest(plan, LocalStore(store), None, listed)
     assert refused.value.reference == "later-release"
 
 
@@ -249,7 +254,7 @@ def test_a_later_segment_is_not_called_broken(which, laptop, store):
 def test_later_evidence_is_not_called_invalid(fields, reference, store):
     (path,) = store.glob("*.drill.json")
     edit(path, lambda statement: statement["predicate"].update(fields))
-    refusal = audit.audit(path.name, path.read_bytes(), b"", audit.Policy(None)).refusal
+    refusal = audit.audit(path.name, path.read_bytes(), b"", audit.AuditPolicy(None)).refusal
     assert (refusal and refusal.reference) == reference
 
 
@@ -258,4 +263,4 @@ def test_another_clusters_snapshot_never_stands_in_for_a_later_one(store):
     (store / name).write_bytes(b"data")
     (store / f"{name}.json").write_text('{"apiVersion": "runbook/v2"}')
     with pytest.raises(selection.NoneFits, match="runbook/v2"):
-        selection.usable(Files(store), catalogue.read(Files(store), TAKEN), None, TAKEN, "prod")
+        selection.find_usable(LocalStore(store), catalogue.read(LocalStore(store), TAKEN), None, TAKEN, "prod")

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 from tests.real import releases
 from tools import condaforge
 
@@ -40,12 +40,12 @@ def test_only_the_wanted_program_is_kept(folder, monkeypatch):
 
 
 def test_a_package_with_another_checksum_is_refused(folder, monkeypatch):
-    with pytest.raises(Missing, match="0" * 64):
+    with pytest.raises(MissingProgram, match="0" * 64):
         install(folder, monkeypatch, "0" * 64)
     assert list(folder.iterdir()) == []
 
 
 def test_without_micromamba_both_ways_on_are_named(folder, monkeypatch):
     monkeypatch.setattr(condaforge, "on_path", lambda _: None)
-    with pytest.raises(Missing, match=r"micromamba.*build it"):
+    with pytest.raises(MissingProgram, match=r"micromamba.*build it"):
         releases.install(releases.DEFAULT, ["kubectl"], folder, otherwise="build it")

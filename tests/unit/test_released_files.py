@@ -30,7 +30,7 @@ from runbook.procedures.replay import replay, replay_run
 from runbook.runs import journal
 from runbook.stores import bundles, catalogue
 from runbook.stores.copying import boot_key, spare_keys
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.survey import saved
 from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
@@ -196,7 +196,7 @@ def leaves(value, path=()):
 def test_facts_open_whole_and_give_the_same_answer(release, name, laptop):
     kept, file = release.stored / name / "triage", laptop.home / "facts.json"
     file.write_bytes(content(kept / "facts.json.gz"))
-    again = json.loads(saved.text_of(saved.read(file)))
+    again = json.loads(saved.serialize(saved.read(file)))
     assert leaves(json.loads(file.read_text())["facts"]) - leaves(again["facts"]) == set()
     said, today = content(kept / "report.json.gz"), laptop.type("triage", "--facts", file, "--output", "json").stdout
     assert json.loads(today)["recommended"] == json.loads(said)["recommended"]
@@ -217,16 +217,16 @@ def bring_kept_copies(release, laptop):
 
 def test_a_kept_parcel_is_found_by_its_plan(laptop):
     secret = bring_kept_copies(FOURTH, laptop)["deleted"]
-    packed = KeptCopy.of(planfile.load(FOURTH.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
-    assert {item.id.name for item in parcel.items(packed)} >= {"shop", "web", "db", "data"}
+    packed = KeptCopy.for_plan(planfile.load(FOURTH.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
+    assert {item.id.name for item in parcel.read_items(packed)} >= {"shop", "web", "db", "data"}
     assert b'"password":"c2VjcmV0"' in gzip.decompress(packed)
 
 
 @pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
 def test_the_record_of_a_deletion_says_what_is_not_back(release, laptop):
     bring_kept_copies(release, laptop)
-    (copy,) = KeptCopy.every()
-    assert {"namespace/shop", "secret/shop/db"} <= set(copy.record().owed)
+    (copy,) = KeptCopy.list_all()
+    assert {"namespace/shop", "secret/shop/db"} <= set(copy.read_record().owed)
 
 
 @pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
@@ -244,8 +244,8 @@ def test_a_hosts_files_open_the_spare_key(release, laptop):
 @each_with_facts
 def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop):
     secret = bring_kept_copies(release, laptop)["deleted"]
-    (copy,) = KeptCopy.every()
-    found = copy.required(secret.encode()).index().object(b"/registry/secrets/shop/db").body
+    (copy,) = KeptCopy.list_all()
+    found = copy.require_deletion(secret.encode()).index().object(b"/registry/secrets/shop/db").body
     assert (found["data"], found["metadata"]["ownerReferences"][0]["name"]) == ({"password": "c2VjcmV0"}, "web")
 
 
@@ -264,9 +264,9 @@ def test_a_kept_moment_is_found_and_decrypted(release, laptop, monkeypatch):
 @pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)
 def test_a_bundle_has_the_files_of_its_plan(release, laptop):
     store, (_, key) = laptop.store(release, "new-machines")
-    (item,) = catalogue.read(Files(store), datetime.now(UTC)).items
+    (item,) = catalogue.read(LocalStore(store), datetime.now(UTC)).items
     identity = pyrage.x25519.Identity.from_str(key.read_text().split()[-1])
-    files = {file.path: file.content for file in bundles.read(Files(store), item.sidecar.bundle, [identity]).files}
+    files = {file.path: file.content for file in bundles.read(LocalStore(store), item.sidecar.bundle, [identity]).files}
     plan = yaml.safe_load((laptop.run(release, "new-machines").path / "plan.yaml").read_text())
     assert set(plan["spec"]["restore"]["freshHosts"]["files"]) <= set(files)
     assert b"PRIVATE KEY" in files["/etc/kubernetes/pki/ca.key"]
@@ -280,7 +280,7 @@ def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
         history = replay(lines[:end])
         shown = status.document(lines[:end], history)
         assert shown["next"]
-        assert history.run_id in status.text(shown, history)
+        assert history.run_id in status.format_status(shown, history)
     assert report.markdown(lines, replay(lines))
 
 
@@ -409,7 +409,7 @@ def test_pruning_keeps_a_log_with_its_base_for_follow_keep(release, laptop):
     for hours, left in ((47, written), (49, set(path.glob("*.drill.*")))):
         now = end + timedelta(hours=hours)
         shelf.put(now=now, cluster=base.sidecar.cluster)
-        judged = pruning.judge(catalogue.read(shelf.store, now), base.sidecar.cluster, RetentionCounts(last=1), now)
+        judged = pruning.decide(catalogue.read(shelf.store, now), base.sidecar.cluster, RetentionCounts(last=1), now)
         list(pruning.carry_out(shelf.store, judged))
         assert written & set(path.iterdir()) == left
 
@@ -419,8 +419,8 @@ def test_pruning_keeps_a_log_with_its_base_for_follow_keep(release, laptop):
 def test_evidence_is_proven(release, laptop):
     store, _ = laptop.store(release)
     (statement,) = store.glob("*.drill.json")
-    policy = audit.Policy(b"drill " + (release.stored / "signer.pub").read_bytes())
-    assert audit.stored(Files(store), statement.name, policy).document()["proven"]
+    policy = audit.AuditPolicy(b"drill " + (release.stored / "signer.pub").read_bytes())
+    assert audit.audit_stored(LocalStore(store), statement.name, policy).document()["proven"]
 
 
 @each_release

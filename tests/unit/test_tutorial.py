@@ -6,7 +6,7 @@ from xml.dom import minidom
 
 import pytest
 
-from runbook.demo.hosts import OWN_PORTS, SSH, PlainHost
+from runbook.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
 from runbook.demo.story import plan_text
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import COLUMNS, LINES
@@ -88,7 +88,7 @@ def test_the_picture_has_the_last_complete_frame_as_text():
 
 
 def test_the_plan_fits_a_screen_as_the_tutorial_shows_it(tmp_path):
-    ports = dict.fromkeys((SSH, *OWN_PORTS), 20001)
+    ports = dict.fromkeys((SSH_PORT, *SERVICE_PORTS), 20001)
     hosts = [PlainHost(f"m{number}", f"127.100.100.1{number}", tmp_path, ports) for number in (1, 2, 3)]
     (tmp_path / "plan.yaml").write_text(plan_text(hosts))
     (command,) = re.findall(r"```sh\n(.*)\n```", (FOLDER / "tutorial.md").read_text(encoding="utf-8"))

@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
 from runbook.backup import bundling
-from runbook.backup.follow.member import Member, Status
+from runbook.backup.follow.member import FollowedMember, MemberStatus
 from runbook.base import formats, scratch
 from runbook.base.errors import Refused
 from runbook.base.pasting import Prose
 from runbook.base.sshsig import Key
 from runbook.members.followed import segment
 from runbook.members.followed.segment import Header
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
 from runbook.runs import directory as runs
@@ -24,10 +24,10 @@ from runbook.sources.opening.flaws import NO_KEYS, Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.stores import catalogue, upload
 from runbook.stores.base import Store
-from runbook.stores.sealing import PIECE, Unsealable
+from runbook.stores.sealing import PIECE_BYTES, Unsealable
 from runbook.stores.sidecar import Sidecar, segment_name
 
-Admit = Callable[[upload.Facts], upload.Facts]
+Admit = Callable[[upload.SnapshotMetadata], upload.SnapshotMetadata]
 """Returns the facts to store. Raises if a snapshot with these facts must not become a base."""
 
 
@@ -53,14 +53,14 @@ class Chain:
         self.count = self.count + 1
 
 
-def newest(backup: Backup, store: Store, key: Key | None, contents: catalogue.Catalogue) -> Chain | None:
+def find_newest(backup: Backup, store: Store, key: Key | None, contents: catalogue.Catalogue) -> Chain | None:
     """Return the cluster's newest chain, if there is one.
 
     Raises StoreTrouble, and Refused if a later release has written it: this program cannot compare it with the cluster.
     """
-    item = contents.followed(backup.name)
-    since = item.sidecar.taken + timedelta(seconds=1) if item and item.sidecar else None
-    if unread := [base for base in contents.unread(backup.name, since) if contents.segments(base.name)]:
+    item = contents.newest_with_log(backup.name)
+    since = item.sidecar.taken_at + timedelta(seconds=1) if item and item.sidecar else None
+    if unread := [base for base in contents.from_later_release(backup.name, since) if contents.segments(base.name)]:
         raise _later_release_error(f"the base of the store's newest log, {unread[0].name}, is {unread[0].why}")
     names = contents.segments(item.name) if item else []
     try:
@@ -72,14 +72,14 @@ def newest(backup: Backup, store: Store, key: Key | None, contents: catalogue.Ca
     chain = Chain(store, key, item.sidecar, head, len(names))
     chain.fault = item.why or _describe_fault(backup, chain, names[-1])
     chain.is_superseded = any(
-        _supersedes(other.sidecar, chain) for other in contents.items if other.good and other.sidecar
+        _supersedes(other.sidecar, chain) for other in contents.items if other.is_good and other.sidecar
     )
     return chain
 
 
 def _supersedes(snapshot: Sidecar, chain: Chain) -> bool:
     """Only ``--new-cluster`` makes another cluster's snapshot a good one, and 0.5.0 left no other sign of it."""
-    if snapshot.cluster != chain.base.cluster or snapshot.base or snapshot.taken.timestamp() < chain.head.at:
+    if snapshot.cluster != chain.base.cluster or snapshot.base or snapshot.taken_at.timestamp() < chain.head.at:
         return False
     return snapshot.new_cluster or snapshot.is_of_another_cluster(chain.base)
 
@@ -105,21 +105,21 @@ def begin(
     backup: Backup,
     store: Store,
     key: Key | None,
-    member: Member,
-    status: Status,
+    member: FollowedMember,
+    status: MemberStatus,
     description: tuple[str, dict[str, str]],
     admit: Admit,
 ) -> tuple[Chain, list[str]]:
     """Store a new base, without a file on the host. Return it, and warnings about its disk and its bundle.
 
-    ``description`` is from :meth:`Member.describe`.
+    ``description`` is from :meth:`FollowedMember.describe`.
     Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
     """
     kubernetes, fingerprints = description
-    store.trial()
+    store.require_writable()
     warnings = store.covering_disks()
     at = datetime.now(UTC)
-    with scratch.held(0, runs.state_dir) as (file, path):
+    with scratch.file_with_path(0, runs.state_dir) as (file, path):
         member.copy_database(file)
         with path.open("rb") as copy:
             file.write(hashlib.file_digest(copy, "sha256").digest())
@@ -129,10 +129,10 @@ def begin(
         except Flawed as error:
             if error.flaw.id == NO_KEYS:
                 raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty") from error
-            raise Unreadable(f"its snapshot is damaged: {error.flaw.found}") from error  # another member may be intact
-        database = opened(file)
+            raise Unreadable(f"its snapshot is damaged: {error.flaw.saw}") from error  # another member may be intact
+        database = open_database(file)
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
-        metadata = upload.Facts(
+        metadata = upload.SnapshotMetadata(
             cluster=backup.name,
             at=at,
             revision=head.revision,
@@ -145,19 +145,19 @@ def begin(
             identity=content.identity,
         )
         file.seek(0)
-        pieces = iter(lambda: file.read(PIECE), b"")
-        bundle_reading = member.bundle() if backup.bundle else bundling.Read()
+        pieces = iter(lambda: file.read(PIECE_BYTES), b"")
+        bundle_reading = member.read_bundle() if backup.bundle else bundling.BundleReading()
         warnings += [bundle_reading.why, *bundle_reading.warnings]
         member.require_no_outage()  # it may have begun during the copy
         metadata = admit(replace(metadata, base=True, log_keep=math.ceil(backup.follow.keep)))
-        base = upload.ship(
+        base = upload.upload_snapshot(
             store,
             pieces,
             metadata,
             backup.recipients,
             compress=backup.compress,
-            sign=key,
+            signing_key=key,
             bundle=bundle_reading.bundle,
-            refused=warnings.append,
+            on_bundle_refused=warnings.append,
         )
     return Chain(store, key, base, head), list(filter(None, warnings))

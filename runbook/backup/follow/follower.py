@@ -13,15 +13,15 @@ from functools import partial
 from runbook.backup import restorable
 from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
-from runbook.backup.follow.member import Member, Status
-from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
+from runbook.backup.follow.member import FollowedMember, MemberStatus
+from runbook.backup.follow.tail import BATCH_BYTES, BrokenLog, OtherHistory, Tail, entry_mark
 from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
 from runbook.base.sshsig import load_key
 from runbook.cluster import identity
-from runbook.cluster.divergence import Point
+from runbook.cluster.divergence import RevisionPoint
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.trailer import NotASnapshot
@@ -30,22 +30,22 @@ from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
 from runbook.stores import catalogue
 from runbook.stores.base import FULL, AlreadyThere, Store, StoreTrouble
-from runbook.stores.upload import Facts
+from runbook.stores.upload import SnapshotMetadata
 
-IDLE = 60
+IDLE_SECONDS = 60
 """Seconds without a write after which an empty segment shows that the log is still current."""
-REST = 300.0
+BASE_RETRY_SECONDS = 300.0
 """Seconds until a failed base is tried again, while the previous log continues."""
-MARGIN = 100
+INDEX_MARGIN = 100
 """Entries by which the index in a database may be behind the member's status."""
 
 
-class Suspect(Exception):
+class SuspectData(Exception):
     """A member's data must not become a base, because it would hide the data in the store."""
 
 
 @contextlib.contextmanager
-def unavailable() -> Iterator[None]:
+def translating_to_unavailable() -> Iterator[None]:
     """Turn the errors of stores, hosts and this machine's disk into Unavailable."""
     try:
         yield
@@ -56,13 +56,16 @@ def unavailable() -> Iterator[None]:
 
 
 class Follower:
-    """``revision`` is the newest that a member has reported. The store has all writes up to the time ``current``."""
+    """``revision`` is the newest that a member has reported.
+
+    The store has all writes up to the time ``shipped_until``.
+    """
 
     def __init__(
         self,
         backup: Backup,
         store: Store,
-        members: Sequence[Member],
+        members: Sequence[FollowedMember],
         tell: Callable[[str], None],
         before_storing: Callable[[], None] = lambda: None,
     ) -> None:
@@ -78,7 +81,7 @@ class Follower:
         self.chain: Chain | None = None
         self.tail: Tail | None = None
         self.revision = 0
-        self.current = 0.0
+        self.shipped_until = 0.0
         self._next_base_attempt = 0.0
         self._is_new_base_requested = False
         self._read_back = ReadBack(store)
@@ -86,9 +89,9 @@ class Follower:
         """The time up to which ``?latest`` restores, if that was not the log's end at the last look."""
 
     @property
-    def restorable(self) -> float:
+    def restorable_until(self) -> float:
         """The time up to which ``?latest`` has all writes; 0 if it would fail."""
-        return min(self._restore_limit, max(self.current, self.chain.head.at)) if self.chain else 0
+        return min(self._restore_limit, max(self.shipped_until, self.chain.head.at)) if self.chain else 0
 
     def start_anew(self) -> None:
         """Take a new base in the next round, whatever the cluster holds."""
@@ -97,10 +100,10 @@ class Follower:
 
     def require_unlocked(self) -> None:
         """Raise HostLocked if a restore is under way on a host that answers."""
-        for answer in [beside(member.require_unlocked) for member in self._members]:
+        for answer in [run_in_thread(member.require_unlocked) for member in self._members]:
             answer.result()
 
-    def look(self) -> None:
+    def sync_with_store(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
         try:
             stored = self._stored_chain()
@@ -112,50 +115,50 @@ class Follower:
         if stored:
             if not self.chain or stored.head.last < self.chain.head.last:
                 self.tail = None
-                self.current = stored.head.at
+                self.shipped_until = stored.head.at
             self.chain = stored
         elif self.chain:
             self.chain.fault = "the store no longer has the log"
 
     def _stored_chain(self) -> Chain | None:
         contents = catalogue.read_newest(self._store, datetime.now(UTC))
-        chain = chains.newest(self._backup, self._store, self._key, contents)
+        chain = chains.find_newest(self._backup, self._store, self._key, contents)
         if chain and not chain.fault:
-            chain.fault = self._read_back.fault(chain.base, contents)
+            chain.fault = self._read_back.find_fault(chain.base, contents)
         self._update_restore_limit(contents, chain)
         return chain
 
     def _update_restore_limit(self, contents: catalogue.Catalogue, chain: Chain | None) -> None:
-        stored = restorable.of(self._store, contents, self._backup.name, self._read_back)
+        stored = restorable.find_restore_point(self._store, contents, self._backup.name, self._read_back)
         self._restore_limit = math.inf if chain and stored.revision >= chain.head.revision else stored.at
 
-    def round(self) -> None:
+    def run_round(self) -> None:
         """Bring the store up to date. Raises RunbookError."""
         self.lacks_room = False
         previous = self.chain
         with self._storing():
             try:
-                self._round()
+                self._follow_once()
             except AlreadyThere:  # from another follower, or from a write that only seemed to fail
-                self.look()
+                self.sync_with_store()
         if self.chain is not previous and self._restore_limit < math.inf:  # a new base may have mended it
             with contextlib.suppress(StoreTrouble):
                 self._update_restore_limit(catalogue.read_newest(self._store, datetime.now(UTC)), self.chain)
 
     def hosts_time(self) -> datetime | None:
         """Return the time on a member's host, as a second opinion; None if it does not answer."""
-        return (self.tail.member if self.tail else self._members[0]).clock()
+        return (self.tail.member if self.tail else self._members[0]).read_clock()
 
     @contextlib.contextmanager
     def _storing(self) -> Iterator[None]:
-        with unavailable():
+        with translating_to_unavailable():
             try:
                 yield
             except StoreTrouble as error:
                 self.lacks_room = error.reason == FULL
                 raise
 
-    def _round(self) -> None:
+    def _follow_once(self) -> None:
         tail = self.tail
         if self.chain and tail:
             try:
@@ -181,17 +184,19 @@ class Follower:
             try:
                 member.locate()
                 if not self.chain:
-                    raise Broken("there is no log to continue")
+                    raise BrokenLog("there is no log to continue")
                 self._continue(self.chain, Tail(member, self.chain.head.last), status)
                 return
             except Unreadable as error:
                 self.tail = None
                 failed.append(f"{member.name}: {error}")
-                if isinstance(error, Broken):
+                if isinstance(error, BrokenLog):
                     broken.append((member, status, error))
         self._start_new_log(broken, failed)
 
-    def _start_new_log(self, broken: Sequence[tuple[Member, Status, Broken]], failed: list[str]) -> None:
+    def _start_new_log(
+        self, broken: Sequence[tuple[FollowedMember, MemberStatus, BrokenLog]], failed: list[str]
+    ) -> None:
         """Take a base from the first of these members that can give one. ``failed`` has the problems so far."""
         doubted = 0
         for member, status, why in broken:
@@ -200,41 +205,41 @@ class Follower:
                 doubted += 1
                 continue
             try:
-                tail = Tail(member, status.applied - MARGIN)
+                tail = Tail(member, status.applied - INDEX_MARGIN)
                 while tail.read(status):  # first, because a base is wasted if the log is unreadable
                     pass
                 self._ship(self._take_base(tail, status, str(why), needs_proof=needs_proof), tail, member.status())
                 return
             except (Unreadable, SourceError, NotBolt) as error:
                 failed.append(f"{member.name}: {error}")
-            except Suspect as error:
+            except SuspectData as error:
                 doubted += 1
                 failed.append(str(error))
         if broken and doubted == len(broken):
             raise Refused(f"the cluster may have lost its data; {'; '.join(failed)}", reference="follow-other-history")
         raise Unreadable("; ".join(failed))
 
-    def _ask_statuses(self) -> tuple[list[tuple[Member, Status]], list[str]]:
+    def _ask_statuses(self) -> tuple[list[tuple[FollowedMember, MemberStatus]], list[str]]:
         """Return the fit members, the most advanced first, and the problems of the others."""
         fit = []
         failed = []
-        for member, pending in [(member, beside(member.status)) for member in self._members]:
+        for member, pending in [(member, run_in_thread(member.status)) for member in self._members]:
             try:
                 fit.append((member, pending.result()))
             except Unreadable as error:
                 failed.append(f"{member.name}: {error}")
-        points = {member: Point(status.applied, status.revision, pending=1) for member, status in fit}
+        points = {member: RevisionPoint(status.applied, status.revision, pending=1) for member, status in fit}
         lagging = [
             member for member, point in points.items() if any(other.is_ahead_of(point) for other in points.values())
         ]
 
-        def most_advanced_first(answer: tuple[Member, Status]) -> tuple[bool, int]:
+        def most_advanced_first(answer: tuple[FollowedMember, MemberStatus]) -> tuple[bool, int]:
             member, status = answer
             return member in lagging, -status.applied
 
         return sorted(fit, key=most_advanced_first), failed
 
-    def _has_the_data(self, status: Status, why: Broken) -> bool:
+    def _has_the_data(self, status: MemberStatus, why: BrokenLog) -> bool:
         """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.
 
         An entry adds at most one revision, so only a restored cluster has more revisions than entries.
@@ -246,51 +251,51 @@ class Follower:
     def _is_superseded(self) -> bool:
         return bool(self.chain and self.chain.is_superseded)
 
-    def _has_new_cluster_id(self, status: Status) -> bool:
+    def _has_new_cluster_id(self, status: MemberStatus) -> bool:
         """A restore without a bump lowers the revision. It also changes the cluster ID, unlike a member that lags."""
         return bool(self.chain and status.cluster_id != self.chain.base.cluster_id)
 
-    def _admit(self, needs_proof: bool, metadata: Facts) -> Facts:
+    def _admit(self, needs_proof: bool, metadata: SnapshotMetadata) -> SnapshotMetadata:
         self._require_same_cluster(needs_proof, metadata)
         self._before_storing()
         return replace(metadata, new_cluster=self._is_new_base_requested or self._is_superseded())
 
-    def _require_same_cluster(self, needs_proof: bool, metadata: Facts) -> None:
+    def _require_same_cluster(self, needs_proof: bool, metadata: SnapshotMetadata) -> None:
         """Raise Suspect unless a snapshot is of the cluster that the store has."""
         if self._is_new_base_requested:
             return
         if self.tail and self.chain and self.chain.base.identity == Identity():
             return  # the log continues, and its base had no cluster that could be lost
-        if suspect := Baseline.read(self._store, self._backup.name).judged(metadata).suspect:
-            raise Suspect(f"{metadata.member} holds {identity.described(suspect)}")
-        if needs_proof and not (self.chain and identity.is_same(metadata.identity, self.chain.base.identity)):
-            raise Suspect(f"nothing shows that {metadata.member} holds the cluster that was followed")
+        if suspect := Baseline.read(self._store, self._backup.name).mark_if_suspect(metadata).suspect:
+            raise SuspectData(f"{metadata.member} holds {identity.describe_mismatch(suspect)}")
+        if needs_proof and not (self.chain and identity.is_same_cluster(metadata.identity, self.chain.base.identity)):
+            raise SuspectData(f"nothing shows that {metadata.member} holds the cluster that was followed")
 
-    def _continue(self, chain: Chain, tail: Tail, status: Status) -> None:
+    def _continue(self, chain: Chain, tail: Tail, status: MemberStatus) -> None:
         is_behind = status.applied < chain.head.last or status.revision < chain.head.revision
         if is_behind or status.cluster_id != chain.base.cluster_id:
             present = f"cluster {status.cluster_id} is at revision {status.revision}"
             raise OtherHistory(f"{present}, and the stored log of {chain.base.cluster_id} at {chain.head.revision}")
         self._ship(chain, tail, status)
-        if time.time() < max(self._next_base_attempt, chain.base.taken.timestamp() + self._backup.follow.base):
+        if time.time() < max(self._next_base_attempt, chain.base.taken_at.timestamp() + self._backup.follow.base):
             return
         try:
             with self._storing():
                 new_chain = self._take_base(tail, status, "spec.follow.base has passed")
-        except (RunbookError, Suspect) as error:
-            self._next_base_attempt = time.time() + REST
+        except (RunbookError, SuspectData) as error:
+            self._next_base_attempt = time.time() + BASE_RETRY_SECONDS
             self._tell(f"warning: no new base, so the previous log continues: {error}")
             return
         status = tail.member.status()
         self._ship(chain, tail, status)  # the logs overlap, so that every revision can be restored
         self._ship(new_chain, tail, status)
 
-    def _take_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
+    def _take_base(self, tail: Tail, status: MemberStatus, why: str, *, needs_proof: bool = False) -> Chain:
         tail.member.require_no_outage()
         description = tail.member.describe()
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
         if self.chain:  # snapshots are ordered by their second, so a new base needs a later one
-            next_second = int(self.chain.base.taken.timestamp()) + 1
+            next_second = int(self.chain.base.taken_at.timestamp()) + 1
             time.sleep(max(0.0, min(1.0, next_second - time.time())))
         admit = partial(self._admit, needs_proof)
         self.chain, warnings = chains.begin(
@@ -302,7 +307,7 @@ class Follower:
         self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
         return self.chain
 
-    def _ship(self, chain: Chain, tail: Tail, status: Status | None) -> None:
+    def _ship(self, chain: Chain, tail: Tail, status: MemberStatus | None) -> None:
         """Append all committed entries up to ``status``. Raises Unreadable and StoreTrouble."""
         if status:
             self.revision = status.revision
@@ -311,34 +316,34 @@ class Follower:
             has_more = tail.read(status)
             if tail.committed < chain.head.last:
                 continue
-            if chain.head.mark not in ("", mark(tail.entry(chain.head.last))):
+            if chain.head.mark not in ("", entry_mark(tail.entry(chain.head.last))):
                 raise OtherHistory(f"entry {chain.head.last} differs from the one in the store")
             if chain.fault:
-                raise Broken(chain.fault)
+                raise BrokenLog(chain.fault)
             if status and self.tail is not tail:
                 self.tail = tail
                 self._tell(f"following {tail.member.name} after entry {chain.head.last} of {chain.base.name}")
-            is_idle = status and not has_more and status.at >= chain.head.at + IDLE
+            is_idle = status and not has_more and status.at >= chain.head.at + IDLE_SECONDS
             while chain.head.last < tail.committed or not chain.count or is_idle:
                 self._before_storing()
                 _append(chain, tail, status)
                 is_idle = False
             if chain is self.chain:
-                tail.forget(chain.head.last - MARGIN)
+                tail.forget(chain.head.last - INDEX_MARGIN)
         if status and chain.head.last >= status.applied and not chain.fault:
-            self.current = status.at
+            self.shipped_until = status.at
 
 
-def _append(chain: Chain, tail: Tail, status: Status | None) -> None:
+def _append(chain: Chain, tail: Tail, status: MemberStatus | None) -> None:
     """Store one segment of limited size."""
     entries = []
     size = 0
     last = chain.head.last
-    while last < tail.committed and size < BATCH:
+    while last < tail.committed and size < BATCH_BYTES:
         last += 1
         entries.append(tail.entry(last).data)
         size += len(entries[-1])
-    header = replace(chain.head, last=last, mark=mark(tail.entry(last)))
+    header = replace(chain.head, last=last, mark=entry_mark(tail.entry(last)))
     if status and last >= status.applied:
         header = replace(header, at=int(status.at), revision=status.revision)
     chain.append(header, entries)

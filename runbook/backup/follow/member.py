@@ -12,10 +12,10 @@ from typing import IO
 from urllib.parse import urlsplit
 
 from runbook.backup import bundling
-from runbook.backup.member_choice import described
+from runbook.backup.member_choice import describe_host
 from runbook.backup.unfinished_run import locked_error, read_holder, require_no_outage
 from runbook.base.shell import load
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import clients
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
@@ -30,12 +30,12 @@ from runbook.supervisors.registry import supervisor
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
 CLOCK = load(__file__, "clock", "member.CLOCK")
-TIME = 15.0
+STATUS_TIMEOUT = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 
 
 @dataclass(frozen=True)
-class Status:
+class MemberStatus:
     """A member with a leader. ``applied`` and ``term`` are its newest applied entry's; ``at``: seconds since 1970."""
 
     cluster_id: str
@@ -46,16 +46,16 @@ class Status:
     at: float
 
 
-class Member:
+class FollowedMember:
     """One node, over its own SSH connection. Methods raise Unreadable."""
 
     def __init__(self, target: Target) -> None:
         self.name = target.name
         self._target = target
         self._link = Link(Address.from_target(target))
-        self._logs = _logs(target)
+        self._wal_dir = _wal_dir_of(target)
 
-    def status(self) -> Status:
+    def status(self) -> MemberStatus:
         """Return the status of a member that is fit to be followed."""
         node = self._target.node
         at = time.time()
@@ -63,7 +63,9 @@ class Member:
             access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
             result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
         else:  # openssl speaks no plain HTTP, but such an etcd is a unit, and its host has etcdctl
-            command = clients.etcdctl(self._target, "endpoint", "status", "-w", "json", timeout=TIME, early=True)
+            command = clients.etcdctl(
+                self._target, "endpoint", "status", "-w", "json", timeout=STATUS_TIMEOUT, early=True
+            )
             (result,) = self._ask([command])
         try:
             document, _ = json.JSONDecoder().raw_decode(result.out, result.out.index("{"))
@@ -74,13 +76,13 @@ class Member:
             revision = int(document["header"]["revision"])
             applied = int(document["raftAppliedIndex"])
             term = int(document["raftTerm"])
-            return Status(f"{cluster_id:x}", revision, applied, term, str(document["version"]), at)
+            return MemberStatus(f"{cluster_id:x}", revision, applied, term, str(document["version"]), at)
         except (ValueError, KeyError, TypeError):
             raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
 
-    def clock(self) -> datetime | None:
+    def read_clock(self) -> datetime | None:
         """Return the host's time; None if it does not answer."""
-        seconds = whole(self._run(CLOCK).out.strip(), 11)
+        seconds = parse_digits(self._run(CLOCK).out.strip(), 11)
         return datetime.fromtimestamp(seconds, UTC) if seconds else None
 
     def locate(self) -> None:
@@ -95,22 +97,22 @@ class Member:
         if member and member.data_dir and member.wal_dir is not None:
             paths = replace(node.paths, data_dir=member.data_dir, wal_dir=member.wal_dir)
             self._target = replace(self._target, host=replace(node, paths=paths))
-            self._logs = _logs(self._target)
+            self._wal_dir = _wal_dir_of(self._target)
 
-    def files(self) -> list[str]:
+    def list_log_files(self) -> list[str]:
         """Return the names of the log's files, oldest first."""
-        return sorted(remote_reader.sizes(self._run(remote_reader.LIST, self._logs), self._logs))
+        return sorted(remote_reader.parse_sizes(self._run(remote_reader.LIST, self._wal_dir), self._wal_dir))
 
-    def piece(self, name: str, offset: int, length: int) -> bytes:
+    def read_piece(self, name: str, offset: int, length: int) -> bytes:
         """Return at most ``length`` bytes of a file of the log."""
-        result = self._run(READ, f"{self._logs}/{name}", str(offset), str(length))
-        return remote_reader.piece(remote_reader.checked(result, name), name, length)
+        result = self._run(READ, f"{self._wal_dir}/{name}", str(offset), str(length))
+        return remote_reader.decode_piece(remote_reader.require_output(result, name), name, length)
 
     def describe(self) -> tuple[str, dict[str, str]]:
         """Return the Kubernetes version and the CAs' fingerprints."""
-        return described(self._target, self._ask)
+        return describe_host(self._target, self._ask)
 
-    def bundle(self) -> bundling.Read:
+    def read_bundle(self) -> bundling.BundleReading:
         """Read the host's bundle."""
         return bundling.read(self._target)
 
@@ -133,7 +135,7 @@ class Member:
         self._link.drop()
 
     def _run(self, script: str, *arguments: str) -> Result:
-        timeout = TIME if script in (STATUS, CLOCK) else remote_reader.TIME
+        timeout = STATUS_TIMEOUT if script in (STATUS, CLOCK) else remote_reader.TIMEOUT
         command = Command(("nice", "sh", "-c", script, "runbook", *arguments), timeout, changes=False)
         return self._ask([command])[0]
 
@@ -141,5 +143,5 @@ class Member:
         return remote_command.ask(self._link, commands)
 
 
-def _logs(target: Target) -> str:
+def _wal_dir_of(target: Target) -> str:
     return target.node.paths.wal_dir or f"{target.node.paths.data_dir}/member/wal"

@@ -15,7 +15,7 @@ class PlanChanged(Exception):
     """The work that was begun under the previous plan must end."""
 
 
-def check(backup: Backup) -> None:
+def require_followable(backup: Backup) -> None:
     """Raise UsageError if this plan cannot be followed."""
     if not backup.recipients:
         raise UsageError(f"{backup.file}: spec.encrypt.recipients is empty", reference="follow-needs-recipients")
@@ -23,7 +23,7 @@ def check(backup: Backup) -> None:
         raise UsageError(f"{backup.file}: spec.store.url is {backup.store.url}", reference="follow-store-on-host")
 
 
-class PlanFile:
+class WatchedPlanFile:
     """``backup`` is the last usable plan. ``fault`` says why the file has none now, or is ""."""
 
     def __init__(self, backup: Backup) -> None:
@@ -45,7 +45,7 @@ class PlanFile:
             return
         try:
             changed, _ = load_backup(self.backup.file)
-            check(changed)
+            require_followable(changed)
             open_store(changed.store, None)
             if changed.sign:
                 load_key(changed.sign)

@@ -12,11 +12,11 @@ from functools import partial
 
 from runbook.backup import pruning
 from runbook.backup.follow.chain import Chain
-from runbook.backup.follow.follower import Follower, unavailable
-from runbook.backup.follow.member import Member
-from runbook.backup.follow.plan_file import PlanChanged, PlanFile, check
+from runbook.backup.follow.follower import Follower, translating_to_unavailable
+from runbook.backup.follow.member import FollowedMember
+from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile, require_followable
 from runbook.backup.member_choice import targets
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup, LogShipping
@@ -25,9 +25,9 @@ from runbook.view.textfile import Textfile
 
 GIVE_UP_AFTER = 60.0
 """Seconds of failed rounds after which a follower that has worked gives up."""
-LOOK = 60
+ROUNDS_PER_STORE_CHECK = 60
 """Rounds between two checks that the store still has the whole chain."""
-LOOK_EVERY = 300.0
+STORE_CHECK_EVERY = 300.0
 """The most seconds between two such checks, unless a round takes longer."""
 PRUNE_EVERY = 3600.0
 """Seconds between two prunes under one base: logs expire and holds end meanwhile."""
@@ -50,17 +50,17 @@ Tell = Callable[[str], None]
 
 def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
     """Follow until interrupted, always by today's plan; return only with ``once``. Raises RunbookError."""
-    check(backup)
-    plan = PlanFile(backup)
+    require_followable(backup)
+    plan = WatchedPlanFile(backup)
     while True:
         backup = plan.backup
-        with contextlib.ExitStack() as stack, unavailable():
-            members = [stack.enter_context(contextlib.closing(Member(target))) for target in targets(backup)]
+        with contextlib.ExitStack() as stack, translating_to_unavailable():
+            members = [stack.enter_context(contextlib.closing(FollowedMember(target))) for target in targets(backup)]
             follower = Follower(backup, open_store(backup.store, None, tell), members, tell, plan.refresh)
             service = Service(plan, follower, tell)
             try:
                 with contextlib.suppress(Refused) if new_base else contextlib.nullcontext():  # a later release's log
-                    follower.look()
+                    follower.sync_with_store()
                 if new_base:
                     follower.start_anew()
                 enter_lab(backup.hosts)
@@ -70,14 +70,14 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
                 new_base = new_base and not follower.chain
                 _forget_metrics(backup, plan.backup)
             except BaseException:
-                service.measure(up=False)
+                service.write_metrics(up=False)
                 raise
 
 
 class Service:
     """The rounds under one version of the plan."""
 
-    def __init__(self, plan: PlanFile, follower: Follower, tell: Tell) -> None:
+    def __init__(self, plan: WatchedPlanFile, follower: Follower, tell: Tell) -> None:
         self._plan = plan
         self._backup = plan.backup
         self._follower = follower
@@ -93,7 +93,7 @@ class Service:
         """Raises PlanChanged and RunbookError."""
         every = self._backup.follow.every
         rounds = itertools.count(1)
-        rounds_per_check = max(1, min(LOOK, int(LOOK_EVERY / every)))
+        rounds_per_check = max(1, min(ROUNDS_PER_STORE_CHECK, int(STORE_CHECK_EVERY / every)))
         deadline = 0.0
         failures = 0
         is_waiting = False
@@ -103,8 +103,8 @@ class Service:
             self._refresh()
             try:
                 if next(rounds) % rounds_per_check == 0 or was_refused:  # somebody may have saved with --new-cluster
-                    with unavailable():
-                        self._follower.look()
+                    with translating_to_unavailable():
+                        self._follower.sync_with_store()
                 self._round()
                 deadline = time.monotonic() + every + GIVE_UP_AFTER
                 failures = 0
@@ -128,7 +128,7 @@ class Service:
                 self._prune_if_due()
             if once and self._pruning:
                 self._pruning.result()
-            self.measure(up=not failures)
+            self.write_metrics(up=not failures)
             if once and (chain := self._follower.chain) and chain.count:
                 return chain
             self._sleep(max(failures, began + every - time.monotonic()))
@@ -136,8 +136,8 @@ class Service:
     def _refresh(self) -> None:
         self._plan.refresh()
         if self._plan.fault and self._plan.fault != self._told_fault:
-            means = "the changed plan is unusable, so the previous one ships, and nothing is pruned"
-            self._tell(f"warning: {means}: {self._plan.fault}")
+            meaning = "the changed plan is unusable, so the previous one ships, and nothing is pruned"
+            self._tell(f"warning: {meaning}: {self._plan.fault}")
         self._told_fault = self._plan.fault
 
     def _sleep(self, seconds: float) -> None:
@@ -150,7 +150,7 @@ class Service:
 
     def _round(self) -> None:
         try:
-            self._follower.round()
+            self._follower.run_round()
         except RunbookError:
             if not self._follower.lacks_room or self._plan.fault:
                 raise
@@ -158,7 +158,7 @@ class Service:
             self._is_blocked = outcome.is_blocked
             if not outcome.made_room:
                 raise
-            self._follower.round()
+            self._follower.run_round()
 
     def _prune_if_due(self) -> None:
         """Removing thousands of segments takes a while, and shipping must not wait."""
@@ -169,12 +169,12 @@ class Service:
         if chain.base.name != self._pruned_for or self._follower.lacks_room or time.monotonic() > self._next_prune:
             self._pruned_for = chain.base.name
             self._next_prune = time.monotonic() + PRUNE_EVERY
-            self._pruning = beside(partial(self._prune, self._follower.hosts_time()))
+            self._pruning = run_in_thread(partial(self._prune, self._follower.hosts_time()))
 
     def _prune(self, hosts_time: datetime | None) -> None:
-        outcome = pruning.Outcome(is_blocked=True)  # nobody else sees an error of this thread
+        outcome = pruning.PruneOutcome(is_blocked=True)  # nobody else sees an error of this thread
         try:
-            outcome = self._pruner().unattended(hosts_time=hosts_time)
+            outcome = self._pruner().prune_unattended(hosts_time=hosts_time)
         except PlanChanged:
             self._pruned_for = ""
         finally:
@@ -189,7 +189,7 @@ class Service:
 
         return pruning.Pruner(self._backup, open_store(self._backup.store, None, self._tell), self._tell, may_go_on)
 
-    def measure(self, *, up: bool) -> None:
+    def write_metrics(self, *, up: bool) -> None:
         """Write the metrics, if the plan asks for them."""
         backup = self._backup
         if not backup.metrics:
@@ -199,10 +199,10 @@ class Service:
         if self._plan.fault or self._is_blocked is not None:
             values["prune_blocked"] = float(bool(self._plan.fault or self._is_blocked))
         if chain := self._follower.chain:
-            values["shipped_timestamp_seconds"] = max(self._follower.current, chain.head.at)
-            values["restorable_timestamp_seconds"] = self._follower.restorable
+            values["shipped_timestamp_seconds"] = max(self._follower.shipped_until, chain.head.at)
+            values["restorable_timestamp_seconds"] = self._follower.restorable_until
             values["lag_revisions"] = max(0, self._follower.revision - chain.head.revision)
-            values |= {"revision": chain.head.revision, "base_timestamp_seconds": chain.base.taken.timestamp()}
+            values |= {"revision": chain.head.revision, "base_timestamp_seconds": chain.base.taken_at.timestamp()}
         if shipped := values.get("shipped_timestamp_seconds"):
             values["lag_seconds"] = round(time.time() - shipped, 3)
         try:

@@ -17,10 +17,10 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from runbook.backup.origin import CAS
-from runbook.backup.schedule.naming import Facts, refused
+from runbook.backup.origin import CA_FILES
+from runbook.backup.schedule.naming import ValidSchedule, schedule_error
 from runbook.base.errors import NextStep
-from runbook.cluster.kubeadm_certificates import pki
+from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
 from runbook.model.network_address import parse_ip_address
@@ -29,17 +29,17 @@ from runbook.planfile.writer import format_document, format_scalar
 from runbook.view.templating import fill
 
 DAY = 24 * 3600
-KEPT = 7 * DAY
+JOB_RETENTION = 7 * DAY
 LOG_STALE = 300
 """Seconds after which log shipping counts as stopped."""
-MOST_LOST = 3600
+MAX_LOST_SECONDS = 3600
 """Seconds of writes whose loss is critical for a plan with log shipping."""
 HOST_IP = "HOST_IP"
 """The variable with the address of the pod's node; Kubernetes sets it."""
 FIND_IMAGE = "kubectl -n kube-system get pod -l component=etcd -o jsonpath='{.items[*].spec.containers[0].image}'"
 
 
-def cronjob(valid_schedule: Facts) -> str:
+def render_cronjob(valid_schedule: ValidSchedule) -> str:
     """Return the ConfigMap with the plan for the pod, and the CronJob. Raises UsageError with all obstacles."""
     backup = valid_schedule.backup
     schedule = valid_schedule.backup.schedule
@@ -48,15 +48,15 @@ def cronjob(valid_schedule: Facts) -> str:
         units = f"runbook snapshot schedule {shlex.quote(str(backup.file))} --systemd"
         timer = NextStep(units, "or use a systemd timer outside the cluster, which needs none of these settings")
         next_steps = [FIND_IMAGE, timer] if "etcdImage" in faults[0] else [timer]
-        raise refused(backup, faults, "the pod would fail", *next_steps)
+        raise schedule_error(backup, faults, "the pod would fail", *next_steps)
     endpoint = _endpoints(backup)[0]
     version = _etcd_version_of(schedule.etcd_image)
     is_before_3_6 = tuple(map(int, version.split("."))) < (3, 6)
     paths = {"cacert": node.paths.etcd_ca, "cert": node.paths.etcd_cert, "key": node.paths.etcd_key}
     files = paths if endpoint.startswith("https:") else {}
     # In another layout than kubeadm's, push would not find the CA, and warn each time.
-    ca = files.get("cacert") if node.paths.etcd_ca == f"{pki(node)}/{CAS[0]}" else None
-    values = valid_schedule.values | {
+    ca = files.get("cacert") if node.paths.etcd_ca == f"{kubeadm_pki_directory(node)}/{CA_FILES[0]}" else None
+    values = valid_schedule.template_values | {
         "file_word": shlex.quote(backup.file.name),
         "secret": schedule.secret or None,
         "pull_secret": schedule.pull_secret or None,
@@ -64,9 +64,9 @@ def cronjob(valid_schedule: Facts) -> str:
         "open_store": None
         if schedule.secret or schedule.service_account or valid_schedule.directory
         else backup.store.url,
-        "plan": format_document(plan_inside(backup)).splitlines(),
-        "starting_deadline": max(60, min(3600, int(valid_schedule.shortest / 2))),
-        "kept": max(KEPT, valid_schedule.stale),
+        "plan": format_document(plan_for_pod(backup)).splitlines(),
+        "starting_deadline": max(60, min(3600, int(valid_schedule.shortest_interval / 2))),
+        "kept": max(JOB_RETENTION, valid_schedule.stale_after),
         "etcd_image": schedule.etcd_image,
         "image": schedule.image,
         "client_flags": [f"--endpoints={endpoint}", *(f"--{flag}={path}" for flag, path in files.items())],
@@ -78,27 +78,27 @@ def cronjob(valid_schedule: Facts) -> str:
         "new_tool": None if is_before_3_6 else "etcdutl",
         "etcd_version": version,
         "pushed_ca": ca,
-        "pki": f" --pki {shlex.quote(pki(node))}" if ca else "",
+        "pki": f" --pki {shlex.quote(kubeadm_pki_directory(node))}" if ca else "",
         "directory": valid_schedule.directory or None,
     }
     return fill(__package__, "cronjob.yaml", values, _quote)
 
 
-def alerts(valid_schedule: Facts) -> str:
+def render_alerts(valid_schedule: ValidSchedule) -> str:
     """Return the PrometheusRule."""
     file = shlex.quote(str(valid_schedule.backup.file)).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
     follow = valid_schedule.backup.follow
-    values = valid_schedule.values | {
+    values = valid_schedule.template_values | {
         "plan_file": file,
         "followed": valid_schedule.backup.name if follow.wanted else None,
         "log_stale": int(max(LOG_STALE, 3 * follow.every)),
-        "most_lost": int(min(valid_schedule.stale, max(MOST_LOST, 3 * follow.every)))
+        "most_lost": int(min(valid_schedule.stale_after, max(MAX_LOST_SECONDS, 3 * follow.every)))
         if follow.wanted
-        else valid_schedule.stale,
-        "stale": valid_schedule.stale,
-        "two_intervals": format_duration(valid_schedule.stale),
-        "window": format_duration(max(DAY, 3 * valid_schedule.longest)),
-        "first_run": format_duration(min(valid_schedule.longest, DAY) + valid_schedule.deadline),
+        else valid_schedule.stale_after,
+        "stale": valid_schedule.stale_after,
+        "two_intervals": format_duration(valid_schedule.stale_after),
+        "window": format_duration(max(DAY, 3 * valid_schedule.longest_interval)),
+        "first_run": format_duration(min(valid_schedule.longest_interval, DAY) + valid_schedule.deadline),
     }
     return fill(__package__, "alerts.yaml", values, _quote)
 
@@ -107,7 +107,7 @@ def _quote(value: object, _line: str) -> str:
     return format_scalar(value)
 
 
-def plan_inside(backup: Backup) -> dict[str, Any]:
+def plan_for_pod(backup: Backup) -> dict[str, Any]:
     """Return the plan for ``push`` and ``prune`` in the pod, without the unused SSH, tools, paths and metrics."""
     keep = backup.keep
     spec: dict[str, Any] = {"store": store_as_plan_values(backup.store), "compress": backup.compress}

@@ -15,12 +15,12 @@ from runbook.model.durations import format_duration
 
 
 @dataclass(frozen=True)
-class Facts:
-    """A valid schedule. ``longest`` and ``shortest`` are its intervals in seconds."""
+class ValidSchedule:
+    """A valid schedule. ``longest_interval`` and ``shortest_interval`` are its intervals in seconds."""
 
     backup: Backup
-    longest: float
-    shortest: float
+    longest_interval: float
+    shortest_interval: float
 
     @property
     def name(self) -> str:
@@ -28,9 +28,9 @@ class Facts:
         return f"etcd-backup-{self.backup.name}"
 
     @property
-    def stale(self) -> int:
+    def stale_after(self) -> int:
         """Age in seconds from which the newest snapshot is too old: twice the longest interval."""
-        return int(2 * self.longest)
+        return int(2 * self.longest_interval)
 
     @property
     def deadline(self) -> int:
@@ -44,7 +44,7 @@ class Facts:
         return unquote(url.removeprefix("file://")) if url.startswith("file://") else ""
 
     @property
-    def values(self) -> dict[str, object]:
+    def template_values(self) -> dict[str, object]:
         """The values that all templates share."""
         return {
             "cluster": self.backup.name,
@@ -54,12 +54,12 @@ class Facts:
             "namespace": self.backup.schedule.namespace,
             "unit": f"runbook-snapshot-{self.backup.name}",
             "cron": self.backup.schedule.effective_cron,
-            "longest": format_duration(self.longest),
+            "longest": format_duration(self.longest_interval),
             "deadline": self.deadline,
         }
 
 
-def facts(backup: Backup) -> Facts:
+def validate_schedule(backup: Backup) -> ValidSchedule:
     """Derive the schedule from the plan. Raises UsageError if it is invalid or a run may last until the next."""
     cron = backup.schedule.effective_cron
     deadline = backup.schedule.deadline
@@ -68,24 +68,24 @@ def facts(backup: Backup) -> Facts:
     except ValueError as error:
         fault = f"spec.schedule.cron: {cron!r} {error}"
     else:
-        schedule = Facts(backup, longest_gap(cron), shortest_gap(cron))
-        if deadline < schedule.shortest:
+        schedule = ValidSchedule(backup, longest_gap(cron), shortest_gap(cron))
+        if deadline < schedule.shortest_interval:
             return schedule
         fault = (
             f"spec.schedule.deadline: found {format_duration(deadline)}, but {cron!r} starts the next run after "
-            f"{format_duration(schedule.shortest)}; set a shorter time, "
+            f"{format_duration(schedule.shortest_interval)}; set a shorter time, "
             "so that a hanging run does not block the next one"
         )
     validate = NextStep(f"runbook validate {shlex.quote(str(backup.file))}", "after correcting the plan")
-    raise refused(backup, [fault], "the plan has no valid schedule", validate)
+    raise schedule_error(backup, [fault], "the plan has no valid schedule", validate)
 
 
-def refused(backup: Backup, faults: Sequence[str], means: str, *next_steps: str) -> UsageError:
+def schedule_error(backup: Backup, faults: Sequence[str], meaning: str, *next_steps: str) -> UsageError:
     """Return the error for a plan that has no schedule, or none for a CronJob."""
     return UsageError(
         "\n".join(f"{backup.file}: {fault}" for fault in faults),
         reference="schedule-invalid",
-        true="no schedule was printed, and nothing was changed",
-        means=means,
+        facts="no schedule was printed, and nothing was changed",
+        meaning=meaning,
         next=next_steps,
     )

@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from runbook.backup.schedule.naming import Facts, facts
+from runbook.backup.schedule.naming import ValidSchedule, validate_schedule
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import replace_file
 from runbook.model.backup_plan import Backup
@@ -21,7 +21,7 @@ from runbook.planfile.backup import store_as_plan_values
 from runbook.planfile.writer import Commented, format_document
 from runbook.view import units as installed_units
 from runbook.view.templating import fill
-from runbook.view.units import calendar, quote
+from runbook.view.units import quote, to_calendar_lines
 
 WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there
@@ -31,18 +31,18 @@ _CREDENTIAL_PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 """How the variables of each store begin."""
 
 
-def refuse_others(backup: Backup, directory: Path | None = None, *, with_drill: bool = True) -> None:
+def require_no_other_plan(backup: Backup, directory: Path | None = None, *, with_drill: bool = True) -> None:
     """Raise Refused if another plan has units of this plan's name, installed or in ``directory``."""
     kinds = ["runbook-snapshot", "runbook-follow"]
     if backup.drill and with_drill:
         kinds.append("etcd-drill")
-    installed_units.refuse_others(backup.file, [f"{kind}-{backup.name}.service" for kind in kinds], directory)
+    installed_units.require_no_other_plan(backup.file, [f"{kind}-{backup.name}.service" for kind in kinds], directory)
 
 
 def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
     """Write the units, and the drill's plan. Return their paths. Raises UsageError and Refused."""
-    refuse_others(backup, directory)
-    texts = _render_files(facts(backup), program, directory.absolute())
+    require_no_other_plan(backup, directory)
+    texts = _render_files(validate_schedule(backup), program, directory.absolute())
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in texts.items():
@@ -51,12 +51,12 @@ def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
         message = f"-o {directory}: {error.strerror}"
         inspect_command = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
         raise UsageError(
-            message, reference="file-unwritable", true="no unit was installed", next=(inspect_command,)
+            message, reference="file-unwritable", facts="no unit was installed", next=(inspect_command,)
         ) from error
     return [directory / name for name in texts]
 
 
-def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iterator[NextStep]:
+def install_steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iterator[NextStep]:
     """Yield the commands that install and start the units. Another plan may be installed before they are typed."""
     check = shlex.join(["runbook", "snapshot", "schedule", str(backup.file.absolute()), "--check"])
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in env else "sudo "
@@ -70,7 +70,10 @@ def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iter
     timed = {file.with_suffix(".service") for file in units if file.suffix == ".timer"}
     folder = shlex.quote(str(units[0].parent))
     names = " ".join(file.name for file in units if file not in timed)
-    install = f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} {installed_units.SYSTEM})"
+    install = (
+        f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} "
+        f"{installed_units.SYSTEM_UNIT_DIRECTORY})"
+    )
     yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
     if backup.follow.wanted:
         restart = f"{sudo}systemctl try-restart runbook-follow-{backup.name}.service"
@@ -111,15 +114,15 @@ def _selinux_enforces() -> bool:
         return False
 
 
-def _render_files(schedule: Facts, program: Path, directory: Path) -> dict[str, str]:
+def _render_files(schedule: ValidSchedule, program: Path, directory: Path) -> dict[str, str]:
     backup = schedule.backup
     drill = f"etcd-drill-{schedule.backup.name}"
     is_local = any(node.ssh.is_local for node in backup.hosts.nodes)
-    values = values_of(schedule, program) | {
+    values = template_values(schedule, program) | {
         "user": _user(),
         "confined": None if is_local else "yes",
         "drill_file": directory / f"{drill}.yaml",
-        "weekly": calendar(parse_cron(WEEKLY)),
+        "weekly": to_calendar_lines(parse_cron(WEEKLY)),
     }
     parts = {f"{values['unit']}.service": "snapshot.service", f"{values['unit']}.timer": "snapshot.timer"}
     if backup.follow.wanted:
@@ -143,7 +146,7 @@ def _user() -> str:
         return str(os.geteuid())
 
 
-def _drill_plan(schedule: Facts) -> str:
+def _drill_plan(schedule: ValidSchedule) -> str:
     backup = schedule.backup
     snapshot: dict[str, object] = {"identityFile": str((backup.drill and backup.drill.identity_file) or "")}
     if backup.follow.wanted:
@@ -151,7 +154,7 @@ def _drill_plan(schedule: Facts) -> str:
     spec = {
         "store": store_as_plan_values(backup.store),
         "snapshot": snapshot,
-        "targets": {"rpo": format_duration(schedule.stale)},
+        "targets": {"rpo": format_duration(schedule.stale_after)},
         "schedule": {"cron": WEEKLY, "overdue": "192h"},
         "metrics": str(backup.metrics or ""),
     }
@@ -165,20 +168,20 @@ def _drill_plan(schedule: Facts) -> str:
 
 # The schedule for a machine outside the cluster: a systemd timer and service. The service runs ``runbook snapshot save
 # PLAN`` over SSH, in a sandbox with access to little more than the network and the directories in the plan.
-def values_of(schedule: Facts, program: Path) -> dict[str, object]:
+def template_values(schedule: ValidSchedule, program: Path) -> dict[str, object]:
     """Return the values of the units' templates. ``program`` is the executable that the services start."""
-    return schedule.values | {
+    return schedule.template_values | {
         "program": program,
         "plan_file": schedule.backup.file.absolute(),
         "writable": [path for path in (schedule.directory, schedule.backup.metrics) if path],
-        "calendar": calendar(parse_cron(schedule.backup.schedule.effective_cron)),
-        "delay": min(300, int(schedule.shortest / 10)),
+        "calendar": to_calendar_lines(parse_cron(schedule.backup.schedule.effective_cron)),
+        "delay": min(300, int(schedule.shortest_interval / 10)),
     }
 
 
-def as_one_text(schedule: Facts, program: Path) -> str:
+def render_as_one_text(schedule: ValidSchedule, program: Path) -> str:
     """Return the units, each below the path of its file."""
-    values = values_of(schedule, program)
+    values = template_values(schedule, program)
     files = [["snapshot.service", "sandbox.service"], ["snapshot.timer"]]
     if schedule.backup.follow.wanted:
         files.append(["follow.service", "sandbox.service"])

@@ -12,20 +12,20 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 
-from runbook.base.redaction.blocks import by_line, only_text
-from runbook.base.redaction.forms import MASK, NAMED, by_form, harmless, without_inner_lines
+from runbook.base.redaction.blocks import mask_by_line, replace_binary_lines
+from runbook.base.redaction.forms import MASK, NAMED, is_harmless, mask_by_form, mask_inner_key_lines
 
-__all__ = ["MASK", "NAMED", "harmless", "masked", "redact"]
+__all__ = ["MASK", "NAMED", "is_harmless", "masked", "redact"]
 
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\x1b\(B")  # `tput sgr0` prints both
 
 
-OWN = ("NOPASSWD: ALL", "token: $RUN  #")
+NEVER_MASKED = ("NOPASSWD: ALL", "token: $RUN  #")
 """Syntax of sudoers and of plans that looks like a named secret. It is never masked.
 
 A test reads every text in the source: one that would be masked must be reworded or listed here.
 """
-_SHIELDS = {chr(0xE000 + number): phrase for number, phrase in enumerate(OWN)}
+_SHIELDS = {chr(0xE000 + number): phrase for number, phrase in enumerate(NEVER_MASKED)}
 _FORGED = re.compile(f"[{''.join(_SHIELDS)}]")
 
 
@@ -41,14 +41,14 @@ def masked(text: str) -> tuple[str, Counter[str]]:
     """
     counts: Counter[str] = Counter()
     plain = _COLOURS.sub("", text.replace("\r\n", "\n")) if "\r" in text or "\x1b" in text else text
-    return only_text(_mask(plain, counts), counts), counts
+    return replace_binary_lines(_mask(plain, counts), counts), counts
 
 
 def _mask(text: str, counts: Counter[str]) -> str:
     shielded = _FORGED.sub("\ufffd", text)
     for shield, phrase in _SHIELDS.items():
         shielded = shielded.replace(phrase, shield)
-    hidden = by_line(without_inner_lines(by_form(shielded, counts), counts), counts)
+    hidden = mask_by_line(mask_inner_key_lines(mask_by_form(shielded, counts), counts), counts)
     for shield, phrase in _SHIELDS.items():
         hidden = hidden.replace(shield, phrase)
     return hidden

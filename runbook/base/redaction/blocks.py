@@ -16,9 +16,9 @@ from runbook.base.redaction.forms import (
     NAMED,
     OPTION,
     VALUE,
-    Found,
-    harmless,
-    hidden,
+    MatchCounts,
+    is_harmless,
+    mask_in_quotes,
 )
 
 HINTS = (
@@ -61,22 +61,22 @@ _HARMLESS_VARIABLE = re.compile(
     r"(?:ETCD_[A-Z_]+|GO[A-Z]+|(?:HTTPS?|NO|https?|no)_(?:PROXY|proxy)|(?:NODE|POD|HOST)_?[A-Z]+|TZ|LANG|LC_ALL|PATH)"
 )
 """Environment variables with values that are not secret; all others are masked."""
-FAR = 40
+MAX_NAME_DISTANCE = 40
 """Maximum distance, in lines, between the ``name`` and the ``value`` of an environment entry."""
 _NOT_TEXT = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\ufffd]")
 
 
-def by_line(text: str, counts: Found) -> str:
+def mask_by_line(text: str, counts: MatchCounts) -> str:
     """Mask secrets that a name or a position identifies, line by line."""
-    return "\n".join(_LineMasker(text.split("\n"), counts).all())
+    return "\n".join(_LineMasker(text.split("\n"), counts).mask_all())
 
 
-def only_text(text: str, counts: Found) -> str:
+def replace_binary_lines(text: str, counts: MatchCounts) -> str:
     """Replace binary lines, such as pieces of a database, with a note."""
     return "\n".join(_replace_if_binary(line, counts) for line in text.split("\n"))
 
 
-def _replace_if_binary(line: str, counts: Found) -> str:
+def _replace_if_binary(line: str, counts: MatchCounts) -> str:
     if line.isprintable():
         return line
     unprintable = _NOT_TEXT.findall(line)
@@ -92,14 +92,14 @@ class _LineMasker:
     ``inside`` is set within a value: how to treat its lines, and the column beyond which they are indented.
     """
 
-    def __init__(self, lines: Sequence[str], counts: Found) -> None:
+    def __init__(self, lines: Sequence[str], counts: MatchCounts) -> None:
         self.lines = lines
-        self.found = counts
+        self.counts = counts
         self.out: list[str] = []
         self.inside: tuple[str, int] | None = None
         self.next_item = False
 
-    def all(self) -> list[str]:
+    def mask_all(self) -> list[str]:
         for index, line in enumerate(self.lines):
             if self.inside and self._continue_value(line, *self.inside):
                 continue
@@ -111,7 +111,7 @@ class _LineMasker:
 
     def _mask_inline(self, line: str, lowered: str) -> str:
         for form in LINE_FORMS:
-            line = form.sub(line, lowered, self.found)
+            line = form.sub(line, lowered, self.counts)
         if "value" in lowered and "name" in lowered:
             line = re.sub(_FLOW, lambda match: self._mask_flow_value(match, ""), line)
             line = re.sub(
@@ -122,10 +122,10 @@ class _LineMasker:
         return line
 
     def _mask_flow_value(self, match: re.Match[str], post: str) -> str:
-        if _is_harmless_variable(match["n"]) or harmless(match["v"]):
+        if _is_harmless_variable(match["n"]) or is_harmless(match["v"]):
             return match[0]
-        self.found["environment value"] += 1
-        return f"{match['pre']}{hidden(match['v'])}{post}"
+        self.counts["environment value"] += 1
+        return f"{match['pre']}{mask_in_quotes(match['v'])}{post}"
 
     def _continue_value(self, line: str, how: str, column: int) -> bool:
         """Return True if the line belongs to the value that began above; it is then already processed."""
@@ -136,9 +136,9 @@ class _LineMasker:
             self.inside = None
             return False
         pair = _PAIR.fullmatch(line) if how == "data" else None
-        if pair and not harmless(pair[2]):
+        if pair and not is_harmless(pair[2]):
             self.out.append(f"{pair[1]} {MASK}{pair[3]}")
-            self.found["Secret data"] += 1
+            self.counts["Secret data"] += 1
         elif pair:
             self.out.append(line)
         elif how == "rest" and _INNER.match(line):
@@ -159,9 +159,9 @@ class _LineMasker:
         """Return the line, masked if its position shows that it contains or begins a secret."""
         if self.next_item:
             self.next_item = False
-            if (item := _ITEM.fullmatch(line)) and not harmless(item[2]):
-                self.found["option"] += 1
-                return f"{item[1]}{hidden(item[2])}"
+            if (item := _ITEM.fullmatch(line)) and not is_harmless(item[2]):
+                self.counts["option"] += 1
+                return f"{item[1]}{mask_in_quotes(item[2])}"
         if data := _DATA.fullmatch(line):
             return self._mask_data(data, line)
         if (value := _VALUE.fullmatch(line)) and (name := self._find_sibling_name(index, len(value[1]))):
@@ -176,22 +176,22 @@ class _LineMasker:
         if not data[4].strip():
             self.inside = "data", len(data[1])
             return line
-        if data[3] and not harmless(data[4]):
-            self.found["Secret data"] += 1
+        if data[3] and not is_harmless(data[4]):
+            self.counts["Secret data"] += 1
             return f"{line[: data.start(4)]}{MASK}}}"
         return line
 
     def _mask_environment_value(self, value: re.Match[str], name: str, line: str) -> str:
-        if _is_harmless_variable(name) or harmless(value[4]):
+        if _is_harmless_variable(name) or is_harmless(value[4]):
             return line
-        self.found["environment value"] += 1
+        self.counts["environment value"] += 1
         self._expect_continuation(value[4], len(value[1]))
-        return f"{value[1]}{value[2]}{hidden(value[4])}{value[5]}"
+        return f"{value[1]}{value[2]}{mask_in_quotes(value[4])}{value[5]}"
 
     def _find_sibling_name(self, index: int, column: int) -> str:
         """Return the ``name`` that belongs to a ``value`` in the same list item, or ""."""
-        upwards = () if _is_list_item(self.lines[index]) else range(index - 1, max(-1, index - FAR), -1)
-        for direction in (upwards, range(index + 1, min(len(self.lines), index + FAR))):
+        upwards = () if _is_list_item(self.lines[index]) else range(index - 1, max(-1, index - MAX_NAME_DISTANCE), -1)
+        for direction in (upwards, range(index + 1, min(len(self.lines), index + MAX_NAME_DISTANCE))):
             for other in direction:
                 line = self.lines[other]
                 key_column = _column(self.lines[other])
@@ -211,14 +211,14 @@ class _LineMasker:
         rest = named[3]
         column = len(named[1])
         if _SCALAR.fullmatch(rest) or (not rest.strip() and self._continues(index, column)):
-            self.found["named value"] += 1
+            self.counts["named value"] += 1
             self.inside = "scalar", column
             return line
-        if harmless(rest) or rest[0] in "{[":
+        if is_harmless(rest) or rest[0] in "{[":
             return line
-        self.found["named value"] += 1
+        self.counts["named value"] += 1
         if quoted := _WHOLE.fullmatch(rest):
-            return f"{named[1]}{named[2]}{hidden(quoted[1])}{quoted[2]}"
+            return f"{named[1]}{named[2]}{mask_in_quotes(quoted[1])}{quoted[2]}"
         self.inside = "rest", column
         return f"{named[1]}{named[2]}{MASK}"
 

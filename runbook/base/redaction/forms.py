@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 MASK = "•••"
-Found = Counter[str]
+MatchCounts = Counter[str]
 
 NAME = (
     r"(?<!no)pass(?:word|wd|phrase|code)|(?:db|sql|user|admin|root|mail|smtp|ldap)[-_]?(?:pass|pwd|pw)"
@@ -36,19 +36,19 @@ _HARMLESS = re.compile(
 _QUOTED = re.compile(r"""(?s)(\\*["']).*?(\\*["'])?\Z""")
 
 
-def harmless(value: str) -> bool:
+def is_harmless(value: str) -> bool:
     """Return True if the value reveals nothing: a boolean, an empty value, an etcd token type, or a mask."""
     return _HARMLESS.fullmatch(value.strip().strip("\\\"'").strip()) is not None
 
 
-def hidden(value: str) -> str:
+def mask_in_quotes(value: str) -> str:
     """Return the mask in the value's own quotes, so that JSON stays valid."""
     quoted = _QUOTED.match(value)
     return f"{quoted[1]}{MASK}{quoted[1]}" if quoted else MASK
 
 
 @dataclass(frozen=True)
-class Form:
+class SecretPattern:
     """A kind of secret.
 
     ``hints``: every text with this kind of secret contains one of them, in lower case; () if there are no hints.
@@ -60,7 +60,7 @@ class Form:
     pattern: str
     hide: Callable[[re.Match[str]], str | None] = lambda m: f"{m[1]}{MASK}"
 
-    def sub(self, text: str, lowered: str, counts: Found) -> str:
+    def sub(self, text: str, lowered: str, counts: MatchCounts) -> str:
         """Mask all matches; ``lowered`` is the text in lower case."""
         if self.hints and not any(hint in lowered for hint in self.hints):
             return text
@@ -76,7 +76,7 @@ class Form:
 
 
 def _mask_value(match: re.Match[str]) -> str | None:
-    return None if harmless(match["v"]) else f"{match[1]}{hidden(match['v'])}"
+    return None if is_harmless(match["v"]) else f"{match[1]}{mask_in_quotes(match['v'])}"
 
 
 def _mask_encoded_key(match: re.Match[str]) -> str | None:
@@ -147,27 +147,29 @@ def _mask_joined_key_lines(match: re.Match[str]) -> str | None:
 
 
 FORMS = (
-    Form("private key", ("private key",), rf"(?s)(){_PEM}", lambda _: f"{MASK} (a private key)"),
-    Form("private key", ("ls0tls1crudjti",), _KEY_ENCODED, _mask_encoded_key),
-    Form("private key", ("\\n",), _JOINED, _mask_joined_key_lines),
-    Form("Secret data", ("/registry/secrets/",), r"(?s)(/registry/secrets/\S+\s{1,4})k8s.*?(?=\n/registry/|\Z)"),
-    Form("Secret data", ("k8s\x00",), rf"(?s)(){_STORED}.*?(?=\n/registry/|\Z)"),
-    Form("Secret data", ("k8s\\", "k8s^"), rf"""(){_STORED}(?:\\.|[^"\\\n])*"""),
-    Form("Secret data", ("azhzaa",), r"()\bazhzAA[A-Za-z0-9+/]{16,}={0,2}"),
-    Form("named value", ("envvar{",), r"(EnvVar\{Name:[^,{\n]*,Value:)(?:(?!,ValueFrom:).)+"),
-    Form("JSON web token", ("eyj",), _JWT, lambda match: MASK if match[1] else None),
-    Form(
+    SecretPattern("private key", ("private key",), rf"(?s)(){_PEM}", lambda _: f"{MASK} (a private key)"),
+    SecretPattern("private key", ("ls0tls1crudjti",), _KEY_ENCODED, _mask_encoded_key),
+    SecretPattern("private key", ("\\n",), _JOINED, _mask_joined_key_lines),
+    SecretPattern(
+        "Secret data", ("/registry/secrets/",), r"(?s)(/registry/secrets/\S+\s{1,4})k8s.*?(?=\n/registry/|\Z)"
+    ),
+    SecretPattern("Secret data", ("k8s\x00",), rf"(?s)(){_STORED}.*?(?=\n/registry/|\Z)"),
+    SecretPattern("Secret data", ("k8s\\", "k8s^"), rf"""(){_STORED}(?:\\.|[^"\\\n])*"""),
+    SecretPattern("Secret data", ("azhzaa",), r"()\bazhzAA[A-Za-z0-9+/]{16,}={0,2}"),
+    SecretPattern("named value", ("envvar{",), r"(EnvVar\{Name:[^,{\n]*,Value:)(?:(?!,ValueFrom:).)+"),
+    SecretPattern("JSON web token", ("eyj",), _JWT, lambda match: MASK if match[1] else None),
+    SecretPattern(
         "bearer-or-basic",
         ("bearer", "basic"),
         rf"(?i)(\b(?:bearer|basic)[ \t]+){_NOT_PROSE}[A-Za-z0-9._~+/=-]{{6,}}",
     ),
-    Form("URL credential", ("://",), _LOGIN, _mask_url_password),
-    Form("URL credential", ("://",), r"((?<=[a-zA-Z0-9])://)[\w.~%-]{20,}(?=@)"),
-    Form("URL credential", ("sig", "x-amz"), _SIGNED),
-    Form("server token", ("k10",), r"""(\bK10)[0-9a-f]{64}::[^\s"']+"""),
-    Form("bootstrap token", (".",), r"()(?<![\w.])[a-z0-9]{6}\.[a-z0-9]{16}(?![\w.])"),
-    Form("cloud key", ("akia", "asia", "abia", "acca"), r"()\b(?:AKIA|ASIA|ABIA|ACCA)[0-9A-Z]{16}\b"),
-    Form(
+    SecretPattern("URL credential", ("://",), _LOGIN, _mask_url_password),
+    SecretPattern("URL credential", ("://",), r"((?<=[a-zA-Z0-9])://)[\w.~%-]{20,}(?=@)"),
+    SecretPattern("URL credential", ("sig", "x-amz"), _SIGNED),
+    SecretPattern("server token", ("k10",), r"""(\bK10)[0-9a-f]{64}::[^\s"']+"""),
+    SecretPattern("bootstrap token", (".",), r"()(?<![\w.])[a-z0-9]{6}\.[a-z0-9]{16}(?![\w.])"),
+    SecretPattern("cloud key", ("akia", "asia", "abia", "acca"), r"()\b(?:AKIA|ASIA|ABIA|ACCA)[0-9A-Z]{16}\b"),
+    SecretPattern(
         "access token",
         (
             *("gh", "gl", "xox", "hv", "sk_", "dop_", "npm_", "age-", "ya29", "aiza", "sk-", "hf_", "pypi-", "dckr_"),
@@ -175,10 +177,12 @@ FORMS = (
         ),
         rf"(){_ACCESS}",
     ),
-    Form("static token", (',"',), rf"""(?m)({_CSV})[^\s,"']{{8,}}(?=,[^\s,"']+,[^\s,"']*,"[^"\n]*"[ \t\r]*$)"""),
-    Form("static token", (",",), _PLAIN_CSV),
-    Form("certificate key", ("certificate key",), _UPLOADED),
-    Form("password hash", ("$",), r"()\$(?:1|2[abxy]|5|6|y|7|apr1|argon2id?)\$[./A-Za-z0-9$=,+-]{20,}"),
+    SecretPattern(
+        "static token", (',"',), rf"""(?m)({_CSV})[^\s,"']{{8,}}(?=,[^\s,"']+,[^\s,"']*,"[^"\n]*"[ \t\r]*$)"""
+    ),
+    SecretPattern("static token", (",",), _PLAIN_CSV),
+    SecretPattern("certificate key", ("certificate key",), _UPLOADED),
+    SecretPattern("password hash", ("$",), r"()\$(?:1|2[abxy]|5|6|y|7|apr1|argon2id?)\$[./A-Za-z0-9$=,+-]{20,}"),
 )
 """Applied in this order to the whole text."""
 
@@ -187,32 +191,34 @@ _SCHEME = r"""(?i)(authorization\\*["']?[ \t]*(?:=>|[:=])[ \t]*\\*["']?[a-z][\w-
 _REGISTRY = r"""(?i)((?<![\w-])_?auth\\*["']?[ \t]*[:=][ \t]*\\*["']?)(?P<v>[a-z0-9+/]{8,}={0,2})(?![\w+/=])"""
 
 LINE_FORMS = (
-    Form("bearer-or-basic", ("authorization",), _SCHEME),
-    Form(
+    SecretPattern("bearer-or-basic", ("authorization",), _SCHEME),
+    SecretPattern(
         "named value",
         NAME_HINTS,
         rf"""(?i)((?:{NAME})\\*["']?[ \t]*(?:=>|[:=]=?|%3D)[ \t]*)(?P<v>{VALUE})""",
         _mask_value,
     ),
-    Form(
+    SecretPattern(
         "option",
         ("token", "pass", "secret", "-key"),
         rf"""(?i)((?<![\w-])--?{OPTION}\\*(?:[ \t]+|["'],[ \t]*))(?P<v>(?!--){VALUE})""",
         _mask_value,
     ),
-    Form("named value", NAME_HINTS, rf"(?i)(<(?:[\w.-]*)(?:{NAME})>)[^<\s]+"),
-    Form("option", ("sshpass", "ipmitool"), r"(\b(?:sshpass|ipmitool)\b.{0,200}?[ \t]-[pP][ \t]*)\S+"),
-    Form("option", ("user",), r"(\buser[ \t]+add[ \t]+[^\s:]+:)\S+"),
-    Form("URL credential", ("@tcp(", "@unix("), r"((?<![\w.:-])[\w.-]{1,128}:)\S{1,512}(?=@(?:tcp|unix)\()"),
-    Form("option", ("-u",), r"(?<!\S)((?:--user[= ]|-u ?)[^\s:/]*:)\S+"),
-    Form("option", ("login",), r"(\blogin[ \t]+\S+[ \t]+password[ \t]+)\S+"),
-    Form("registry login", ("auth",), _REGISTRY, _mask_encoded_login),
-    Form("option", ("etcdctl_user",), r"""(?i)(etcdctl_user["']?[ \t]*[:=][ \t]*["']?[^\s:"']{1,128}:)[^\s"']+"""),
-    Form("option", ("mysql", "mariadb"), r"(\b(?:mysql|mariadb)[\w-]*\b.{0,200}?[ \t]-p)[^\s-]\S*"),
-    Form("named value", ("auth_pass",), r"(\bauth_pass[ \t]+)\S+"),
-    Form("named value", ("stats",), r"(\bstats[ \t]+auth[ \t]+[^\s:]{1,128}:)\S+"),
-    Form("named value", ("psk",), r"""(\bPSK[ \t]+["'])[^"']+"""),
-    Form(
+    SecretPattern("named value", NAME_HINTS, rf"(?i)(<(?:[\w.-]*)(?:{NAME})>)[^<\s]+"),
+    SecretPattern("option", ("sshpass", "ipmitool"), r"(\b(?:sshpass|ipmitool)\b.{0,200}?[ \t]-[pP][ \t]*)\S+"),
+    SecretPattern("option", ("user",), r"(\buser[ \t]+add[ \t]+[^\s:]+:)\S+"),
+    SecretPattern("URL credential", ("@tcp(", "@unix("), r"((?<![\w.:-])[\w.-]{1,128}:)\S{1,512}(?=@(?:tcp|unix)\()"),
+    SecretPattern("option", ("-u",), r"(?<!\S)((?:--user[= ]|-u ?)[^\s:/]*:)\S+"),
+    SecretPattern("option", ("login",), r"(\blogin[ \t]+\S+[ \t]+password[ \t]+)\S+"),
+    SecretPattern("registry login", ("auth",), _REGISTRY, _mask_encoded_login),
+    SecretPattern(
+        "option", ("etcdctl_user",), r"""(?i)(etcdctl_user["']?[ \t]*[:=][ \t]*["']?[^\s:"']{1,128}:)[^\s"']+"""
+    ),
+    SecretPattern("option", ("mysql", "mariadb"), r"(\b(?:mysql|mariadb)[\w-]*\b.{0,200}?[ \t]-p)[^\s-]\S*"),
+    SecretPattern("named value", ("auth_pass",), r"(\bauth_pass[ \t]+)\S+"),
+    SecretPattern("named value", ("stats",), r"(\bstats[ \t]+auth[ \t]+[^\s:]{1,128}:)\S+"),
+    SecretPattern("named value", ("psk",), r"""(\bPSK[ \t]+["'])[^"']+"""),
+    SecretPattern(
         "named value",
         ("pw",),
         rf"""(?i)({_NO_PADDING}(?<![\w-])(?:bind)?pw\\*["']?[ \t]*[:=][ \t]*)(?P<v>{VALUE})""",
@@ -225,7 +231,7 @@ _DATA = re.compile(r'(\\*)"(?:data|stringData|binaryData)\\*"\s*:\s*\{')
 _STRINGS = re.compile(r'\{(?:[^"{}]|"(?:\\.|[^"\\])*")*\}')
 
 
-def by_form(text: str, counts: Found) -> str:
+def mask_by_form(text: str, counts: MatchCounts) -> str:
     """Mask secrets that their form identifies, including those that span lines."""
     lowered = text.lower()
     if "private key" in lowered:
@@ -237,7 +243,7 @@ def by_form(text: str, counts: Found) -> str:
     return text
 
 
-def _mask_json_data(text: str, counts: Found) -> str:
+def _mask_json_data(text: str, counts: MatchCounts) -> str:
     """Mask ``data`` and ``stringData`` in JSON, as in a Secret; also in JSON within a string."""
     pieces = []
     position = 0
@@ -266,7 +272,7 @@ _END = re.compile(r"-----END [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----")
 _ENCODED = re.compile(r"(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]{16,}\s*\Z")
 
 
-def _mask_key_tail(text: str, counts: Found) -> str:
+def _mask_key_tail(text: str, counts: MatchCounts) -> str:
     """Mask the end of a private key if its beginning is cut off."""
     first = _END.search(text)
     if first is None or "-----BEGIN" in text[: first.start()]:
@@ -289,7 +295,7 @@ _HEX = re.compile(r"[0-9a-fA-F]+")
 _PUBLIC = re.compile(r"\b(?:ssh-|ecdsa-|sk-)[\w@.-]+ ")
 
 
-def without_inner_lines(text: str, counts: Counter[str]) -> str:
+def mask_inner_key_lines(text: str, counts: Counter[str]) -> str:
     """Mask two or more of these lines in a row, and the shorter line after them that may be the key's last."""
     lines = text.split("\n")
     for begin, end in list(_find_key_line_groups(lines)):

@@ -16,6 +16,6 @@ def holds_identity(text: str) -> bool:
     return _IDENTITY.search(text) is not None
 
 
-def masked(text: str) -> str:
+def mask_input(text: str) -> str:
     """Mask the secrets in a person's input, which is shown and may end up in a ticket."""
     return _SECRET.sub("…", text)

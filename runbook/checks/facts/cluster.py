@@ -7,68 +7,68 @@ from dataclasses import dataclass, replace
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import Fact, on_api_hosts, on_members
 from runbook.cluster import clients, etcd, kubernetes
-from runbook.cluster.etcd import statuses
-from runbook.cluster.member_questions import all_statuses, members_listing, own_status
+from runbook.cluster.etcd import answering_endpoints
+from runbook.cluster.member_questions import all_statuses_question, member_list_question, status_question
 from runbook.model.check import Answers
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import with_longer_timeout
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.setup import Registered, Roster
-from runbook.survey.requests import roster_in, state_in
+from runbook.survey.facts.setup import RegisteredNodes, Roster
+from runbook.survey.requests import parse_member_state, parse_roster
 
-LISTING = 10.0
+LISTING_SECONDS = 10.0
 """Seconds to list nodes in a large cluster."""
-CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
+CONTROL_PLANES_PATH = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
 
 
 @dataclass(frozen=True)
 class ClusterView:
     """What one member says of itself, and of all members if it has a leader."""
 
-    own: etcd.EndpointStatus | None = None
+    status: etcd.EndpointStatus | None = None
     members: tuple[etcd.Member, ...] = ()
-    everyone: tuple[etcd.EndpointStatus, ...] = ()
+    all_statuses: tuple[etcd.EndpointStatus, ...] = ()
     why_no_list: str = ""
 
     @property
     def serves(self) -> bool:
         """Whether it is a voter with a leader."""
-        return bool(self.own and self.own.leader and not self.own.is_learner)
+        return bool(self.status and self.status.leader and not self.status.is_learner)
 
 
-def answering(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
+def member_statuses(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
     """Return the status of each member that has given one."""
     return {node: state.status for node, state in STATUS.of(answers).items() if state.status}
 
 
 def view_questions(target: Target) -> list[Command]:
-    """Return the questions for :func:`view_of`. They are patient, because a slow peer must not count as dead."""
-    return [with_longer_timeout(members_listing(target)), with_longer_timeout(all_statuses(target))]
+    """Return the questions for :func:`parse_cluster_view`. They are patient, because a slow peer must not count as dead."""
+    return [with_longer_timeout(member_list_question(target)), with_longer_timeout(all_statuses_question(target))]
 
 
 def control_planes_question(target: Target) -> Command:
     """Return the request to the host's API server for the control planes' Nodes."""
-    return replace(clients.early_nodes(target, CONTROL_PLANES, LISTING), large_output=True)
+    return replace(clients.early_nodes_question(target, CONTROL_PLANES_PATH, LISTING_SECONDS), large_output=True)
 
 
-def view_of(status: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
+def parse_cluster_view(status: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
     """Parse the member list and all statuses."""
-    members = roster_in(listing).members
-    return ClusterView(status, members, statuses(everyone), "" if members else listing.tail(1))
+    members = parse_roster(listing).members
+    return ClusterView(status, members, answering_endpoints(everyone), "" if members else listing.tail(1))
 
 
 def _collect_status(visit: Visit) -> Collecting[MemberState]:
-    if visit.own.member and visit.own.member.status:
-        return visit.own.member
-    return state_in((yield {"status": own_status(visit.target)})["status"])
+    if visit.host_facts.member and visit.host_facts.member.status:
+        return visit.host_facts.member
+    return parse_member_state((yield {"status": status_question(visit.target)})["status"])
 
 
 def _collect_member_list(visit: Visit) -> Collecting[Roster]:
-    if visit.own.roster.members:
-        return visit.own.roster
-    return roster_in((yield {"list": members_listing(visit.target)})["list"])
+    if visit.host_facts.roster.members:
+        return visit.host_facts.roster
+    return parse_roster((yield {"list": member_list_question(visit.target)})["list"])
 
 
 def _collect_cluster_view(visit: Visit) -> Collecting[ClusterView]:
@@ -76,17 +76,17 @@ def _collect_cluster_view(visit: Visit) -> Collecting[ClusterView]:
     if not state.has_leader:
         return ClusterView(state.status)
     listing, everyone = view_questions(visit.target)
-    return view_of(state.status, **(yield {"listing": listing, "everyone": everyone}))
+    return parse_cluster_view(state.status, **(yield {"listing": listing, "everyone": everyone}))
 
 
-def _collect_control_plane_nodes(visit: Visit) -> Collecting[Registered]:
+def _collect_control_plane_nodes(visit: Visit) -> Collecting[RegisteredNodes]:
     answer = (yield {"nodes": control_planes_question(visit.target)})["nodes"]
     if not answer.ok:
-        return Registered(answer=answer, said=answer.tail(1))
+        return RegisteredNodes(answer=answer, error=answer.tail(1))
     try:
-        return Registered(kubernetes.nodes(answer.out), answer=answer)
+        return RegisteredNodes(kubernetes.parse_nodes(answer.out), answer=answer)
     except ParseError as error:
-        return Registered(answer=answer, said=str(error))
+        return RegisteredNodes(answer=answer, error=str(error))
 
 
 STATUS = Fact("status", "etcd's status", Cost.REQUEST, _collect_status, on_members)

@@ -11,7 +11,7 @@ from runbook.checks import concerns
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import (
     Fact,
-    Seen,
+    SurveyAnswers,
     Surveyed,
     on_api_hosts,
     on_nodes,
@@ -34,9 +34,9 @@ from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.collectors import certificates, disks, kubelet, machine, services
 from runbook.survey.facts.certificates import Certificates
-from runbook.survey.facts.machine import Disk, Machine, Use
+from runbook.survey.facts.machine import DirectoryUse, Disk, MachineFacts
 
-SERVER = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
+API_URLS_SCRIPT = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,7 +46,7 @@ class Configuration(HostConfig):
     answer: Result
 
 
-def configuration(target: Target, answer: Result) -> Configuration:
+def parse_configuration(target: Target, answer: Result) -> Configuration:
     """Parse the answer to the supervisor's ``read_config``."""
     return Configuration(**vars(supervisor(target).parse_config(answer)), answer=answer)
 
@@ -56,29 +56,29 @@ def member_configs(answers: Answers) -> dict[Node, MemberConfig]:
     return {node: config.member for node, config in CONFIG.of(answers).items() if node.is_member and config.member}
 
 
-def of_changed_config(check: Check, target: Target, answer: Result) -> Iterator[Finding]:
+def judge_changed_config(check: Check, target: Target, answer: Result) -> Iterator[Finding]:
     """Yield a check's findings for this answer to ``read_config``; none if it needs more than that."""
-    if not (isinstance(check, Surveyed) and check.applies(target.plan) and check.judges_accepted):
+    if not (isinstance(check, Surveyed) and check.applies(target.plan) and check.judges_changed_config):
         return
     if check.collectors == (CONFIG,) and check.collectors_on(target) and not check.host_commands(target):
-        answers = Seen({}, {CONFIG.field: {target.node: configuration(target, answer)}})
+        answers = SurveyAnswers({}, {CONFIG.field: {target.node: parse_configuration(target, answer)}})
         yield from check.judge(target.plan, target.inputs, answers)
 
 
 def _collect_config(visit: Visit) -> Collecting[Configuration]:
     question = supervisor(visit.target).read_config()
-    answer = visit.own.setup.answered.get(question)
+    answer = visit.host_facts.setup.recent_answers.get(question)
     if answer is None:
         answer = (yield {"config": question})["config"]
-    return configuration(visit.target, answer)
+    return parse_configuration(visit.target, answer)
 
 
 def _collect_certificates(visit: Visit) -> Collecting[Certificates]:
     """Unlike triage, read nobody's own kubeconfig, and try no renewal."""
     config = yield from _collect_config(visit)
-    files = credentials.expected(visit.target.plan, visit.target.node, config)
+    files = credentials.list_expected_files(visit.target.plan, visit.target.node, config)
     answers = yield {"files": certificates.question(files)}
-    return certificates.read(files, answers["files"])
+    return certificates.parse_answer(files, answers["files"])
 
 
 def _collect_services(visit: Visit) -> Collecting[object]:
@@ -91,13 +91,13 @@ def _service_questions(target: Target) -> list[Command]:
 
 
 def _collect_kubelet_state(visit: Visit) -> Collecting[str]:
-    if visit.own.kubelet:
-        return visit.own.kubelet.daemon.state
-    return state.answered(kubelet.UNIT, (yield {"unit": state.question(kubelet.UNIT)})["unit"]).active
+    if visit.host_facts.kubelet:
+        return visit.host_facts.kubelet.daemon.state
+    return state.parse_state(kubelet.UNIT, (yield {"unit": state.state_question(kubelet.UNIT)})["unit"]).active
 
 
 def _collect_api_urls(visit: Visit) -> Collecting[list[str]]:
-    question = read_only_script(SERVER, "/etc/kubernetes/kubelet.conf", visit.target.node.paths.kubeconfig)
+    question = read_only_script(API_URLS_SCRIPT, "/etc/kubernetes/kubelet.conf", visit.target.node.paths.kubeconfig)
     return list(dict.fromkeys((yield {"urls": question})["urls"].out.split()))
 
 
@@ -112,49 +112,49 @@ CERTIFICATES = Fact(
 )
 API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _collect_api_urls, on_api_hosts)
 """Where the kubelet and the administrator call the API, in this order."""
-MACHINE: Fact[Machine] = Fact(**vars(machine.MACHINE))
+MACHINE: Fact[MachineFacts] = Fact(**vars(machine.MACHINE))
 KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET) | {"is_needed": kubelet.is_required})
 KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _collect_kubelet_state, KUBELET.is_needed)
 """systemd's word for its state. That is known even if its settings or its log cannot be read."""
 SERVICES = Fact("services", "the services", Cost.LOCAL, _collect_services, on_nodes, _service_questions)
 
 
-def written(target: Target) -> disks.Places:
+def directories_to_write(target: Target) -> disks.Places:
     """Return the directories that the run, or the etcd that it starts, must write to."""
     plan = target.plan
     node = target.node
-    directories = [(Use.WORKSPACE, node.paths.workspace)]
+    directories = [(DirectoryUse.WORKSPACE, node.paths.workspace)]
     if concerns.needs_etcd(plan, node) or concerns.moves_data(plan, node):
-        directories += [(Use.DATA, path) for path in (node.paths.data_dir, node.paths.wal_dir) if path]
-    if concerns.stopped(plan, node) & {*plan.pod_services(node)}:
-        directories.append((Use.CONFIG, node.paths.manifests))
+        directories += [(DirectoryUse.DATA, path) for path in (node.paths.data_dir, node.paths.wal_dir) if path]
+    if concerns.stopped_services(plan, node) & {*plan.pod_services(node)}:
+        directories.append((DirectoryUse.CONFIG, node.paths.manifests))
     if concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node):
-        directories += [(Use.CONFIG, path) for path in repair_files.renewal_places(target) if path]
+        directories += [(DirectoryUse.CONFIG, path) for path in repair_files.renewal_directories(target) if path]
     return directories
 
 
 def _collect_disks(visit: Visit) -> Collecting[dict[str, Disk]]:
     """A disk that the plan leaves alone may hang, so that one is not looked at."""
     target = visit.target
-    uses = {path: use for use, path in written(target)}
+    uses = {path: use for use, path in directories_to_write(target)}
     if is_member(target) and not target.plan.repair:
-        uses[data_directories.hidden_dirs_parent(target)] = Use.DATA
+        uses[data_directories.hidden_dirs_parent(target)] = DirectoryUse.DATA
     elif is_member(target) and repair_order.witnesses(target.plan):
-        uses[target.node.paths.data_dir] = Use.DATA
-    disk_by_path = {disk.directory: disk for disk in visit.own.disks.disks} if visit.own.disks else {}
+        uses[target.node.paths.data_dir] = DirectoryUse.DATA
+    disk_by_path = {disk.directory: disk for disk in visit.host_facts.disks.disks} if visit.host_facts.disks else {}
     if unknown_paths := [(use, path) for path, use in uses.items() if path not in disk_by_path]:
         answer = (yield {"disks": disks.question(unknown_paths)})["disks"]
-        disk_by_path |= {disk.directory: disk for disk in disks.answered(unknown_paths, answer)}
+        disk_by_path |= {disk.directory: disk for disk in disks.parse_answer(unknown_paths, answer)}
     return disk_by_path
 
 
 DISKS = Fact("directories", "the disks", Cost.LOCAL, _collect_disks, on_nodes)
 
 
-def plane_of(plan: Plan) -> ControlPlane | None:
+def bundled_control_plane(plan: Plan) -> ControlPlane | None:
     """Return what the bundle says; None if it was not fetched or is unusable, which other findings report."""
-    bundle = plan.restore.snapshot.bundle
+    bundle = plan.as_restore.snapshot.bundle
     try:
-        return control_plane.of(bundle) if bundle else None
+        return control_plane.parse_control_plane(bundle) if bundle else None
     except ParseError:
         return None

@@ -8,13 +8,13 @@ from dataclasses import dataclass
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
-from runbook.checks.facts.host import plane_of
+from runbook.checks.facts.host import bundled_control_plane
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.snapshot_content import Obstacle, Unread
+from runbook.checks.preflight.snapshot_content import Obstacle, UnreadSnapshot
 from runbook.checks.surveyed import (
     LookingCheck,
 )
-from runbook.members.nodes import nodes_in
+from runbook.members.nodes import read_nodes
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
@@ -25,19 +25,19 @@ from runbook.supervisors import flag_table
 from runbook.supervisors.kubeadm import fit, kubelet
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
-NO_BUNDLE = Unread(Obstacle.NOT_WHOLE, "the bundle was not fetched")
-AGAIN = "write the plan again with `runbook init --fresh-hosts`"
+NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
+WRITE_PLAN_AGAIN = "write the plan again with `runbook init --fresh-hosts`"
 
 
 @dataclass(frozen=True)
 class BundleComparison:
     """How the bundle fits the snapshot. ``nodes`` says of each Node in the snapshot whether it is a control plane."""
 
-    verdict: fit.Fit
+    verdict: fit.BundleFit
     nodes: Mapping[str, bool]
 
 
-class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FITS):
+class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.BUNDLE_FITS):
     """The bundle has the CAs and the keys of the snapshot's cluster, and the files that the plan lists."""
 
     advice = "Use another snapshot, or write the plan again."
@@ -45,42 +45,44 @@ class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FI
     why_unchanging = "It compares the bundle with the snapshot, and the run is bound to the snapshot's checksum."
     slow = True
 
-    def look(self, plan: Plan, inputs: RunInputs) -> BundleComparison | Unread:
+    def look(self, plan: Plan, inputs: RunInputs) -> BundleComparison | UnreadSnapshot:
         """The comparison with the snapshot, and its Nodes."""
-        source = plan.restore.snapshot
-        content = snapshot_content.look(plan, inputs)
-        if isinstance(content, Unread):
+        source = plan.as_restore.snapshot
+        content = snapshot_content.read_snapshot_content(plan, inputs)
+        if isinstance(content, UnreadSnapshot):
             return content
         if not source.bundle:
             return NO_BUNDLE
-        return BundleComparison(fit.judge(source.bundle, source.path, content), _read_stored_nodes(plan))
+        return BundleComparison(
+            fit.compare_with_snapshot(source.bundle, source.path, content), _read_stored_nodes(plan)
+        )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check says why a snapshot could not be fetched."""
-        source = plan.restore.snapshot
+        source = plan.as_restore.snapshot
         comparison = self.look_result(answers) or NO_BUNDLE
-        if isinstance(comparison, Unread):
+        if isinstance(comparison, UnreadSnapshot):
             if not source.trouble:
                 yield self.blocks("", comparison.saw, "use another snapshot")
             return
-        plane = plane_of(plan)
+        plane = bundled_control_plane(plan)
         name = source.bundle.name if source.bundle else ""
         yield self._judge_fit(plan, name, comparison.verdict, plane)
-        if plane and (withheld := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
+        if plane and (withheld := "; ".join(kubelet.settings_not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {withheld}"
             yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
-        if plane and (doubts := list(flag_table.doubts(plane.member.command_line, plane.member.version))):
+        if plane and (doubts := list(flag_table.describe_doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
         if comparison.nodes and (oddities := list(_find_odd_removals(plan, comparison.nodes))):
             do = "correct spec.restore.freshHosts.removeNodes, unless you mean that"
             yield self.warns("", "; ".join(oddities), do)
 
-    def _judge_fit(self, plan: Plan, name: str, verdict: fit.Fit, plane: ControlPlane | None) -> Finding:
+    def _judge_fit(self, plan: Plan, name: str, verdict: fit.BundleFit, plane: ControlPlane | None) -> Finding:
         if verdict.faults or not plane:
             return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", "use another snapshot")
         if differences := list(_find_differences(plan, plane)):
-            return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", AGAIN)
+            return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", WRITE_PLAN_AGAIN)
         if verdict.lacks:  # NewMachines blocks unless the machines have the vital ones
             saw = "; ".join([f"{name} lacks {listed(verdict.lacks)}", *verdict.unproven])
             return self.warns("", saw, "put these files on each new machine, or use another snapshot")
@@ -91,9 +93,9 @@ class BundleFits(LookingCheck[BundleComparison | Unread], id=check_ids.BUNDLE_FI
 
 def _read_stored_nodes(plan: Plan) -> dict[str, bool]:
     """Return by name whether a Node of the snapshot is a control plane; nothing if the Nodes cannot be read."""
-    with contextlib.suppress(Refused), plan.restore.snapshot.path.open("rb") as file:
-        if plane := plane_of(plan):
-            return {node.name: node.control_plane for node in nodes_in(file, plane.api.etcd_prefix)}
+    with contextlib.suppress(Refused), plan.as_restore.snapshot.path.open("rb") as file:
+        if plane := bundled_control_plane(plan):
+            return {node.name: node.control_plane for node in read_nodes(file, plane.api.etcd_prefix)}
     return {}
 
 
@@ -120,7 +122,7 @@ def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
         old_address = parse_ip_address(plane.address)
         if not new_address or not old_address or new_address.version != old_address.version:
             yield f"{node.name} needs an IP address of the same family as {plane.address} in its peerURLs"
-        elif (expected := plane.on(node, address_of(node))) != node:
+        elif (expected := plane.node_at(node, address_of(node))) != node:
             keys = {"peer_urls": "peerURLs", "client_urls": "clientURLs", "paths": "paths", "api_server": "apiServer"}
             differing_keys = (key for field, key in keys.items() if getattr(expected, field) != getattr(node, field))
             yield f"the manifests give {node.name} other {listed(differing_keys)}"

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.checks.facts.host import plane_of
+from runbook.checks.facts.host import bundled_control_plane
 from runbook.checks.scripts import shell
 from runbook.cluster.outside_members import addresses_of
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
@@ -20,7 +20,7 @@ from runbook.supervisors.kubeadm import new_machine
 from runbook.survey.collectors.certificates import is_issued
 from runbook.survey.virtual_ips import RESOLVE
 
-SERVED = shell("served_certificate", "fresh.SERVED")
+SERVED_CERTIFICATE_SCRIPT = shell("served_certificate", "fresh.SERVED")
 
 
 def _endpoint_address(plan: Plan) -> Address:
@@ -51,13 +51,13 @@ class EndpointServed(Check, id="EndpointServed"):
         for _, (resolved, attempt) in hosts_that_answered(answers, plan.nodes):
             addresses.update(map(normalize_host, resolved.out.split()))
             attempts.append(attempt.out)
-        plane = plane_of(plan)
+        plane = bundled_control_plane(plan)
         if not (plane and attempts):
             return
-        api_port = plane.listens.secure_port
+        api_port = plane.api_address.secure_port
 
         def is_named_by_a_pod(*words: str) -> bool:
-            return bool(new_machine.other_pods(plan) and plane.naming(words))
+            return bool(new_machine.other_pods(plan) and plane.files_naming(words))
 
         is_machine = any(map(is_self_address, addresses)) or any(addresses & addresses_of(node) for node in plan.nodes)
         leads_to_new_machines = is_machine or is_named_by_a_pod(*addresses)
@@ -92,12 +92,13 @@ class OldClusterGone(Check, id="OldClusterGone"):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The certificates at the old endpoint, and at each old API server's own address."""
         return [
-            replace(read_only_script(SERVED, address), parallel=True) for address in _old_api_addresses(target.plan)
+            replace(read_only_script(SERVED_CERTIFICATE_SCRIPT, address), parallel=True)
+            for address in _old_api_addresses(target.plan)
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only a certificate of the cluster's CA counts: another cluster may have got the address since."""
-        plane = plane_of(plan)
+        plane = bundled_control_plane(plan)
         if not plane:
             return
         ca = plane.bundle.content(f"{plane.pki}/ca.crt").decode(errors="replace")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.facts.host import plane_of
+from runbook.checks.facts.host import bundled_control_plane
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.repair import newcomers
 from runbook.checks.scripts import shell
@@ -23,7 +23,7 @@ from runbook.supervisors.kubeadm import new_machine
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-ABSENT = shell("absent_paths", "fresh.ABSENT")
+ABSENT_PATHS_SCRIPT = shell("absent_paths", "fresh.ABSENT")
 
 
 class NewMachines(Check, id="NewMachines"):
@@ -37,9 +37,14 @@ class NewMachines(Check, id="NewMachines"):
         """Files of a cluster, pods, open ports, and missing volumes."""
         if not is_node(target):
             return ()
-        plane = plane_of(target.plan)
-        expected = read_only_script(ABSENT, *(plane.expected if plane else ()))
-        return [new_machine.in_the_way(target), new_machine.ready_pods(), read_only_command("ss", "-Hltn"), expected]
+        plane = bundled_control_plane(target.plan)
+        expected = read_only_script(ABSENT_PATHS_SCRIPT, *(plane.expected_paths if plane else ()))
+        return [
+            new_machine.leftovers_question(target),
+            new_machine.ready_pods_question(),
+            read_only_command("ss", "-Hltn"),
+            expected,
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A rollback removes all pods, so the host must have none of its own."""
@@ -85,7 +90,7 @@ def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
     answers = yield {
         **newcomers.KUBEADM_QUESTIONS,
         "kubelet_enabled": read_only_command("systemctl", "is-enabled", "kubelet"),
-        "images": new_machine.images(),
+        "images": new_machine.images_question(),
     }
     return MachineAnswers(**answers)
 
@@ -108,10 +113,12 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing image only warns, because the kubelet may be able to pull it."""
-        plane = plane_of(plan)
+        plane = bundled_control_plane(plan)
         for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
             findings = []
-            if lack := etcd_tools.lacks((missing_programs, missing_options), tools.uploaded(plan, inputs)):
+            if lack := etcd_tools.find_missing_programs(
+                (missing_programs, missing_options), tools.uploaded_tools(plan, inputs)
+            ):
                 findings.append(self.blocks(host.name, f"missing on the host: {listed(lack.programs)}", lack.do))
             if isinstance(host, Node) and plane:
                 findings += self._judge_node(host, MACHINE_ANSWERS.of(answers)[host], plane)

@@ -12,8 +12,8 @@ from runbook.checks.facts.host import CONFIG, MACHINE
 from runbook.checks.repair.hosts import SET_THE_CLOCK
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients
-from runbook.cluster.address_edits import Change
-from runbook.cluster.etcd import statuses
+from runbook.cluster.address_edits import AddressChange
+from runbook.cluster.etcd import answering_endpoints
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
@@ -27,7 +27,7 @@ from runbook.supervisors.kubeadm import addresses
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 NAMING_FILES = load(__file__, "naming_files", "moving.NAMING_FILES")
-ELSEWHERE = (
+UNEDITED_PATHS = (
     *("/var/lib/kubelet/config.yaml", "/etc/systemd/system/kubelet.service.d", "/etc/environment", "/etc/cni/net.d"),
     *("/etc/haproxy", "/etc/keepalived", "/etc/nginx"),
 )
@@ -51,11 +51,11 @@ class OldAddressUse:
 
 
 def _old_address_questions(target: Target, old_address: str) -> dict[str, Command]:
-    url = Change({target.node.address: old_address}).in_text(target.node.client_urls[0])
+    url = AddressChange({target.node.address: old_address}).edit_text(target.node.client_urls[0])
     words = (*clients.etcdctl_words(target, 3), f"--endpoints={url}", "endpoint", "status", "-w", "json")
     return {
         "status": replace(read_only_command(*words), parallel=True),
-        "naming_files": read_only_script(NAMING_FILES, old_address, target.node.paths.manifests, *ELSEWHERE),
+        "naming_files": read_only_script(NAMING_FILES, old_address, target.node.paths.manifests, *UNEDITED_PATHS),
     }
 
 
@@ -138,7 +138,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
             saw += "so this host may be a copy of one that runs"
             yield self.blocks(node.name, saw, "turn that host off for good, or take its workers out of spec.workers")
         else:
-            manifests = addresses.manifests(target, config.answer)
+            manifests = addresses.manifest_paths(target, config.answer)
             use = OLD_ADDRESS_USE.of(answers)[node]
             yield from self._judge_old_address(target, old_address, manifests, use, is_given_up=is_given_up)
 
@@ -150,7 +150,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
             do = "if other files still have the old address, name it as `oldAddress` in the entry"
             yield self.warns(target.name, f"etcd's settings have {new_address} already", do)
             return
-        if statuses(use.status) and is_given_up:
+        if answering_endpoints(use.status) and is_given_up:
             saw = f"an etcd of this cluster answers at {old_address}, so this host may be a copy of one that still runs"
             if target.plan.workers or len(target.plan.members) > 1:
                 do = "turn that host off for good; a copy must not take its workers or peers"
@@ -242,7 +242,7 @@ class Signing(Surveyed, id="Signing"):
         for node, machine in MACHINE.of(answers).items():
             (trial,) = answers[node.name]
             if not machine.may_sign:
-                yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
+                yield self.blocks(node.name, f"the host's clock is {machine.clock_difference}", SET_THE_CLOCK)
             elif not trial.ok:
                 do = "give the host openssl and the CAs with their keys, or certificates that have the new names"
                 yield self.blocks(node.name, f"the host cannot sign its certificates: {trial.tail(1)}", do)

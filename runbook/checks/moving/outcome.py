@@ -8,11 +8,11 @@ from urllib.parse import quote
 
 from runbook.base.text import listed, plural
 from runbook.checks.facts.host import MACHINE
-from runbook.checks.preflight.node_names import kube_name, workers_of
-from runbook.checks.preflight.snapshot_content import names as some
-from runbook.checks.preflight.workers import WorkerNodes, find_renewed_leases, nodes_of, now_and_later
+from runbook.checks.preflight.node_names import find_node_name, match_workers
+from runbook.checks.preflight.snapshot_content import format_names as some
+from runbook.checks.preflight.workers import WorkerNodes, find_renewed_leases, now_and_later, parse_nodes
 from runbook.checks.surveyed import Fact
-from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, LISTING, OnCluster
+from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, LISTING_SECONDS, ClusterCheck
 from runbook.cluster import clients, node_listing
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
@@ -20,9 +20,9 @@ from runbook.model.network_address import host_of, is_self_address, normalize_ho
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import MachineFacts
 
-SERVICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
+SERVICE_ENDPOINTS_PATH = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 _VARIABLE = "KUBERNETES_SERVICE_HOST"
 _VARIABLE_BY_WORKLOAD = (
     'jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name}{" "}'
@@ -54,11 +54,11 @@ def _try_routes(visit: Visit) -> Collecting[Reachability]:
     """The request to the kubelet goes the way that `kubectl logs` takes."""
     target = visit.target
     answers = yield {
-        "listing": node_listing.ask(target, LISTING),
+        "listing": node_listing.nodes_question(target, LISTING_SECONDS),
         "endpoint": clients.kubectl_at_endpoint(target, "get", "--raw", "/readyz"),
-        "service": clients.kubectl(target, "get", "--raw", SERVICE),
+        "service": clients.kubectl(target, "get", "--raw", SERVICE_ENDPOINTS_PATH),
     }
-    node_name = kube_name(target.node, nodes_of(answers["listing"]))
+    node_name = find_node_name(target.node, parse_nodes(answers["listing"]))
     kubelet = (yield {"kubelet": _kubelet_question(target, quote(node_name, ""))})["kubelet"]
     return Reachability(**answers, kubelet=kubelet)
 
@@ -69,7 +69,7 @@ def _is_first_to_ask(visit: Visit) -> bool:
 
 def _list_pinned_workloads(visit: Visit) -> Collecting[Result]:
     words = ("get", "daemonsets,deployments,statefulsets", "--all-namespaces", "-o", _VARIABLE_BY_WORKLOAD)
-    question = replace(clients.kubectl(visit.target, *words, timeout=LISTING), large_output=True)
+    question = replace(clients.kubectl(visit.target, *words, timeout=LISTING_SECONDS), large_output=True)
     return (yield {"workloads": question})["workloads"]
 
 
@@ -100,7 +100,7 @@ def _find_stale_workloads(plan: Plan, listing: str) -> Iterator[str]:
                 yield f"{workload.lower()} ({address})"
 
 
-class Moved(OnCluster, id="Moved"):
+class Moved(ClusterCheck, id="Moved"):
     """The endpoint, the Service `kubernetes` and the Nodes lead to the new addresses."""
 
     advice = "Give the load balancer or the DNS name the new addresses, and look for `--node-ip` in the kubelet's unit."
@@ -114,7 +114,7 @@ class Moved(OnCluster, id="Moved"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A cluster that no client reaches is not repaired, even if only a person can correct its load balancer."""
         for node, requests in REACHABILITY.of(answers).items():
-            machine = MACHINE.of(answers).get(node, Machine())
+            machine = MACHINE.of(answers).get(node, MachineFacts())
             findings = list(self._judge_host(node, machine.own_addresses, requests))
             if workloads := PINNED_WORKLOADS.of(answers).get(node):
                 findings += self._judge_workloads(plan, workloads)
@@ -138,8 +138,8 @@ class Moved(OnCluster, id="Moved"):
         if not requests.endpoint.ok:
             saw = f"the endpoint in {node.paths.kubeconfig} does not answer: {requests.endpoint.tail(1)}"
             yield self.blocks(node.name, saw, "give the load balancer or the DNS name the new addresses")
-        kube_nodes = nodes_of(requests.listing)
-        node_name = kube_name(node, kube_nodes)
+        kube_nodes = parse_nodes(requests.listing)
+        node_name = find_node_name(node, kube_nodes)
         node_address = next((kube_node.internal for kube_node in kube_nodes if kube_node.name == node_name), "")
         if addresses and node_address and node_address not in addresses:
             saw = f"the Node still has the address {node_address}, so `kubectl logs` fails"
@@ -147,22 +147,22 @@ class Moved(OnCluster, id="Moved"):
         elif not requests.kubelet.ok and "(NotFound)" not in requests.kubelet.err:
             saw = f"`kubectl logs` fails, because the API server cannot ask this kubelet: {requests.kubelet.tail(1)}"
             do = "open the kubelet's port at the new address; approve its request if `kubectl get csr` shows one"
-            yield replace(self.warns(node.name, saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE)
+            yield replace(self.warns(node.name, saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS)
         is_in_service = any(f'"{address}"' in requests.service.out for address in addresses)
         if requests.service.ok and addresses and not is_in_service:
             saw = f"the Service `kubernetes` leads to none of {listed(addresses[:5])}"
             warning = self.warns(node.name, saw, "check --advertise-address of the API server")
-            yield replace(warning, retry_seconds=GRACE)
+            yield replace(warning, retry_seconds=GRACE_SECONDS)
 
 
 def _lease_questions(target: Target) -> dict[str, Command]:
-    return now_and_later(node_listing.all_heartbeats(target))
+    return now_and_later(node_listing.all_heartbeats_question(target))
 
 
 def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-    listing = (yield {"listing": node_listing.ask(visit.target, LISTING)})["listing"]
-    workers = [node for node in nodes_of(listing) if not node.control_plane]
+    listing = (yield {"listing": node_listing.nodes_question(visit.target, LISTING_SECONDS)})["listing"]
+    workers = [node for node in parse_nodes(listing) if not node.control_plane]
     if not workers:
         return WorkerNodes()
     leases = yield _lease_questions(visit.target)
@@ -180,7 +180,7 @@ WORKERS_AFTER_MOVE = Fact(
 )
 
 
-class WorkersFollow(OnCluster, id="WorkersFollow"):
+class WorkersFollow(ClusterCheck, id="WorkersFollow"):
     """The workers renew their Leases, and are Ready."""
 
     advice = "On the worker, correct the server in /etc/kubernetes/kubelet.conf, and restart the kubelet."
@@ -195,7 +195,7 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
         """The run answers only for the workers that it could log in to. The other check reports a missing list."""
         for workers in WORKERS_AFTER_MOVE.of(answers).values():
             redirected = [
-                name for name, host in workers_of(plan, workers.nodes).items() if host not in inputs.workers.unfit
+                name for name, host in match_workers(plan, workers.nodes).items() if host not in inputs.workers.unfit
             ]
             if silent := [name for name in redirected if name not in workers.renewing]:
                 saw = f"these workers do not reach the API: {some(silent)}"
@@ -203,6 +203,6 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
             elif late := [node.name for node in workers.nodes if not (node.ready and node.name in workers.renewing)]:
                 do = f"on {some(late)}, check the server in /etc/kubernetes/kubelet.conf, and restart the kubelet"
                 warning = self.warns("", f"these workers are not Ready: {some(late)}", do, ADVICE_FOR_LATER)
-                yield replace(warning, retry_seconds=GRACE)
+                yield replace(warning, retry_seconds=GRACE_SECONDS)
             else:
                 yield self.ok("", f"{plural(len(workers.nodes), 'worker')} Ready")

@@ -6,11 +6,11 @@ import contextlib
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
-from runbook.base.text import listed, some
+from runbook.base.text import list_first_few, listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import admission
-from runbook.cluster.admission import UNTIL
+from runbook.cluster.admission import REENABLE_ADVICE
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import kept_objects
 from runbook.model import check_ids
@@ -18,11 +18,11 @@ from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 
-AT_ONCE = 5
+WEBHOOKS_PER_COMMAND = 5
 """Webhooks in one command. Even with the longest names, the command then fits into a finding."""
 
 
-class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
+class AdmissionWebhooks(ContentCheck, id=check_ids.ADMISSION_WEBHOOKS):
     """Every admission webhook that can refuse writes has a pod.
 
     A new machine has no route to any pod until its Node is registered. So there, each webhook on Nodes is named.
@@ -31,7 +31,7 @@ class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
     advice = "Once the API servers run, suspend the webhook with the command in the message."
     severity = Severity.WARNS
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """The snapshot's endpoints say which Services had a pod. Pods of the lost control planes do not count."""
         with_pod = set(
             _list_services_with_pods(content, plan.required_fresh_hosts.remove_nodes if plan.fresh_hosts else ())
@@ -46,8 +46,8 @@ class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
         for (_, why), group in groupby(troubled, lambda hook: (hook.configuration, describe_trouble(hook))):
             hooks = list(group)
             yield from (
-                self._warn_of_webhooks(plan, hooks[start : start + AT_ONCE], why)
-                for start in range(0, len(hooks), AT_ONCE)
+                self._warn_of_webhooks(plan, hooks[start : start + WEBHOOKS_PER_COMMAND], why)
+                for start in range(0, len(hooks), WEBHOOKS_PER_COMMAND)
             )
         if any(group.kind.endswith("webhookconfigurations") for group in content.encrypted) and plan.fresh_hosts:
             saw = "the snapshot's admission webhooks are encrypted; one that does not answer may halt the run"
@@ -59,20 +59,20 @@ class AdmissionWebhooks(OfContent, id=check_ids.ADMISSION_WEBHOOKS):
         node = plan.api_hosts[0]
         configuration = hooks[0].configuration
         names = [hook.name for hook in hooks]
-        resources = some(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
+        resources = list_first_few(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
         saw = f"the admission webhook {listed(names)} {why}; until it answers, it refuses changes to {resources}"
         command = admission.suspend_command(node.paths.kubeconfig, configuration, names)
-        do = f"once the API servers run, suspend it on {node.name}: {command}; {UNTIL}"
+        do = f"once the API servers run, suspend it on {node.name}: {command}; {REENABLE_ADVICE}"
         return self.warns("", saw, do, {"configuration": configuration, "webhooks": names})
 
 
 def _list_fail_closed_webhooks(content: Content) -> Iterator[admission.Webhook]:
     for configuration in kept_objects(content, *admission.KINDS):
         with contextlib.suppress(ParseError):
-            yield from admission.fail_closed(configuration)
+            yield from admission.find_fail_closed(configuration)
 
 
 def _list_services_with_pods(content: Content, lost_nodes: Collection[str]) -> Iterator[str]:
     for endpoints in kept_objects(content, "Endpoints", "EndpointSlice"):
         with contextlib.suppress(ParseError):
-            yield admission.served(endpoints, lost_nodes)
+            yield admission.service_with_ready_pod(endpoints, lost_nodes)

@@ -14,13 +14,13 @@ from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.node_names import api_places, is_at
-from runbook.checks.preflight.snapshot_content import Unread
+from runbook.checks.preflight.node_names import api_server_addresses, has_any_address
+from runbook.checks.preflight.snapshot_content import UnreadSnapshot
 from runbook.checks.surveyed import Fact, LookingCheck, Surveyed
 from runbook.cluster import api_leases, member_behind
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.cluster.outside_members import addresses_of
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, tried_ports
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, parse_tried_ports
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_api_host, is_member, is_node, read_only_command, read_only_script, ssh_command
 from runbook.model.check import Answers, hosts_that_answered
@@ -33,11 +33,11 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.virtual_ips import RESOLVE
 
 CLIENT_PORT = 2379
-LOCAL = ("127.0.0.1", "localhost", "::1")
-NOT_FOR_CLIENTS = ("listen-peer-urls", "listen-metrics-urls")
+LOOPBACK_HOSTS = ("127.0.0.1", "localhost", "::1")
+NON_CLIENT_URL_FLAGS = ("listen-peer-urls", "listen-metrics-urls")
 
-ADD = "add its host to spec.controlPlane.hosts"
-STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
+ADD_API_HOST = "add its host to spec.controlPlane.hosts"
+STOP_API_SERVER = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
 
 
 class ApiServerManifest(Surveyed, id="ApiServerManifest"):
@@ -64,15 +64,17 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         unplanned = _find_unplanned_urls(plan, node, configs[node])
         addresses = _parse_addresses(api.urls("etcd-servers") if api and api.readable else ())
         commands = []
-        if names := dict.fromkeys(host for host, _ in addresses if host not in LOCAL and not parse_ip_address(host)):
+        if names := dict.fromkeys(
+            host for host, _ in addresses if host not in LOOPBACK_HOSTS and not parse_ip_address(host)
+        ):
             commands.append(read_only_script(RESOLVE, *names))
         if api and unplanned:
             tls_files = map(api.file, ("etcd-cafile", "etcd-certfile", "etcd-keyfile"))
-            commands.append(member_behind.question(unplanned, *tls_files))
+            commands.append(member_behind.member_question(unplanned, *tls_files))
         if node.is_member and any(_find_unplanned_urls(plan, other, config) for other, config in configs.items()):
             paths = node.paths
             commands.append(
-                member_behind.question(node.client_urls[:1], paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
+                member_behind.member_question(node.client_urls[:1], paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
             )
         if addresses and (unplanned or not _should_use_local_member(plan, node)):
             commands.append(_connect_question(*(str(word) for address in addresses for word in address)))
@@ -84,7 +86,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             return ()
         return [
             read_only_script(RESOLVE, "$NAMES"),
-            member_behind.question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
+            member_behind.member_question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
             _connect_question("$HOST", "$PORT"),
         ]
 
@@ -105,7 +107,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         if not servers:
             yield self.blocks(node.name, "--etcd-servers is not set", f"set --etcd-servers in {api.file_name}")
             return
-        if api.settings["etcd-servers"].filled:
+        if api.settings["etcd-servers"].unresolved:
             return  # already reported
         local = _local_member_addresses(plan, node, config.member)
         remote = _other_member_addresses(plan, node)
@@ -189,7 +191,7 @@ def _is_open(url: str, results: Sequence[Result]) -> bool | None:
     if not address:
         return None
     host, port = address
-    attempts = {tried: words for result in results for tried, words in tried_ports(result).items()}
+    attempts = {tried: words for result in results for tried, words in parse_tried_ports(result).items()}
     if (host, str(port)) not in attempts:
         return None
     exit_code, *_ = attempts[host, str(port)]
@@ -215,8 +217,8 @@ def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool
     hosts = {host for host, _ in addresses}
     ports = {port for _, port in addresses}
     members = [config.member for config in CONFIG.of(answers).values() if config.member]
-    if hosts & set(LOCAL).union(*map(addresses_of, plan.nodes)):
-        other_urls = [url for member in members for flag in NOT_FOR_CLIENTS for url in member.urls(flag)]
+    if hosts & set(LOOPBACK_HOSTS).union(*map(addresses_of, plan.nodes)):
+        other_urls = [url for member in members for flag in NON_CLIENT_URL_FLAGS for url in member.urls(flag)]
         other_ports = {port for _, port in _parse_addresses(other_urls, default_port=0)}
         return bool(_is_open(url, results)) and not ports & other_ports
     peer_urls = [url for member in members for url in chain(*member.initial_cluster.values())]
@@ -263,7 +265,7 @@ def _local_member_addresses(plan: Plan, node: Node, etcd: MemberConfig | None) -
     urls = list(etcd.urls("listen-client-urls") if etcd else ())
     urls += [url for member in plan.members if member.name == node.name for url in member.client_urls]
     addresses = _parse_addresses(urls)
-    hosts = {*LOCAL, normalize_host(node.host), node.name, *(host for host, _ in addresses)}
+    hosts = {*LOOPBACK_HOSTS, normalize_host(node.host), node.name, *(host for host, _ in addresses)}
     return {(host, port) for host in hosts for _, port in addresses}
 
 
@@ -292,7 +294,7 @@ UNIT_HOST_ADDRESSES = Fact(
 """The addresses of a host whose API server is a unit, which may advertise none."""
 
 
-class ApiServersListed(Surveyed, LookingCheck[Content | Unread | None], id="ApiServersListed"):
+class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
@@ -308,27 +310,27 @@ class ApiServersListed(Surveyed, LookingCheck[Content | Unread | None], id="ApiS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The addresses in each member's data."""
-        return [api_leases.question(target)] if is_member(target) else ()
+        return [api_leases.leases_question(target)] if is_member(target) else ()
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
+    def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return None if inputs.generation.is_rollback else snapshot_content.look(plan, inputs)
+        return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
         apis = [config.api for node, config in CONFIG.of(answers).items() if node.is_api_host]
-        planned = api_places(plan, apis).union(*UNIT_HOST_ADDRESSES.of(answers).values())
+        planned = api_server_addresses(plan, apis).union(*UNIT_HOST_ADDRESSES.of(answers).values())
         content = snapshot_content.content_in(answers)
-        former = api_leases.addresses(content.kept if content else ())
+        former = api_leases.addresses_in_keys(content.kept if content else ())
         running: list[str] = []
         for node, (leases,) in hosts_that_answered(answers, plan.members):
             if leases.ok and STATUS.of(answers)[node].has_leader:
-                running += api_leases.addresses(leases.out.split())
+                running += api_leases.addresses_in_keys(leases.out.split())
             else:
-                former += api_leases.addresses(leases.out.split())
+                former += api_leases.addresses_in_keys(leases.out.split())
         remedy = _advise_on_unplanned_api_server(plan, inputs)
         absent_but_running = [
-            node.name for node in plan.api_hosts if node.name in inputs.absent and is_at(node, running)
+            node.name for node in plan.api_hosts if node.name in inputs.absent and has_any_address(node, running)
         ]
         if absent_but_running:
             saw = (
@@ -354,5 +356,7 @@ def _find_unplanned(addresses: Iterable[str], planned: Collection[str]) -> list[
 
 def _advise_on_unplanned_api_server(plan: Plan, inputs: RunInputs) -> str:
     if not inputs.generation.is_rollback:
-        return ADD if plan.api_only_hosts else "list the hosts of all API servers in spec.controlPlane.hosts"
-    return "keep its unit stopped until this rollback has ended" if plan.runs_as.unit_of(API_SERVER) else STOP
+        return ADD_API_HOST if plan.api_only_hosts else "list the hosts of all API servers in spec.controlPlane.hosts"
+    return (
+        "keep its unit stopped until this rollback has ended" if plan.runs_as.unit_of(API_SERVER) else STOP_API_SERVER
+    )

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from runbook.base.text import listed, plural
 from runbook.checks.facts.host import CERTIFICATES
 from runbook.checks.surveyed import Fact, Surveyed
-from runbook.cluster.kubeadm_certificates import pki
+from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity, TriageAdvice
@@ -18,9 +18,17 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import RunInputs
 from runbook.survey.causes import certificates as causes
 from runbook.survey.causes.certificates import WRONG_ISSUER
-from runbook.survey.certificate_flaws import SHARED, Flaw, flaws, remedy, shared, stops_kubelet, strangers
+from runbook.survey.certificate_flaws import (
+    SHARED_ROLES,
+    CertificateFlaw,
+    describe_remedy,
+    find_disagreeing_hosts,
+    find_flaws,
+    find_shared_files,
+    stops_kubelet,
+)
 from runbook.survey.facts import certificates as facts
-from runbook.survey.facts.certificates import Credential, Kind
+from runbook.survey.facts.certificates import Credential, CredentialKind
 from runbook.survey.facts.kubelet import KUBELET
 
 _MINOR_ROLES = (facts.API_KUBELET_CLIENT, facts.FRONT_PROXY_CLIENT)
@@ -36,11 +44,11 @@ def _adjust_to_plan(plan: Plan, node: Node, file: Credential) -> Credential:
     """A run needs the files of the services and the kubelet, and the plan's, but no other kubeconfig."""
     if plan.find_move(node.name):  # the run adds the address
         file = replace(file, hosts=tuple(host for host in file.hosts if host != node.address))
-    is_for_service = file.needed and (file.kind is not Kind.KUBECONFIG or file.service == KUBELET)
+    is_for_service = file.needed and (file.kind is not CredentialKind.KUBECONFIG or file.service == KUBELET)
     return replace(file, needed=is_for_service or file.role == facts.ADMIN or is_in_plan(node, file.path))
 
 
-def all_read(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
+def certificates_for_plan(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
     """Return each host's certificates, with what this plan needs of them."""
     certificates_by_node = {}
     for node, certificates in CERTIFICATES.of(answers).items():
@@ -49,7 +57,7 @@ def all_read(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
     return certificates_by_node
 
 
-def once(findings: Iterable[Finding]) -> list[Finding]:
+def drop_duplicates(findings: Iterable[Finding]) -> list[Finding]:
     """Return each finding once, with its worst severity: a file may have several roles."""
     by_text: dict[str, Finding] = {}
     for finding in findings:
@@ -58,27 +66,31 @@ def once(findings: Iterable[Finding]) -> list[Finding]:
     return list(by_text.values())
 
 
-class OnFiles(Surveyed):
+class CertificateCheck(Surveyed):
     """A check of certificates."""
 
     collectors: ClassVar[tuple[Fact[Any], ...]] = (CERTIFICATES,)
 
-    def if_unread(self, plan: Plan, node: Node) -> Severity | None:
+    def severity_if_unread(self, plan: Plan, node: Node) -> Severity | None:
         """Return what it means if the host's files cannot be read; None if another check says so."""
-        return Severity.BLOCKS if isinstance(self, Certificates) else None
+        return Severity.BLOCKS if isinstance(self, CertificatesValid) else None
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Only one of the checks reports that."""
         node = plan.node(host.name)
-        severity = self.if_unread(plan, node)
+        severity = self.severity_if_unread(plan, node)
         if severity is None:
             return None
         report = self.blocks if severity is Severity.BLOCKS else self.warns
-        return report(node.name, f"cannot read {why}", f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
+        return report(
+            node.name,
+            f"cannot read {why}",
+            f"check the files: {ssh_command(node, 'ls', '-laR', kubeadm_pki_directory(node))}",
+        )
 
-    def finding(self, node: Node, flaw: Flaw, *, blocks: bool) -> Finding:
+    def report_flaw(self, node: Node, flaw: CertificateFlaw, *, blocks: bool) -> Finding:
         """Return a flaw with its remedy. The plan may be what is wrong."""
-        do = remedy(node, flaw)
+        do = describe_remedy(node, flaw)
         if flaw.cause is causes.WRONG_NAMES:
             do = f"correct the URLs in the plan, or {do}"
         elif not flaw.file.exists and (is_in_plan(node, flaw.path) or flaw.file.role == facts.ADMIN):
@@ -94,7 +106,7 @@ class OnFiles(Surveyed):
         return (self.blocks if blocks else self.warns)(node.name, saw, do)
 
 
-class Certificates(OnFiles, id="Certificates"):
+class CertificatesValid(CertificateCheck, id="Certificates"):
     """The certificates are valid for 30 days and for all addresses."""
 
     advice = "Renew the certificate, or correct the plan."
@@ -106,32 +118,32 @@ class Certificates(OnFiles, id="Certificates"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too. Another check judges the issuers."""
-        for node, certificates in all_read(plan, answers).items():
-            other_flaws = (flaw for flaw in flaws(certificates) if flaw.cause is not causes.WRONG_ISSUER)
-            findings = once(
-                self.finding(node, flaw, blocks=_is_blocking(plan, inputs, node, flaw)) for flaw in other_flaws
+        for node, certificates in certificates_for_plan(plan, answers).items():
+            other_flaws = (flaw for flaw in find_flaws(certificates) if flaw.cause is not causes.WRONG_ISSUER)
+            findings = drop_duplicates(
+                self.report_flaw(node, flaw, blocks=_is_blocking(plan, inputs, node, flaw)) for flaw in other_flaws
             )
             summary = "the certificates are valid for at least 30 days, and for the host's addresses"
             yield from findings or [self.ok(node.name, summary)]
 
 
-def _is_blocking(plan: Plan, inputs: RunInputs, node: Node, flaw: Flaw) -> bool:
+def _is_blocking(plan: Plan, inputs: RunInputs, node: Node, flaw: CertificateFlaw) -> bool:
     file = flaw.file
     if file.service == KUBELET:  # a rollback is the last way out
         return stops_kubelet(flaw) and not inputs.generation.is_rollback
     if flaw.cause in (causes.EXPIRED, causes.PREMATURE):
         of_service = file.service in (ETCD, API_SERVER) and file.role not in _MINOR_ROLES
         return of_service or file.role == facts.ADMIN or is_in_plan(node, file.path)
-    if flaw.cause is causes.UNREADABLE and file.role in SHARED:
+    if flaw.cause is causes.UNREADABLE and file.role in SHARED_ROLES:
         return True
     if flaw.cause in (causes.MISSING, causes.UNREADABLE):
         return is_in_plan(node, flaw.path) or (file.service == ETCD and bool(plan.runs_as.etcd_unit))
     if flaw.cause is causes.KEY_MISMATCH:
-        return file.kind is not Kind.AUTHORITY
+        return file.kind is not CredentialKind.AUTHORITY
     return flaw.cause in (causes.WRONG_NAMES, causes.TOKEN_KEY_DIFFERS)
 
 
-class NamedCertificates(Certificates, id="NamedCertificates"):
+class NamedCertificates(CertificatesValid, id="NamedCertificates"):
     """The certificates that the services name are valid."""
 
     advice = "Issue the certificate again with the tool that installed the cluster, or correct the plan."
@@ -141,7 +153,7 @@ class NamedCertificates(Certificates, id="NamedCertificates"):
         return not super().applies(plan)
 
 
-class SameCertificates(OnFiles, id="SameCertificates"):
+class SameCertificates(CertificateCheck, id="SameCertificates"):
     """All hosts have the same CAs and service account key."""
 
     advice = "Copy the right file, with its key, to all hosts."
@@ -153,25 +165,27 @@ class SameCertificates(OnFiles, id="SameCertificates"):
         With different etcd CAs, members cannot connect to each other. With a different CA or service account key on one
         host, the API servers reject each other's certificates and tokens, on every second request.
         """
-        hosts = {node.name: certificates for node, certificates in all_read(plan, answers).items()}
+        hosts = {node.name: certificates for node, certificates in certificates_for_plan(plan, answers).items()}
         findings = []
-        for role in SHARED:
-            files = shared(hosts, role)
+        for role in SHARED_ROLES:
+            files = find_shared_files(hosts, role)
             groups: dict[tuple[str, ...], list[str]] = {}
             for name, file in files.items():
                 groups.setdefault((*sorted(file.public_keys), file.key_sum), []).append(name)
             if len(groups) > 1:
                 file = next(iter(files.values()))
                 subject = f"{file.key} or {file.path}" if role == facts.TOKEN_KEY else f"the CA {file.path}"
-                report = self.blocks if strangers(hosts, role) and role != facts.FRONT_PROXY_CA else self.warns
+                report = (
+                    self.blocks if find_disagreeing_hosts(hosts, role) and role != facts.FRONT_PROXY_CA else self.warns
+                )
                 do = "copy the right file (the one from the time of the snapshot), with its key, to all hosts"
                 saw = f"{subject} differs between the hosts: {' | '.join(map(listed, groups.values()))}"
                 findings.append(report("", saw, do))
         if hosts:
-            yield from once(findings) or [self.ok("", "all hosts have the same CAs and service account key")]
+            yield from drop_duplicates(findings) or [self.ok("", "all hosts have the same CAs and service account key")]
 
 
-class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
+class SnapshotsCluster(CertificateCheck, id="SnapshotsCluster"):
     """The snapshot is from a cluster with the same CAs."""
 
     advice = "Check that the snapshot is from this cluster."
@@ -180,7 +194,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
 
     def applies(self, plan: Plan) -> bool:
         """Only for snapshots with CA fingerprints in their sidecar."""
-        return bool(plan.restore.snapshot.fingerprints)
+        return bool(plan.as_restore.snapshot.fingerprints)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Compare the CA fingerprints in the sidecar: one store may hold snapshots of several clusters.
@@ -189,16 +203,16 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
         """
         differing_hosts: dict[str, list[str]] = {}
         match_count = 0
-        for node, certificates in all_read(plan, answers).items():
-            for name, fingerprint in plan.restore.snapshot.fingerprints:
-                path = f"{pki(node)}/{name}"
+        for node, certificates in certificates_for_plan(plan, answers).items():
+            for name, fingerprint in plan.as_restore.snapshot.fingerprints:
+                path = f"{kubeadm_pki_directory(node)}/{name}"
                 on_host = next((file.fingerprint for file in certificates.files if file.path == path), "")
                 if on_host and on_host != fingerprint:
                     differing_hosts.setdefault(path, []).append(node.name)
                 match_count += on_host == fingerprint
         if differing_hosts:
             paths = listed(f"{path} ({listed(names)})" for path, names in differing_hosts.items())
-            snapshot_name = plan.restore.snapshot.display_name
+            snapshot_name = plan.as_restore.snapshot.display_name
             saw = f"{snapshot_name} is from a cluster with other CA certificates; these files differ: {paths}"
             do = (
                 "check that the snapshot is from this cluster; if the CA was replaced after the snapshot, tokens and "
@@ -209,7 +223,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
             yield self.ok("", "the CA fingerprints in the snapshot's metadata file match the hosts' CAs")
 
 
-class Chain(OnFiles, id="Chain"):
+class Chain(CertificateCheck, id="Chain"):
     """Each certificate was signed by the right CA."""
 
     advice = "Replace the certificate, or the CA, with the right one."
@@ -217,8 +231,10 @@ class Chain(OnFiles, id="Chain"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Find a renewed CA with old certificates, or files of another cluster. Other checks report missing files."""
-        for node, certificates in all_read(plan, answers).items():
-            issuer_flaws = [flaw for flaw in flaws(certificates) if flaw.cause is WRONG_ISSUER]
-            yield from once(self.finding(node, flaw, blocks=is_in_plan(node, flaw.path)) for flaw in issuer_flaws)
+        for node, certificates in certificates_for_plan(plan, answers).items():
+            issuer_flaws = [flaw for flaw in find_flaws(certificates) if flaw.cause is WRONG_ISSUER]
+            yield from drop_duplicates(
+                self.report_flaw(node, flaw, blocks=is_in_plan(node, flaw.path)) for flaw in issuer_flaws
+            )
             if not issuer_flaws and (signed := {file.path for file in certificates.files if file.signed}):
                 yield self.ok(node.name, f"this cluster's CAs signed {plural(len(signed), 'certificate')}")

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS
 from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
-from runbook.checks.preflight.certificates import OnFiles, all_read
+from runbook.checks.preflight.certificates import CertificateCheck, certificates_for_plan
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import clients, etcd
@@ -28,10 +28,10 @@ from runbook.survey.facts.certificates import Credential
 from runbook.survey.facts.member import MemberState
 from runbook.survey.requests import NOT_INSTALLED
 
-HANDSHAKE = 4.0
+HANDSHAKE_SECONDS = 4.0
 """Seconds for one TLS handshake on the host itself."""
 
-TRY = shell("try_certificates", "clients.TRY")
+TRY_CERTIFICATES_SCRIPT = shell("try_certificates", "clients.TRY")
 
 VERDICTS = ("accepted", "refused", "denied", "unusable", "silent")
 NO_ROOT = "authentication is enabled, and its common name is no user with the role root"
@@ -53,7 +53,7 @@ _CLIENT_ERROR = re.compile(
 
 
 @dataclass(frozen=True)
-class Tried:
+class HandshakeResult:
     """The response of a running etcd to one certificate."""
 
     verdict: str
@@ -61,7 +61,7 @@ class Tried:
     why: str
 
 
-def pairs(paths: Paths) -> list[tuple[str, str]]:
+def candidate_key_pairs(paths: Paths) -> list[tuple[str, str]]:
     """Return client certificates that etcd may accept, each with its key: first the plan's, then kubeadm's."""
     directory = posixpath.dirname(paths.etcd_ca)
     pki = posixpath.dirname(directory)
@@ -71,7 +71,7 @@ def pairs(paths: Paths) -> list[tuple[str, str]]:
     return [planned, *(pair for pair in kubeadm_pairs if pair != planned)]
 
 
-def root_request(target: Target, seconds: float = HANDSHAKE) -> Command:
+def root_request(target: Target, seconds: float = HANDSHAKE_SECONDS) -> Command:
     """Return a request that needs the role root, as a snapshot does. It needs no quorum, and costs nothing.
 
     etcd checks the permission first, and then answers that it does not have this revision yet.
@@ -79,7 +79,7 @@ def root_request(target: Target, seconds: float = HANDSHAKE) -> Command:
     return clients.etcdctl(target, "endpoint", "hashkv", f"--rev={2**63 - 1}", timeout=seconds, early=True)
 
 
-def handshakes(target: Target, key_pairs: Sequence[tuple[str, str]]) -> Command:
+def handshake_question(target: Target, key_pairs: Sequence[tuple[str, str]]) -> Command:
     """Return the command that tries these pairs on the host's own member: with a handshake, and then a request."""
     url = "".join(target.node.client_urls[:1])
     ca = target.node.paths.etcd_ca
@@ -90,39 +90,44 @@ def handshakes(target: Target, key_pairs: Sequence[tuple[str, str]]) -> Command:
         request = root_request(target, seconds).unmasked_argv()
         timeout = (2 * seconds + 1) * len(key_pairs)
         return replace(
-            read_only_script(TRY, server, ca, f"{seconds:g}", *words, "--", *request, timeout=timeout), parallel=True
+            read_only_script(
+                TRY_CERTIFICATES_SCRIPT, server, ca, f"{seconds:g}", *words, "--", *request, timeout=timeout
+            ),
+            parallel=True,
         )
 
     return replace(
-        build_question(HANDSHAKE),
+        build_question(HANDSHAKE_SECONDS),
         always_retry_timeout=True,
-        retry_variant=build_question(HANDSHAKE * RETRY_TIMEOUT_FACTOR),
+        retry_variant=build_question(HANDSHAKE_SECONDS * RETRY_TIMEOUT_FACTOR),
     )
 
 
-def verdicts(result: Result) -> list[Tried]:
-    """Parse the output of :data:`TRY`."""
+def parse_handshakes(result: Result) -> list[HandshakeResult]:
+    """Parse the output of :data:`TRY_CERTIFICATES_SCRIPT`."""
     attempts = []
     for line in result.out.splitlines():
         verdict, _, rest = line.partition(" ")
         certificate, _, why = rest.partition(" ")
         if verdict == "denied":
-            attempts.append(Tried(verdict, certificate, NO_ROOT))
+            attempts.append(HandshakeResult(verdict, certificate, NO_ROOT))
         elif verdict in VERDICTS:
             alert = _TLS_ALERT.search(why)
             reason = next(filter(None, alert.groups()), "") if alert else why[:200]
-            attempts.append(Tried(verdict, certificate, reason))
+            attempts.append(HandshakeResult(verdict, certificate, reason))
     return attempts
 
 
-def _try_certificates(visit: Visit) -> Collecting[list[Tried]]:
-    return verdicts((yield {"tls": handshakes(visit.target, pairs(visit.target.node.paths))})["tls"])
+def _try_certificates(visit: Visit) -> Collecting[list[HandshakeResult]]:
+    return parse_handshakes(
+        (yield {"tls": handshake_question(visit.target, candidate_key_pairs(visit.target.node.paths))})["tls"]
+    )
 
 
 HANDSHAKES = Fact("handshakes", "etcd's TLS", Cost.REQUEST, _try_certificates, on_members)
 
 
-def objection(certificate: Credential, member: MemberConfig | None) -> str:
+def why_etcd_would_refuse(certificate: Credential, member: MemberConfig | None) -> str:
     """Return why etcd would refuse the certificate, judged by its content and etcd's manifest; "" if it would not."""
     if member is None or not (member.flag("trusted-ca-file") or is_true(member.flag("client-cert-auth", "false"))):
         return ""
@@ -138,7 +143,7 @@ def objection(certificate: Credential, member: MemberConfig | None) -> str:
     return ""
 
 
-class ClientCertificate(OnFiles, id="ClientCertificate"):
+class ClientCertificate(CertificateCheck, id="ClientCertificate"):
     """Etcd accepts the certificate in the plan."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
@@ -154,22 +159,22 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
-        certificates = all_read(plan, answers)
+        certificates = certificates_for_plan(plan, answers)
         configs = member_configs(answers)
         for node, state in STATUS.of(answers).items():
             files = certificates[node].files if node in certificates else ()
             file = next((file for file in files if file.path == node.paths.etcd_cert and file.not_after), None)
-            flaw = objection(file, configs.get(node)) if file else ""
+            flaw = why_etcd_would_refuse(file, configs.get(node)) if file else ""
             yield self._judge_host(node, state, HANDSHAKES.of(answers)[node], flaw)
 
-    def _judge_host(self, node: Node, state: MemberState, attempts: Sequence[Tried], flaw: str) -> Finding:
+    def _judge_host(self, node: Node, state: MemberState, attempts: Sequence[HandshakeResult], flaw: str) -> Finding:
         """The first attempt has the plan's pair. ``flaw``: why etcd would refuse it, judged by its content."""
         path = node.paths.etcd_cert
-        planned = attempts[0] if attempts else Tried("silent", path, "")
+        planned = attempts[0] if attempts else HandshakeResult("silent", path, "")
         if is_denied(attempts):
             # Without a better pair, the restore may be the cure: its snapshot need not have authentication.
             report = self.blocks if attempts[-1].verdict == "accepted" else self.warns
-            return report(node.name, f"etcd refuses {path}: {NO_ROOT}", remedy(node, attempts))
+            return report(node.name, f"etcd refuses {path}: {NO_ROOT}", advise_on_refused_certificate(node, attempts))
         if state.status or planned.verdict == "accepted":
             return self.ok(node.name, f"etcd accepts {path}")
         refusal = planned.why if planned.verdict in ("refused", "unusable") else ""
@@ -177,25 +182,31 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
             refusal = tls_error[0]
         if refusal or flaw:
             refuses = "etcd refuses" if refusal and planned.verdict != "unusable" else "etcd would refuse"
-            return self.blocks(node.name, f"{refuses} {path}: {flaw or refusal}", remedy(node, attempts))
+            return self.blocks(
+                node.name, f"{refuses} {path}: {flaw or refusal}", advise_on_refused_certificate(node, attempts)
+            )
         return self.ok(node.name, f"{path} looks valid; it could not be tried, because etcd does not answer")
 
 
-def is_denied(attempts: Sequence[Tried]) -> bool:
+def is_denied(attempts: Sequence[HandshakeResult]) -> bool:
     """Return True if etcd's authentication has refused the first pair, which is the plan's."""
     return bool(attempts) and attempts[0].verdict == "denied"
 
 
-def remedy(node: Node, attempts: Sequence[Tried]) -> str:
+def advise_on_refused_certificate(node: Node, attempts: Sequence[HandshakeResult]) -> str:
     """Return the advice for a certificate that etcd refuses."""
-    keys = dict(pairs(node.paths))
+    keys = dict(candidate_key_pairs(node.paths))
     accepted = next((attempt.certificate for attempt in attempts if attempt.verdict == "accepted"), "")
     if accepted:
         return f"set spec.paths.etcdCert: {accepted} and etcdKey: {keys[accepted]}; etcd accepts these two"
     if is_denied(attempts):
         return root_pair_advice(node)
     command = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
-    hint = "" if attempts and attempts[-1].verdict == "refused" else f", for example {pairs(node.paths)[1][0]}"
+    hint = (
+        ""
+        if attempts and attempts[-1].verdict == "refused"
+        else f", for example {candidate_key_pairs(node.paths)[1][0]}"
+    )
     do = f"set spec.paths.etcdCert and etcdKey to a certificate and key that etcd accepts{hint}"
     return f"{do}; to see the current certificate: {command}"
 

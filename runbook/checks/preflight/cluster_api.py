@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.snapshot_content import Unread
+from runbook.checks.preflight.snapshot_content import UnreadSnapshot
 from runbook.checks.surveyed import LookingCheck, Surveyed
 from runbook.cluster import kubernetes
-from runbook.cluster.cluster_api import WHERE, Cluster
+from runbook.cluster.cluster_api import MANAGEMENT_CLUSTER, ClusterApiCluster
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import kept_objects
 from runbook.model.check import Answers
@@ -52,32 +52,32 @@ class ClusterApi(Surveyed, id="ClusterApi"):
             yield self.warns(
                 "",
                 saw,
-                pausing(cluster, restores=not plan.repair),
+                advise_pausing(cluster, restores=not plan.repair),
                 {**SETTLED_BY_RESTORE, "cluster_api": cluster._asdict()},
             )
         if not clusters:
             yield self.ok("", "no readable Node names a Cluster")
 
 
-class ClusterApiRestore(ClusterApi, LookingCheck[Content | Unread], id="ClusterApiRestore"):
+class ClusterApiRestore(ClusterApi, LookingCheck[Content | UnreadSnapshot], id="ClusterApiRestore"):
     """No live or restored Node belongs to Cluster API."""
 
     slow = True
     fetches_snapshot = True
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
+    def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
         """The snapshot's content, read once for all checks."""
-        return snapshot_content.look(plan, inputs)
+        return snapshot_content.read_snapshot_content(plan, inputs)
 
 
-def pausing(cluster: Cluster, *, restores: bool) -> str:
+def advise_pausing(cluster: ClusterApiCluster, *, restores: bool) -> str:
     """Return the advice. A cluster that manages itself has the pause in the data that a restore replaces."""
     again = " (if that is this cluster, again as soon as the API is back)" if restores else ""
     undo = "and resume it even if no run follows"
-    return f"first pause the Cluster on {WHERE}{again}, {undo}: {cluster.command(paused=True)}"
+    return f"first pause the Cluster on {MANAGEMENT_CLUSTER}{again}, {undo}: {cluster.pause_command(paused=True)}"
 
 
-def _list_clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[Cluster]:
+def _list_clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[ClusterApiCluster]:
     return sorted({node.cluster_api for node in nodes if node.cluster_api})
 
 
@@ -85,4 +85,4 @@ def _read_stored_nodes(content: Content | None) -> Iterator[kubernetes.KubeNode]
     if content:
         for item in kept_objects(content, "Node"):
             with contextlib.suppress(ParseError):
-                yield kubernetes.node(item)
+                yield kubernetes.parse_node(item)

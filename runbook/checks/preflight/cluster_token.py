@@ -27,7 +27,7 @@ class Token(Surveyed, id="Token"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan sets a fixed token; one with the run ID is always new."""
-        return "$RUN" not in plan.restore.cluster.token
+        return "$RUN" not in plan.as_restore.cluster.token
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""

@@ -21,8 +21,8 @@ from runbook.model.login_options import effective_login
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.trouble import Cause, HostFailure, sudo_remedy
-from runbook.survey.facts.machine import CLOCKS_AGREE
+from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
+from runbook.survey.facts.machine import MAX_CLOCK_SKEW
 
 
 def _advise_on_failure(host: Node | Worker, trouble: HostFailure) -> str:
@@ -30,33 +30,33 @@ def _advise_on_failure(host: Node | Worker, trouble: HostFailure) -> str:
     known_hosts = host.ssh.known_hosts_file
     test_login = ssh_command(host, "true")
     match trouble.cause:
-        case Cause.SUDO_REFUSED if not trouble.check:
+        case HostFailureCause.SUDO_REFUSED if not trouble.check:
             remedy = sudo_remedy(effective_login(host).user, trouble.text)
             return f"on {host.host}, {remedy}, or log in as root: spec.ssh.user: root"
-        case Cause.KEY_CERTIFIED:
+        case HostFailureCause.KEY_CERTIFIED:
             return f"add the host's own key to {known_hosts}: {trouble.fix}"
-        case Cause.KEY_UNKNOWN:
+        case HostFailureCause.KEY_UNKNOWN:
             return (
                 "check that spec.ssh.knownHostsFile is the right file; compare the key that the host's console shows "
                 f"with the output of `{trouble.compare}`; only if they agree: {trouble.fix}"
             )
-        case Cause.KEY_CHANGED:
+        case HostFailureCause.KEY_CHANGED:
             return (
                 "compare the key that the host's console shows with the output of "
                 f"`{trouble.compare}`; only if they agree: {trouble.fix}"
             )
-        case Cause.KEY_REVOKED:
+        case HostFailureCause.KEY_REVOKED:
             return "do not connect to this host; find out why its key was revoked"
-        case Cause.LOGIN_REFUSED | Cause.SETTINGS:
+        case HostFailureCause.LOGIN_REFUSED | HostFailureCause.SETTINGS:
             return f"check spec.ssh.user and spec.ssh.identityFile in the plan; to test the login: {test_login}"
     test = f"to test the login: {test_login}"
     return f"check {trouble.check}; {test}" if trouble.check else test
 
 
-SUDO = HostFailure("commands do not run as root", Cause.SUDO_REFUSED)
-SILENT = (Cause.UNREACHABLE, Cause.LOST)
+SUDO_FAILURE = HostFailure("commands do not run as root", HostFailureCause.SUDO_REFUSED)
+SILENT_CAUSES = (HostFailureCause.UNREACHABLE, HostFailureCause.LOST)
 """The host may be dead, so a run may continue without it. If its name is unknown, DNS or the plan is wrong."""
-WORKER = "; the run goes on without this worker, and you restart its kubelet by hand later"
+WITHOUT_WORKER = "; the run goes on without this worker, and you restart its kubelet by hand later"
 
 
 def _find_silent_members(plan: Plan, answers: Answers) -> list[str]:
@@ -64,7 +64,7 @@ def _find_silent_members(plan: Plan, answers: Answers) -> list[str]:
     names = []
     for node in plan.members:
         for result in answers.get(node.name, ()):
-            if result.unknown and (not result.trouble or result.trouble.cause in SILENT):
+            if result.unknown and (not result.trouble or result.trouble.cause in SILENT_CAUSES):
                 names.append(node.name)
     return names
 
@@ -82,7 +82,7 @@ def _report_lost_quorum(
         names = listed(node.name for node in remaining)
         if_gone = f"if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
         do = TriageAdvice(f"{do}; {if_gone}", do)
-    return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
+    return replace(check.blocks("", saw, do), code=HostFailureCause.QUORUM_LOST)
 
 
 def _judge_logins(check: Check, plan: Plan, answers: Answers, absent: Sequence[str]) -> Iterator[Finding]:
@@ -97,7 +97,7 @@ def _judge_logins(check: Check, plan: Plan, answers: Answers, absent: Sequence[s
         is_optional = isinstance(host, Worker) and not is_verification
         way_out = ""
         if is_optional:
-            way_out = WORKER
+            way_out = WITHOUT_WORKER
         elif isinstance(host, Worker):
             way_out = f"; if it stays dead, add --without {host.name} to `runbook resume`"
         elif host.name in dispensable:
@@ -112,18 +112,18 @@ def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: st
     if user_id.unknown:
         trouble = user_id.trouble or HostFailure(user_id.tail() or "no answer")
         saw = f"{with_port(host.host, host.ssh.port)}: {trouble.text}"
-        data = DEAD_WORKER if is_optional and trouble.cause in SILENT else {}
+        data = DEAD_WORKER if is_optional and trouble.cause in SILENT_CAUSES else {}
         return replace(
             report(host.name, saw, _advise_on_failure(host, trouble) + way_out), code=trouble.cause, data=data
         )
     if not user_id.ok:
         saw = f"cannot run commands as root on this host: {user_id.tail() or f'exit code {user_id.code}'}"
-        do = _advise_on_failure(host, replace(SUDO, text=user_id.err))
-        return replace(report(host.name, saw, do + way_out), code=SUDO.cause)
+        do = _advise_on_failure(host, replace(SUDO_FAILURE, text=user_id.err))
+        return replace(report(host.name, saw, do + way_out), code=SUDO_FAILURE.cause)
     if user_id.out.strip() != "0":
         saw = f"commands on this host run with the user ID {brief(user_id.out)}, not as root (0)"
         do = f"set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD){way_out}"
-        return replace(report(host.name, saw, do), code=SUDO.cause)
+        return replace(report(host.name, saw, do), code=SUDO_FAILURE.cause)
     return check.ok(host.name, f"{effective_login(host).user}@{host.host} answers, and runs commands as root")
 
 
@@ -132,7 +132,7 @@ class Reachable(Check, id=check_ids.REACHABLE):
 
     guards_lock = True
     advice = "Fix the SSH login, the host key or sudo, as the message says. `--without NODE` leaves out a dead host."
-    codes = tuple(map(str, Cause))
+    codes = tuple(map(str, HostFailureCause))
     guards = "a host that nobody has looked at could go on serving the old data"
     round = 0
 
@@ -170,17 +170,17 @@ class Clocks(Surveyed, id="Clocks"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second."""
-        for host, machine in MACHINE.everywhere(answers).items():
-            if machine.clock_differs:
+        for host, machine in MACHINE.with_workers(answers).items():
+            if machine.clock_difference:
                 command = ssh_command(host, "timedatectl")
                 do = "correct the wrong clock; to compare, type `timedatectl` on this machine, "
                 do += f"and for the host: {command}"
-                yield self.warns(host.name, f"the host's clock is {machine.clock_differs}", do)
+                yield self.warns(host.name, f"the host's clock is {machine.clock_difference}", do)
             else:
-                yield self.ok(host.name, f"the clock is within {CLOCKS_AGREE} s of this machine's clock")
+                yield self.ok(host.name, f"the clock is within {MAX_CLOCK_SKEW} s of this machine's clock")
 
 
-RESOLVE = shell("unknown_names", "reach.RESOLVE")
+UNKNOWN_NAMES_SCRIPT = shell("unknown_names", "reach.RESOLVE")
 
 
 class PeerNames(Check, id="PeerNames"):
@@ -195,7 +195,7 @@ class PeerNames(Check, id="PeerNames"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The names that the host cannot resolve."""
-        return [read_only_script(RESOLVE, *_list_peer_names(target.plan))] if is_member(target) else ()
+        return [read_only_script(UNKNOWN_NAMES_SCRIPT, *_list_peer_names(target.plan))] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that cannot resolve its peers would wait indefinitely."""

@@ -19,10 +19,10 @@ from runbook.model.finding import ADVICE_FOR_LATER, NO_OLD_DATA, SETTLED_BY_REST
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 
-LOOK = shell("data_directories", "mounts.LOOK")
+DIRECTORIES_SCRIPT = shell("data_directories", "mounts.LOOK")
 
 _LEFTOVER = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
-OWNER = shell("data_owner", "ownership.LOOK")
+OWNER_SCRIPT = shell("data_owner", "ownership.LOOK")
 
 
 @dataclass
@@ -57,7 +57,11 @@ class DataDirectory(Check, id="DataDirectory"):
         """Data and WAL directory: type, mount points, hidden files."""
         if not (is_member(target) and concerns.moves_data(target.plan, target.node)):
             return ()
-        return [read_only_script(LOOK, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir)]
+        return [
+            read_only_script(
+                DIRECTORIES_SCRIPT, data_directories.data_dir_before_swap(target), target.node.paths.wal_dir
+            )
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
@@ -75,7 +79,7 @@ class DataDirectory(Check, id="DataDirectory"):
                     "make `member` a real directory, not a link or mount point, on the same file system; to check: "
                     f"{ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
-                yield self.blocks(node.name, "; ".join(obstacles), do + concerns.or_leave_out(plan, node))
+                yield self.blocks(node.name, "; ".join(obstacles), do + concerns.suggest_leaving_out(plan, node))
             elif plan.repair or inputs.generation.is_rollback:
                 yield self.ok(node.name, "the data can be set aside")
             else:
@@ -143,8 +147,8 @@ class Ownership(Surveyed, id="Ownership"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The data directory, which is the model for the new data."""
-        user = "" if target.plan.restore.owner == "keep" else target.plan.restore.owner.partition(":")[0]
-        return [read_only_script(OWNER, target.node.paths.data_dir, user)] if is_member(target) else ()
+        user = "" if target.plan.as_restore.owner == "keep" else target.plan.as_restore.owner.partition(":")[0]
+        return [read_only_script(OWNER_SCRIPT, target.node.paths.data_dir, user)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy."""
@@ -170,7 +174,7 @@ class Ownership(Surveyed, id="Ownership"):
             yield self.blocks(node.name, saw, do)
         if member and _is_another_user(member, facts.get("planned", "")):
             saw = f"{member.file_name} runs etcd as the user {member.account.user}"
-            saw += f", who could not use data that belongs to {plan.restore.owner}"
+            saw += f", who could not use data that belongs to {plan.as_restore.owner}"
             yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
         owner_and_mode = facts.get("owner", "").split()
         mode = owner_and_mode[-1] if owner_and_mode else ""

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.checks import concerns
-from runbook.checks.facts.host import DISKS, written
+from runbook.checks.facts.host import DISKS, directories_to_write
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import data_location
-from runbook.cluster.data_location import Location
+from runbook.cluster.data_location import DataLocation
 from runbook.hosts.commands import is_member, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
@@ -25,12 +25,12 @@ class DataDisk(Check, id="DataDisk"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """/etc/fstab, the mount units, and the database that the running etcd has open."""
-        return [data_location.question(target.node)] if is_member(target) else ()
+        return [data_location.location_question(target.node)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only a host on which the plan puts data or starts etcd blocks."""
         answered = hosts_that_answered(answers, plan.members)
-        locations = {node: data_location.answered(result) for node, (result,) in answered}
+        locations = {node: data_location.parse_location(result) for node, (result,) in answered}
         unexamined = {node.name for node, location in locations.items() if location.unknown}
         can_leave_out = _can_do_without(plan, {*unexamined, *inputs.absent})
         for node, location in locations.items():
@@ -38,7 +38,7 @@ class DataDisk(Check, id="DataDisk"):
             yield from findings or [self.ok(node.name, f"no disk for {node.paths.data_dir} is left unmounted")]
 
     def _judge_location(
-        self, node: Node, location: Location, is_needed: bool, can_leave_out: bool
+        self, node: Node, location: DataLocation, is_needed: bool, can_leave_out: bool
     ) -> Iterator[Finding]:
         report = self.blocks if is_needed else self.warns
         if location.unknown:
@@ -47,8 +47,8 @@ class DataDisk(Check, id="DataDisk"):
         for mount in location.unmounted:
             saw = f"{mount}: that disk may have etcd's data, and its next mount hides whatever is written there now"
             do = (
-                f"if the disk is gone for good, {mount.removal}; otherwise stop etcd there, mount "
-                f"it, and ask `runbook triage`: {ssh_command(node, *mount.words)}"
+                f"if the disk is gone for good, {mount.removal_advice}; otherwise stop etcd there, mount "
+                f"it, and ask `runbook triage`: {ssh_command(node, *mount.mount_command)}"
             )
             is_spare = location.has_database and not mount.at_boot
             yield (self.warns if is_spare else report)(node.name, saw, do)
@@ -62,7 +62,7 @@ class DataDisk(Check, id="DataDisk"):
 
 def _can_do_without(plan: Plan, names: set[str]) -> bool:
     """Return True if `--without` takes all of these members."""
-    if plan.repair or plan.fresh_hosts or plan.restore.snapshot.node in names:
+    if plan.repair or plan.fresh_hosts or plan.as_restore.snapshot.node in names:
         return False
     keeps_api_server = any(node.name not in names for node in plan.api_hosts)
     return keeps_api_server and 2 * len(names) < len(plan.members)
@@ -91,16 +91,16 @@ class DisksWork(Surveyed, id="DisksWork"):
         """The check of the services warns of an I/O error that only etcd's log has."""
         for node, disks in DISKS.of(answers).items():
             paths_by_defect: dict[str, list[str]] = {}
-            for _, path in written(Target(plan, inputs, node)):
+            for _, path in directories_to_write(Target(plan, inputs, node)):
                 if disks[path].defect:
                     paths_by_defect.setdefault(disks[path].defect, []).append(disks[path].directory)
             saw = "; ".join(f"the disk of {listed(paths)} {defect}" for defect, paths in paths_by_defect.items())
             yield self._report_faulty_disk(plan, node, saw) if saw else self.ok(node.name, "the disks are writable")
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
         """A disk that does not answer is failing."""
         return self._report_faulty_disk(plan, plan.node(host.name), f"cannot look at {why}")
 
     def _report_faulty_disk(self, plan: Plan, node: Node, saw: str) -> Finding:
         do = f"repair the disk, and mount it read-write; the kernel has the cause: {ssh_command(node, 'dmesg')}"
-        return self.blocks(node.name, saw, do + concerns.or_leave_out(plan, node))
+        return self.blocks(node.name, saw, do + concerns.suggest_leaving_out(plan, node))

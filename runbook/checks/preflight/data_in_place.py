@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.facts.cluster import STATUS, answering
-from runbook.checks.preflight.rollback_requirements import IDENTITY, identify_data
+from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.preflight.rollback_requirements import IDENTITY_SCRIPT, identify_data
 from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model.check import Answers, hosts_that_answered
@@ -29,7 +29,7 @@ class DataInPlace(Surveyed, id="DataInPlace"):
         if not is_member(target):
             return ()
         paths = target.node.paths
-        return [read_only_script(IDENTITY, paths.data_dir, paths.wal_dir)]
+        return [read_only_script(IDENTITY_SCRIPT, paths.data_dir, paths.wal_dir)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield one finding with the stakes. Data that exists counts as readable, because nothing was read."""
@@ -37,6 +37,6 @@ class DataInPlace(Surveyed, id="DataInPlace"):
         for node, (identity,) in hosts_that_answered(answers, plan.members):
             if identity.ok:
                 old_data[node.name] = identify_data(identity, DataState.READABLE if identity.out else DataState.NONE)
-        has_leader = any(status.leader for status in answering(answers).values())
+        has_leader = any(status.leader for status in member_statuses(answers).values())
         stakes = Stakes(service=ServiceLevel.ETCD if has_leader else ServiceLevel.DOWN, old_data=old_data)
         yield replace(self.ok("", "the members' data was identified"), stakes=stakes)

@@ -13,15 +13,15 @@ from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
-from runbook.checks.preflight.running_keys import KEY_LISTING, Living, living
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.running_keys import KEY_LISTING, RunningKeys, parse_live_keys
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import identity
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.object_names import RESTLESS
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
@@ -31,16 +31,16 @@ from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import Stakes
 from runbook.sources import newer_copies
-from runbook.stores.catalogue import AHEAD
+from runbook.stores.catalogue import CLOCK_TOLERANCE
 from runbook.stores.sidecar import is_name
 
 
 class _RunningMember(NamedTuple):
     node: Node
-    data: Living
+    data: RunningKeys
 
 
-Running = Sequence[_RunningMember]
+RunningMembers = Sequence[_RunningMember]
 """The members that have listed keys, the highest revision first."""
 SAVE_FIRST = (
     "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); "
@@ -48,7 +48,7 @@ SAVE_FIRST = (
 )
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 _DIVERGED = "writes that are only in the diverged data on {}"
-NAMED = {
+ADVICE_BY_TOPIC = {
     "namespaces-gone": (
         "these namespaces are newer than the restored data, and will be gone",
         "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml",
@@ -99,7 +99,7 @@ class _RestoredData:
         return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
 
 
-class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
+class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     """Writes since the snapshot, which a restore loses."""
 
     reads_data = True
@@ -107,13 +107,15 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     severity = Severity.WARNS
     collectors = (KEY_LISTING,)
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Only warn: the responder decides which losses are acceptable.
 
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
-        be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
+        be too low. A finding that names objects has ``about``, a key of :data:`ADVICE_BY_TOPIC`.
         """
-        listings = [(node, living(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()]
+        listings = [
+            (node, parse_live_keys(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()
+        ]
         running = {node.name: member for node, member in listings if member and member.revision}
         revisions = running_keys.revisions_at_stake(list(running.values()))
         findings = list(self._describe_loss(plan, content, listings, now))
@@ -124,13 +126,13 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             yield replace(finding, stakes=revisions.merged_with(finding.stakes or Stakes()))
 
     def _describe_loss(
-        self, plan: Plan, content: Content, listings: Sequence[tuple[Node, Living | None]], now: float
+        self, plan: Plan, content: Content, listings: Sequence[tuple[Node, RunningKeys | None]], now: float
     ) -> Iterator[Finding]:
-        snapshot = plan.restore.snapshot
-        copies = newer_copies.of_plan(plan.restore)
+        snapshot = plan.as_restore.snapshot
+        copies = newer_copies.list_for_plan(plan.as_restore)
         running = [_RunningMember(node, data) for node, data in listings if data and data.revision]
         running.sort(key=lambda member: member.data.revision, reverse=True)
-        elsewhere = newer_copies.writes_in(copies)
+        elsewhere = newer_copies.describe_writes(copies)
         if snapshot.recovery_report and snapshot.is_salvaged:
             yield from self._judge_salvaged_data(
                 snapshot.recovery_report.notes, content, next(iter(running), None), now
@@ -145,14 +147,14 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
                 plan, content, running, _date_snapshot_file(plan, content, now), silence, elsewhere
             )
         if copies:
-            saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
-            yield self.warns("", saw, newer_copies.advice(copies), {"newer_copies": copies})
+            saw = f"the restored data lacks writes that are in {newer_copies.describe(copies)}"
+            yield self.warns("", saw, newer_copies.advise(copies), {"newer_copies": copies})
 
     def _judge_snapshot_file(
-        self, plan: Plan, content: Content, running: Running, source: _RestoredData, silence: str, elsewhere: str
+        self, plan: Plan, content: Content, running: RunningMembers, source: _RestoredData, silence: str, elsewhere: str
     ) -> Iterator[Finding]:
         """Count on the newest member of the snapshot's cluster. ``silence`` says why none is ``running``."""
-        foreign = {node.name: why for node, data in running if (why := running_keys.mismatch(data, content))}
+        foreign = {node.name: why for node, data in running if (why := running_keys.find_mismatch(data, content))}
         source = replace(source, foreign=tuple(foreign))
         if of_same_cluster := [member for member in running if member.node.name not in foreign]:
             newest = of_same_cluster[0]
@@ -161,8 +163,10 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             )
             return
         source = replace(source, stakes=_uncompared_stakes([member for _, member in running]))
-        mismatches = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
-        do = "check whether you have a newer snapshot" if plan.restore.was_compared_with_disks else TRIAGE_FIRST
+        mismatches = "; ".join(
+            f"etcd on {name} holds {identity.describe_mismatch(why)}" for name, why in foreign.items()
+        )
+        do = "check whether you have a newer snapshot" if plan.as_restore.was_compared_with_disks else TRIAGE_FIRST
         yield from self._report_without_counts(content, source, mismatches or silence, do)
 
     def _judge_salvaged_data(
@@ -180,7 +184,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
     def _judge_recovered_data(
-        self, report: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
+        self, report: RecoveryReport, content: Content, running: RunningMembers, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
         notes = report.notes
@@ -192,7 +196,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         has_written_since = serving and serving.data.revision > last_revision
         rivals = listed(name for name, standing in _disk_standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
-        if serving and has_written_since and serving.data.whole:
+        if serving and has_written_since and serving.data.is_complete:
             if "disk" in data_by_note and "window" not in data_by_note:
                 source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
             yield from self._compare_with_member(serving.node, serving.data, content, source, diverged, elsewhere)
@@ -209,8 +213,8 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
         yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
 
-    def _warn_of_diverged_member(self, name: str, data: Living) -> Finding:
-        objects = f" with {plural(len(data.keys), 'object')}" if data.whole else ""
+    def _warn_of_diverged_member(self, name: str, data: RunningKeys) -> Finding:
+        objects = f" with {plural(len(data.keys), 'object')}" if data.is_complete else ""
         saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
         warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
         return replace(warning, stakes=_uncompared_stakes([data]))
@@ -223,7 +227,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
 
     def _warn_if_histories_are_united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
-        recovery = plan.restore.snapshot.recovery
+        recovery = plan.as_restore.snapshot.recovery
         standings = _disk_standings(notes)
         if (
             not (recovery and recovery.force)
@@ -241,7 +245,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             yield self.warns("", saw, do, {"united": True})
 
     def _compare_with_member(
-        self, node: Node, live: Living, content: Content, source: _RestoredData, *elsewhere: str
+        self, node: Node, live: RunningKeys, content: Content, source: _RestoredData, *elsewhere: str
     ) -> Iterator[Finding]:
         gap = live.revision - content.revision
         if gap < 0:
@@ -260,7 +264,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
                 content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST
             )
             return
-        if not live.whole:
+        if not live.is_complete:
             yield from self._report_without_counts(content, source, live.why, SAVE_FIRST)
             return
         restored = _read_stamps(content)
@@ -280,7 +284,7 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
         """``uncounted``: what the counts lack; "" for nothing."""
         why = ", and ".join(filter(None, uncounted))
         data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
-        if counts := changes.by_kind(summary):
+        if counts := changes.describe_by_kind(summary):
             counts += f"; the first names: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
             saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
@@ -289,8 +293,8 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             outcome = f"not counted: {why}" if why else "no object has changed since"
             yield self.ok("", f"{source.description}; {outcome}", data)
         for topic, objects in summary["named"].items():
-            saw, do = NAMED[topic]
-            yield self.warns("", f"{saw}: {changes.some(objects)}", do, {"about": topic, **objects})
+            saw, do = ADVICE_BY_TOPIC[topic]
+            yield self.warns("", f"{saw}: {changes.format_names(objects)}", do, {"about": topic, **objects})
 
     def _report_without_counts(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
         saw = f"{source.description}; cannot find out what has changed since then: {why}"
@@ -300,14 +304,14 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:
         """Without the later changes, every Job that had not ended may have ended since."""
         if content.unfinished_jobs:
-            jobs = changes.named([key.encode() for key in content.unfinished_jobs])
-            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(jobs)}"
-            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **jobs})
+            jobs = changes.count_and_name([key.encode() for key in content.unfinished_jobs])
+            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.format_names(jobs)}"
+            yield self.warns("", saw, ADVICE_BY_TOPIC["jobs"][1], {"about": "jobs", **jobs})
 
 
-def _uncompared_stakes(members: Sequence[Living]) -> Stakes:
+def _uncompared_stakes(members: Sequence[RunningKeys]) -> Stakes:
     """Without a count of the loss, the journal still has the number of objects."""
-    return Stakes(uncompared=max((len(member.keys) for member in members if member.whole), default=None))
+    return Stakes(uncompared=max((len(member.keys) for member in members if member.is_complete), default=None))
 
 
 def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
@@ -316,17 +320,19 @@ def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
 
 def _read_stamps(content: Content) -> dict[bytes, Stamp]:
     return {
-        key: Stamp(revision) for key, revision in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)
+        key: Stamp(revision)
+        for key, revision in inventory.unpack(content.inventory)
+        if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
     }
 
 
-def _describe_unseen_writes(plan: Plan, members: Running) -> str:
+def _describe_unseen_writes(plan: Plan, members: RunningMembers) -> str:
     """Say what other members of the cluster may have beyond the first one; "" if nothing."""
     newest, *others = members
     rivals = [
         node.name
         for node, data in others
-        if data.whole and not changes.continues(newest.data.keys, data.keys, data.revision)
+        if data.is_complete and not changes.continues(newest.data.keys, data.keys, data.revision)
     ]
     if rivals:
         return _DIVERGED.format(listed(rivals))
@@ -335,12 +341,12 @@ def _describe_unseen_writes(plan: Plan, members: Running) -> str:
     return ""
 
 
-def taken(content: Content, latest: float) -> tuple[float, bool]:
+def find_snapshot_time(content: Content, latest: float) -> tuple[float, bool]:
     """Return when the snapshot was taken, in seconds since 1970, and whether that is only the file's date.
 
     Its Leases decide, unless they are after ``latest``: then a node's clock is ahead.
     """
-    if 0 < content.renewed <= latest + AHEAD.total_seconds():
+    if 0 < content.renewed <= latest + CLOCK_TOLERANCE.total_seconds():
         return min(content.renewed, latest), False
     return _file_date(content), True
 
@@ -352,8 +358,8 @@ def _file_date(content: Content) -> float:
 
 def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
     """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
-    latest = _file_date(content) if is_name(plan.restore.snapshot.name) else now
-    timestamp, is_file_date = taken(content, latest)
+    latest = _file_date(content) if is_name(plan.as_restore.snapshot.name) else now
+    timestamp, is_file_date = find_snapshot_time(content, latest)
     evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
     return _RestoredData(
         f"the snapshot was taken {_describe_age(timestamp, now, f'according to {evidence}')}", timestamp, is_file_date
@@ -376,20 +382,20 @@ def _date_built_snapshot(notes: Mapping[str, Mapping[str, Any]], content: Conten
 
 def _is_usable(disk: Mapping[str, Any]) -> bool:
     """Return True if a disk's figures show a readable database and a whole log, of the history that is restored."""
-    whole_log = disk.get("tail", Tail.CORRUPT) != Tail.CORRUPT
+    whole_log = disk.get("tail", LogTail.CORRUPT) != LogTail.CORRUPT
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
-def _has_other_history(node: Node, live: Living, notes: Sequence[Note], content: Content) -> bool:
+def _has_other_history(node: Node, live: RunningKeys, notes: Sequence[Note], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
     standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == node.name)
     if any(standing in ("empty", "other") for standing in standings):
         return True
-    if running_keys.mismatch(live, content):
+    if running_keys.find_mismatch(live, content):
         return True
     if live.revision >= content.revision:
         return not changes.continues(live.keys, _read_stamps(content), content.revision)
-    return live.whole and not changes.continues(_read_stamps(content), live.keys, live.revision)
+    return live.is_complete and not changes.continues(_read_stamps(content), live.keys, live.revision)
 
 
 def _describe_age(timestamp: float, now: float, evidence: str) -> str:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
 from runbook.base.text import listed, plural, size
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.host import DISKS
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import (
@@ -25,14 +25,14 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.facts.machine import INODES, Disk, reserve, room_for_member
+from runbook.survey.facts.machine import MIN_FREE_INODES, Disk, reserved_bytes, room_for_member
 
-WAL = room_for_member(0)
-DISCARDED = shell("discarded_size", "disk.DISCARDED")
+WAL_BYTES = room_for_member(0)
+DISCARDED_SIZE_SCRIPT = shell("discarded_size", "disk.DISCARDED")
 
 
 @dataclass(frozen=True)
-class Sizes:
+class SnapshotSizes:
     """The bytes of a snapshot, as far as this machine knows them."""
 
     file: int | None = None
@@ -46,13 +46,13 @@ class _Need(NamedTuple):
 
 
 def _has_snapshot(visit: Visit) -> bool:
-    return is_member(visit.target) and visit.target.plan.restore.snapshot.node == visit.target.name
+    return is_member(visit.target) and visit.target.plan.as_restore.snapshot.node == visit.target.name
 
 
 def _measure_snapshot(visit: Visit) -> Collecting[int | None]:
-    path = visit.target.plan.restore.snapshot.path
+    path = visit.target.plan.as_restore.snapshot.path
     stat = (yield {"stat": read_only_command("stat", "-L", "-c", "%s", "--", str(path))})["stat"]
-    return whole(stat.out.strip()) if stat.ok else None
+    return parse_digits(stat.out.strip()) if stat.ok else None
 
 
 def _keeps_discarded_data(visit: Visit) -> bool:
@@ -65,8 +65,10 @@ def _keeps_discarded_data(visit: Visit) -> bool:
 
 def _measure_discarded_data(visit: Visit) -> Collecting[int]:
     database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
-    answers = yield {"size": read_only_script(DISCARDED, database, str(clients.client_port(visit.target.node)))}
-    return whole(answers["size"].out.strip()) or 0
+    answers = yield {
+        "size": read_only_script(DISCARDED_SIZE_SCRIPT, database, str(clients.client_port(visit.target.node)))
+    }
+    return parse_digits(answers["size"].out.strip()) or 0
 
 
 SNAPSHOT_BYTES = Fact("snapshot_bytes", "the snapshot's size", Cost.LOCAL, _measure_snapshot, _has_snapshot)
@@ -80,7 +82,7 @@ DISCARDED_BYTES = Fact(
 )
 
 
-class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
+class DiskSpace(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.DISK_SPACE):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
@@ -91,7 +93,7 @@ class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
         """The members."""
         return host in plan.members
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
+    def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
         """The size of a snapshot on this machine."""
         return measure_local_snapshot(plan)
 
@@ -106,7 +108,7 @@ class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
             return  # reported by the snapshot's own check
         for node, disks in DISKS.of(answers).items():
             # A rollback has created its snapshot in the workspace already.
-            is_staged = inputs.generation.is_rollback and plan.restore.snapshot.node == node.name
+            is_staged = inputs.generation.is_rollback and plan.as_restore.snapshot.node == node.name
             workspace_bytes = (0 if is_staged else octets) + DISCARDED_BYTES.of(answers).get(node, 0)
             needs = _list_needs(Target(plan, inputs, node), workspace_bytes, data_bytes=octets + to_defragment)
             yield from self._judge_host(node, needs, disks)
@@ -125,7 +127,7 @@ class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
         for device, disk in disk_by_device.items():
             where = listed(paths[device])
             needed = needed_bytes[device]
-            reserved = reserve(disk.size)
+            reserved = reserved_bytes(disk.size)
             df_command = ssh_command(node, "df", "-h", *paths[device])
             do = f"free disk space on this host, but do not delete etcd's data; to see the free space: {df_command}"
             if disk.free < needed + reserved:
@@ -134,7 +136,9 @@ class DiskSpace(Surveyed, LookingCheck[Sizes], id=check_ids.DISK_SPACE):
                 yield self.blocks(node.name, saw, do)
             if disk.lacks_inodes:
                 is_short = True
-                yield self.blocks(node.name, f"{where}: {plural(disk.free_inodes, 'inode')} free, {INODES} needed", do)
+                yield self.blocks(
+                    node.name, f"{where}: {plural(disk.free_inodes, 'inode')} free, {MIN_FREE_INODES} needed", do
+                )
             summaries.append(f"{where}: {size(disk.free)} free, {size(needed + reserved)} needed")
         if not is_short:
             yield self.ok(node.name, "; ".join(summaries))
@@ -148,22 +152,22 @@ def _list_needs(target: Target, workspace_bytes: int, data_bytes: int) -> list[_
         data_path = data_directories.hidden_dirs_parent(target)
     workspace = _Need(paths.workspace, workspace_bytes)
     if paths.wal_dir:
-        return [workspace, _Need(data_path, data_bytes), _Need(paths.wal_dir, WAL)]
-    return [workspace, _Need(data_path, data_bytes + WAL)]
+        return [workspace, _Need(data_path, data_bytes), _Need(paths.wal_dir, WAL_BYTES)]
+    return [workspace, _Need(data_path, data_bytes + WAL_BYTES)]
 
 
-def measure_local_snapshot(plan: Plan) -> Sizes:
+def measure_local_snapshot(plan: Plan) -> SnapshotSizes:
     """Return the size of the plan's snapshot, if it is on this machine."""
-    if plan.restore.snapshot.node:
-        return Sizes()
+    if plan.as_restore.snapshot.node:
+        return SnapshotSizes()
     try:
-        return Sizes(os.stat(plan.restore.snapshot.path).st_size)
+        return SnapshotSizes(os.stat(plan.as_restore.snapshot.path).st_size)
     except OSError:
-        return Sizes()
+        return SnapshotSizes()
 
 
-def snapshot_size(plan: Plan, local_sizes: Sizes | None, answers: Answers) -> int | None:
+def snapshot_size(plan: Plan, local_sizes: SnapshotSizes | None, answers: Answers) -> int | None:
     """Return the snapshot's bytes; None if unknown. The check must have :data:`SNAPSHOT_BYTES` among its collectors."""
-    if plan.restore.snapshot.node is None:
+    if plan.as_restore.snapshot.node is None:
         return local_sizes.file if local_sizes else None
     return next(iter(SNAPSHOT_BYTES.of(answers).values()), None)

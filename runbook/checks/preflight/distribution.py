@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.node_names import places_of
+from runbook.checks.preflight.node_names import node_addresses
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import distributions, k3s_server
@@ -18,17 +18,17 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
-from runbook.supervisors.observing import rows
+from runbook.supervisors.observing import parse_rows
 
-LOOK = k3s_server.before(shell("signs_of_distributions", "distribution.LOOK"))
+SIGNS_SCRIPT = k3s_server.with_k3s_questions(shell("signs_of_distributions", "distribution.LOOK"))
 
 
-def ask(manifests: str) -> Command:
+def signs_question(manifests: str) -> Command:
     """Return the read-only command that looks for these signs on a host."""
-    return read_only_script(LOOK, manifests, *distributions.SIGNS)
+    return read_only_script(SIGNS_SCRIPT, manifests, *distributions.SIGNS)
 
 
-def refusal(
+def find_refusal(
     text: str, api: ApiServerConfig | None = None, members: Collection[str] = (), *, unit: bool = False
 ) -> tuple[str, str] | None:
     """Return the problem and the advice if a host does not belong to kubeadm; None if it may.
@@ -38,7 +38,7 @@ def refusal(
     lines = text.splitlines()
     if "pod etcd" in lines:
         return None
-    kinds = distributions.recognised([line.removeprefix("sign ") for line in lines if line.startswith("sign ")])
+    kinds = distributions.recognise([line.removeprefix("sign ") for line in lines if line.startswith("sign ")])
     managed = [kind.name for kind in kinds if kind.provider]
     if managed:
         saw = f"this host belongs to {listed(managed)}: the provider manages the control plane and etcd"
@@ -65,8 +65,8 @@ def _uses_planned_etcd(api: ApiServerConfig | None, members: Collection[str]) ->
     return bool(hosts & {"localhost", "::1", *members}) or any(host.startswith("127.") for host in hosts)
 
 
-def _parse_k3s_server(text: str) -> k3s_server.Server | None:
-    return k3s_server.parsed(rows(text).get(k3s_server.WORD, ()))
+def _parse_k3s_server(text: str) -> k3s_server.K3sServer | None:
+    return k3s_server.parse_server(parse_rows(text).get(k3s_server.LINE_PREFIX, ()))
 
 
 class Distribution(Surveyed, id="Distribution"):
@@ -78,11 +78,11 @@ class Distribution(Surveyed, id="Distribution"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""
-        return [ask(target.node.paths.manifests)] if is_node(target) else ()
+        return [signs_question(target.node.paths.manifests)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
-        addresses = {address for node in plan.nodes for address in places_of(node)}
+        addresses = {address for node in plan.nodes for address in node_addresses(node)}
         signs_by_node = {node: signs for node, (signs,) in hosts_that_answered(answers, plan.nodes)}
         refusals = {}
         k3s_servers = {}
@@ -90,7 +90,7 @@ class Distribution(Surveyed, id="Distribution"):
             if not node.is_member:
                 continue
             api = CONFIG.of(answers)[node].api
-            if reason := refusal(signs.out, api, addresses, unit=bool(plan.runs_as.etcd_unit)):
+            if reason := find_refusal(signs.out, api, addresses, unit=bool(plan.runs_as.etcd_unit)):
                 refusals[node] = reason
                 if server := _parse_k3s_server(signs.out):
                     k3s_servers[node] = server
@@ -99,7 +99,7 @@ class Distribution(Surveyed, id="Distribution"):
             if node in refusals:
                 saw, do = refusals[node]
                 if node in k3s_servers:
-                    do = k3s_restore.order(list(k3s_servers.items()), silent).line()
+                    do = k3s_restore.build_restore_order(list(k3s_servers.items()), silent).as_one_line()
                 yield self.blocks(node.name, saw, do)
             elif not signs.ok:
                 do = f"check that /etc can be read: {ssh_command(node, 'ls', '/etc')}"

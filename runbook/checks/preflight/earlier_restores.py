@@ -38,7 +38,7 @@ class EarlierRestore:
     bump: int = 0
 
 
-def earlier_restores(name: str, members: Sequence[Node]) -> list[EarlierRestore]:
+def list_earlier_restores(name: str, members: Sequence[Node]) -> list[EarlierRestore]:
     """Return the restores whose plans have this name or one of these members, oldest first."""
     try:
         runs = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing

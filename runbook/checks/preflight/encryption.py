@@ -17,7 +17,7 @@ from runbook.base.text import listed, plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, on_api_hosts
 from runbook.cluster import kubernetes
@@ -34,7 +34,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 
 FLAG = "encryption-provider-config"
 
-NAMES = Script("encryption.NAMES", KEY_NAMES + shell("encryption_key_names", "encryption.NAMES"))
+KEY_NAMES_SCRIPT = Script("encryption.NAMES", KEY_NAMES + shell("encryption_key_names", "encryption.NAMES"))
 
 _SOCKET = re.compile(r"/[^\x00-\x1f]{1,200}")
 _NOT_ASKED = Result(0)
@@ -51,16 +51,16 @@ class Provider:
 
 
 @dataclass
-class Names:
-    """The names in one configuration file. ``known``: the file could be parsed."""
+class KeyNames:
+    """The names in one configuration file. ``is_parsed``: the file could be parsed."""
 
-    known: bool = False
-    odd: bool = False
+    is_parsed: bool = False
+    has_unknown_parts: bool = False
     providers: list[Provider] = field(default_factory=list)
     listens: dict[str, bool] = field(default_factory=dict)
     """Whether a socket takes a connection, by its path on the host, as far as that is known."""
 
-    def reads(self, group: Encrypted) -> bool:
+    def can_decrypt(self, group: Encrypted) -> bool:
         """Return True if these values can be decrypted, judged by names."""
         kind, _, version = group.provider.partition(" ")
         return any(
@@ -69,20 +69,20 @@ class Names:
         )
 
 
-def configurations(text: str) -> Mapping[str, Names]:
-    """Parse the output of :data:`NAMES`, by file on the host."""
-    files: dict[str, Names] = {}
-    current = Names()
+def parse_key_names(text: str) -> Mapping[str, KeyNames]:
+    """Parse the output of :data:`KEY_NAMES_SCRIPT`, by file on the host."""
+    files: dict[str, KeyNames] = {}
+    current = KeyNames()
     for line in text.splitlines():
         keyword, _, word = line.partition(" ")
         provider = current.providers[-1] if current.providers else Provider("")
         match keyword:
             case "file":
-                current = files.setdefault(word, Names())
+                current = files.setdefault(word, KeyNames())
             case "form":
-                current.known = True
+                current.is_parsed = True
             case "unknown":
-                current.odd = True
+                current.has_unknown_parts = True
             case "provider":
                 current.providers.append(Provider(word))
             case "version":
@@ -110,7 +110,7 @@ def _read_encryption(visit: Visit) -> Collecting[EncryptionAnswers]:
     host_path = api.on_host(container_path) if api and container_path else None
     if api is None or host_path is None:
         return EncryptionAnswers()
-    names = read_only_script(NAMES, host_path, *(word for mount in api.mounts for word in mount))
+    names = read_only_script(KEY_NAMES_SCRIPT, host_path, *(word for mount in api.mounts for word in mount))
     return EncryptionAnswers(**(yield {"names": names, "health": _readyz_question(visit.target)}))
 
 
@@ -120,12 +120,12 @@ ENCRYPTION = Fact(
     Cost.REQUEST,
     _read_encryption,
     on_api_hosts,
-    lambda target: [read_only_script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _readyz_question(target)],
+    lambda target: [read_only_script(KEY_NAMES_SCRIPT, "$CONFIG", "$MOUNT", "$PATH"), _readyz_question(target)],
     keeps_failures=True,
 )
 
 
-class Encryption(OfContent, id="Encryption"):
+class Encryption(ContentCheck, id="Encryption"):
     """Every API server has the snapshot's keys, and its KMS plugins."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
@@ -136,7 +136,7 @@ class Encryption(OfContent, id="Encryption"):
         """The API servers' hosts."""
         return host in plan.api_hosts
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
         serves = any(listing.answer.ok for listing in CONTROL_PLANE_NODES.of(answers).values())
         for node, config in CONFIG.of(answers).items():
@@ -152,7 +152,7 @@ class Encryption(OfContent, id="Encryption"):
                 do = "open the file that its --encryption-provider-config names, and look for the snapshot's keys"
                 yield self.warns(node.name, saw, do)
                 continue
-            files = configurations(names.out)
+            files = parse_key_names(names.out)
             key_finding = self._judge_configuration(node, api, content, files)
             failure = _describe_plugin_failure(api, files, encryption.health)
             if not failure or key_finding.severity is Severity.BLOCKS:
@@ -172,7 +172,7 @@ class Encryption(OfContent, id="Encryption"):
         return self.warns(node.name, saw, "start the plugin first, unless it starts together with the control plane")
 
     def _judge_configuration(
-        self, node: Node, api: ApiServerConfig, content: Content, files: Mapping[str, Names]
+        self, node: Node, api: ApiServerConfig, content: Content, files: Mapping[str, KeyNames]
     ) -> Finding:
         container_path = api.flag(FLAG)
         path = api.on_host(container_path) if container_path else ""
@@ -189,7 +189,7 @@ class Encryption(OfContent, id="Encryption"):
             command = ssh_command(node, "ls", "-l", path or container_path)
             return self.blocks(node.name, saw, f"put the encryption configuration back; to check the path: {command}")
         names = files[path]
-        if not names.known or names.odd or not names.providers:
+        if not names.is_parsed or names.has_unknown_parts or not names.providers:
             saw = f"runbook cannot parse {path} reliably; the snapshot uses {used_keys or 'no encryption'}"
             do = f"check manually that this file has the snapshot's keys: {ssh_command(node, 'less', path)}"
             if not content.encrypted:
@@ -197,8 +197,8 @@ class Encryption(OfContent, id="Encryption"):
             return self.warns(node.name, saw, do)
         return self._compare_keys(node, api, content, path, names)
 
-    def _compare_keys(self, node: Node, api: ApiServerConfig, content: Content, path: str, names: Names) -> Finding:
-        missing = [group for group in content.encrypted if not names.reads(group)]
+    def _compare_keys(self, node: Node, api: ApiServerConfig, content: Content, path: str, names: KeyNames) -> Finding:
+        missing = [group for group in content.encrypted if not names.can_decrypt(group)]
         if missing:
             available = listed(f"{provider.kind} {listed(provider.names)}".strip() for provider in names.providers)
             do = (
@@ -247,26 +247,26 @@ def _readyz_question(target: Target) -> Command:
     return kubectl(target, "get", "--raw", "/readyz?verbose", timeout=8, early=True)
 
 
-def _is_listening(plugin: Provider, api: ApiServerConfig, names: Names) -> bool | None:
+def _is_listening(plugin: Provider, api: ApiServerConfig, names: KeyNames) -> bool | None:
     """Return whether the plugin takes a connection; None if that is unknown."""
     path = plugin.socket if plugin.socket.startswith("/@") else api.on_host(plugin.socket)
     return names.listens.get(path or "")
 
 
-def _describe_plugin_failure(api: ApiServerConfig, files: Mapping[str, Names], health: Result) -> str:
+def _describe_plugin_failure(api: ApiServerConfig, files: Mapping[str, KeyNames], health: Result) -> str:
     """Return the proof that a plugin does not work, or "". The API server needs each one, whatever the snapshot has."""
     for names in files.values():
         for plugin in names.providers:
             if plugin.socket and _is_listening(plugin, api, names) is False:
                 return f"nothing listens on {plugin.socket}, the socket of the KMS plugin {listed(plugin.names)}"
     with contextlib.suppress(ParseError):
-        for check in kubernetes.readyz(f"{health.out}\n{health.err}"):
+        for check in kubernetes.parse_readyz(f"{health.out}\n{health.err}"):
             if check.startswith("kms-provider"):
                 return f"a KMS plugin fails the check {check} of the API server's /readyz"
     return ""
 
 
-def _describe_socket(plugin: Provider, api: ApiServerConfig, names: Names) -> str:
+def _describe_socket(plugin: Provider, api: ApiServerConfig, names: KeyNames) -> str:
     if not plugin.socket:
         return ""
     if _is_listening(plugin, api, names):

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
-from runbook.checks.facts.cluster import STATUS, answering
-from runbook.checks.facts.host import CONFIG, member_configs, plane_of
+from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.facts.host import CONFIG, bundled_control_plane, member_configs
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import (
     Fact,
@@ -19,9 +19,18 @@ from runbook.checks.surveyed import (
 )
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
-from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
+from runbook.cluster.etcd_versions import (
+    BUMP_SINCE,
+    OLDEST,
+    Version,
+    describe_too_old,
+    format_version,
+    known_bugs,
+    recommended_version,
+    release_download,
+)
 from runbook.cluster.host_config import MemberConfig
-from runbook.cluster.tested_versions import older, untested
+from runbook.cluster.tested_versions import describe_untested, find_too_old
 from runbook.hosts.commands import (
     has_pods,
     is_api_host,
@@ -39,7 +48,7 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-COMMON = {
+COMMON_PROGRAMS = {
     "sh": "dash",
     "systemctl": "systemd",
     **dict.fromkeys(("setsid", "flock"), "util-linux"),
@@ -47,7 +56,7 @@ COMMON = {
     **dict.fromkeys(("sync", "mv", "head", "tail"), "coreutils"),
 }
 """The programs that every host needs, each with its package."""
-NODES = {
+CONTROL_PLANE_PROGRAMS = {
     "crictl": "cri-tools",
     "kubectl": "kubectl",
     "ss": "iproute2 (iproute on Red Hat)",
@@ -63,9 +72,9 @@ NODES = {
 }
 """The programs that a control-plane host needs as well."""
 
-MISSING = shell("missing_tools", "tools.MISSING")
+MISSING_TOOLS_SCRIPT = shell("missing_tools", "tools.MISSING")
 
-OPTIONS = shell("missing_options", "tools.OPTIONS")
+MISSING_OPTIONS_SCRIPT = shell("missing_options", "tools.OPTIONS")
 _IMAGE_TAG = "3.5.21-0"
 """One that kubeadm uses, so its registry has it."""
 _REPLACE_PROGRAMS = (
@@ -76,20 +85,26 @@ _REPLACE_PROGRAMS = (
 def system_program_questions(target: Target) -> list[Command]:
     """Return the questions for the programs that a host lacks, and for the options that its programs lack."""
     if not is_node(target):
-        return [read_only_script(MISSING, *COMMON), read_only_script(OPTIONS, "worker")]
+        return [
+            read_only_script(MISSING_TOOLS_SCRIPT, *COMMON_PROGRAMS),
+            read_only_script(MISSING_OPTIONS_SCRIPT, "worker"),
+        ]
     is_needed = {"kubectl": is_api_host(target), "crictl": has_pods(target)}
-    programs = [name for name in NODES if is_needed.get(name, True)]
-    return [read_only_script(MISSING, *COMMON, *programs), read_only_script(OPTIONS, "node")]
+    programs = [name for name in CONTROL_PLANE_PROGRAMS if is_needed.get(name, True)]
+    return [
+        read_only_script(MISSING_TOOLS_SCRIPT, *COMMON_PROGRAMS, *programs),
+        read_only_script(MISSING_OPTIONS_SCRIPT, "node"),
+    ]
 
 
-def inventory(target: Target) -> list[Command]:
-    """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
+def inventory_questions(target: Target) -> list[Command]:
+    """Return the questions for all programs that a restore needs on a host; see :func:`find_missing_programs`."""
     questions = system_program_questions(target)
-    return [*questions, tools.where(target)] if is_member(target) else questions
+    return [*questions, tools.locate_question(target)] if is_member(target) else questions
 
 
 @dataclass(frozen=True)
-class Lack:
+class MissingPrograms:
     """The programs that a restore would miss on a host, and how to provide them."""
 
     programs: tuple[str, ...]
@@ -99,15 +114,15 @@ class Lack:
         return f"a restore would lack {listed(self.programs)} on the host: {self.do}"
 
 
-def lacks(
+def find_missing_programs(
     answers: Sequence[Result],
     uploads: Collection[str] = (),
     version: Version | None = None,
     machine: str = "",
     *,
     has_image: bool = True,
-) -> Lack | None:
-    """Judge the answers to :func:`inventory`; None if nothing is known to be missing.
+) -> MissingPrograms | None:
+    """Judge the answers to :func:`inventory_questions`; None if nothing is known to be missing.
 
     ``uploads`` are brought along. With etcd's ``version`` and the ``machine``, the advice has the exact download.
     """
@@ -117,10 +132,10 @@ def lacks(
     missing_of_etcd: list[str] = []
     for search in searches:
         if search.ok:
-            available = {*tools.found(search), *uploads}
+            available = {*tools.parse_located(search), *uploads}
             missing_of_etcd += [name for name in tools.ETCD_TOOLS if name not in available]
     remedies = []
-    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in missing):
+    if packages := dict.fromkeys((COMMON_PROGRAMS | CONTROL_PLANE_PROGRAMS).get(name, "coreutils") for name in missing):
         noun = "packages" if len(packages) > 1 else "package"
         remedies.append(f"install the {noun} {listed(packages)} on the host")
     if "crictl" in missing:
@@ -130,12 +145,12 @@ def lacks(
         remedies.append(f"{why} {listed(missing_of_etcd)}: {_advise_on_upload(version, machine)}")
     if not remedies:
         return None
-    return Lack(tuple(printable(name[:200]) for name in (*missing, *missing_of_etcd)), "; ".join(remedies))
+    return MissingPrograms(tuple(printable(name[:200]) for name in (*missing, *missing_of_etcd)), "; ".join(remedies))
 
 
 def _advise_on_upload(version: Version | None, machine: str) -> str:
     """Return how to let runbook upload etcdctl and etcdutl, with the exact download command if possible."""
-    command, directory = release(version, machine) if version else ("", "")
+    command, directory = release_download(version, machine) if version else ("", "")
     if command:
         return f"on this machine, run `{command}`, and set spec.tools.upload to {directory}"
     return (
@@ -148,21 +163,21 @@ def _advise_on_upload(version: Version | None, machine: str) -> str:
 class Programs:
     """Which of etcd's tools a host has, and for which ``machine`` others must be built."""
 
-    of_etcd: Mapping[str, tools.Found]
+    etcd_tools: Mapping[str, tools.FoundTool]
     machine: str
     search: Result
     """The answer that shows the tools."""
 
 
 def _collect_programs(visit: Visit) -> Collecting[Programs]:
-    answers = yield {"search": tools.where(visit.target), "machine": read_only_command("uname", "-m")}
-    return Programs(tools.found(answers["search"]), answers["machine"].out.strip(), answers["search"])
+    answers = yield {"search": tools.locate_question(visit.target), "machine": read_only_command("uname", "-m")}
+    return Programs(tools.parse_located(answers["search"]), answers["machine"].out.strip(), answers["search"])
 
 
 PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _collect_programs, on_members)
 
 
-class Tools(Surveyed, id="Tools"):
+class ToolsInstalled(Surveyed, id="Tools"):
     """Every host has the programs that the steps need."""
 
     advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
@@ -180,7 +195,7 @@ class Tools(Surveyed, id="Tools"):
             results = [missing_programs, missing_options]
             version = None
             machine = ""
-            etcd_tools: Mapping[str, tools.Found] = {}
+            etcd_tools: Mapping[str, tools.FoundTool] = {}
             if isinstance(host, Node) and host.is_member:
                 version = _find_etcd_version(answers, host)
                 programs = PROGRAMS.of(answers)[host]
@@ -189,16 +204,18 @@ class Tools(Surveyed, id="Tools"):
                 is_too_old = version and version < OLDEST and not plan.repair
                 if not is_too_old:
                     results.append(programs.search)
-                    etcd_tools = programs.of_etcd
+                    etcd_tools = programs.etcd_tools
             if failure := next((result for result in results if not result.ok), None):
                 saw = f"cannot find out which tools the host has: {failure.tail()}"
                 do = f"check the host's PATH: {ssh_command(host, 'sh', '-c', 'echo $PATH')}"
                 yield self.blocks(host.name, saw, do)
-            elif lack := lacks(results, tools.uploaded(plan, inputs), version, machine, has_image=has_image):
+            elif lack := find_missing_programs(
+                results, tools.uploaded_tools(plan, inputs), version, machine, has_image=has_image
+            ):
                 yield self.blocks(host.name, f"missing on the host: {listed(lack.programs)}", lack.do)
             else:
                 in_image = {name for name, tool in etcd_tools.items() if tool.origin != "host"}
-                taken = listed(name for name in tools.of_hosts(plan, inputs) if name in in_image)
+                taken = listed(name for name in tools.tools_from_hosts(plan, inputs) if name in in_image)
                 yield self.ok(host.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
 
 
@@ -223,7 +240,7 @@ class ToolHelp:
 
 def _hosts_tools(target: Target) -> tuple[str, ...]:
     """Return the tools that are not uploaded."""
-    return tools.of_hosts(target.plan, target.inputs) if is_member(target) else ()
+    return tools.tools_from_hosts(target.plan, target.inputs) if is_member(target) else ()
 
 
 def _uses_hosts_tools(visit: Visit) -> bool:
@@ -231,7 +248,7 @@ def _uses_hosts_tools(visit: Visit) -> bool:
 
 
 def _restore_help_question(target: Target, known_path: str = "") -> Command:
-    return read_only_command(*tools.early(target, "etcdutl", known_path=known_path), *RESTORE_HELP)
+    return read_only_command(*tools.early_argv(target, "etcdutl", known_path=known_path), *RESTORE_HELP)
 
 
 def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
@@ -245,7 +262,7 @@ def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
         }
     if "etcdutl" in _hosts_tools(target):
         programs = yield from PROGRAMS.collect(visit)
-        etcdutl = programs.of_etcd.get("etcdutl")
+        etcdutl = programs.etcd_tools.get("etcdutl")
         answers |= yield {"restore": _restore_help_question(target, etcdutl.path if etcdutl else "")}
     return ToolHelp(**answers)
 
@@ -262,7 +279,7 @@ TOOL_HELP = Fact(
 
 
 def _upload_questions(plan: Plan, inputs: RunInputs) -> dict[str, Command]:
-    uploads = tools.uploaded(plan, inputs)
+    uploads = tools.uploaded_tools(plan, inputs)
     return {
         name: read_only_command(f"{plan.tools.upload}/{tool}", *words)
         for name, (tool, *words) in OPTION_QUESTIONS.items()
@@ -285,16 +302,16 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
         """Tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
-        files = [plan.tools.upload / name for name in tools.uploaded(plan, inputs)]
+        files = [plan.tools.upload / name for name in tools.uploaded_tools(plan, inputs)]
         return [str(file) for file in files if not (file.is_file() and os.access(file, os.X_OK))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
-        if tools.uploaded(plan, inputs):
+        if tools.uploaded_tools(plan, inputs):
             yield from self._judge_uploads(plan, inputs, answers)
-        not_uploaded = tools.of_hosts(plan, inputs)
+        not_uploaded = tools.tools_from_hosts(plan, inputs)
         for node, help_texts in TOOL_HELP.of(answers).items():
-            installed = PROGRAMS.of(answers)[node].of_etcd
+            installed = PROGRAMS.of(answers)[node].etcd_tools
             # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
             usable = [name for name, tool in installed.items() if name in not_uploaded and tool.origin != "unopened"]
             if usable:
@@ -310,7 +327,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
             do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
             yield self.warns("", saw, do)
         elif results:
-            yield self._judge_options(plan, "", tools.uploaded(plan, inputs), ToolHelp(**results))
+            yield self._judge_options(plan, "", tools.uploaded_tools(plan, inputs), ToolHelp(**results))
 
     def _judge_options(self, plan: Plan, host: str, names: Collection[str], help_texts: ToolHelp) -> Finding:
         """Judge only the tools with these names."""
@@ -318,7 +335,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
         version = help_texts.version if "etcdctl" in names else None
         restore = help_texts.restore if "etcdutl" in names else None
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
-        if plan.restore.cluster.bump_revision:
+        if plan.as_restore.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]
         absent = [option for option in wanted if restore and option not in restore.out + restore.err]
         do = (
@@ -329,7 +346,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
             saw = f"`etcdutl snapshot restore --help` shows none of the options that runbook needs: {restore.tail()}"
             return self.blocks(host, saw, do)
         if absent:
-            since = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
+            since = f" (available since {format_version(BUMP_SINCE)})" if plan.as_restore.cluster.bump_revision else ""
             return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{since}", do)
         if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
@@ -347,7 +364,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
         """The versions of the tools that will be uploaded."""
-        uploads = tools.uploaded(plan, inputs)
+        uploads = tools.uploaded_tools(plan, inputs)
         return [
             read_only_command(f"{plan.tools.upload}/{name}", "version") for name in tools.ETCD_TOOLS if name in uploads
         ]
@@ -355,7 +372,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
         upload_versions = [_parse_tool_version(result.out) for result in answers[""]]
-        not_uploaded = tools.of_hosts(plan, inputs)
+        not_uploaded = tools.tools_from_hosts(plan, inputs)
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
         for node, state in STATUS.of(answers).items():
@@ -366,25 +383,25 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
                     yield self._warn_of_unknown_version(plan, node)
                 continue
             if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
-                commands = upgrade(node, member, programs.machine)
+                commands = upgrade_commands(node, member, programs.machine)
                 do = "upgrade etcd, one member at a time"
                 advice = TriageAdvice(f"{do}: {' && '.join(commands)}", do, commands)
-                yield self.blocks(node.name, too_old(dots(server)), advice)
+                yield self.blocks(node.name, describe_too_old(format_version(server)), advice)
                 continue
-            if state.status and version_of(state.status.version):
+            if state.status and parse_version(state.status.version):
                 reported[node.name] = server
                 evidence = ""
             else:
                 guessed[node.name] = server
                 evidence = f" according to its {'program' if plan.runs_as.etcd_unit else 'image'}"
             host_versions = [
-                version_of(tool.version) for name, tool in programs.of_etcd.items() if name in not_uploaded
+                parse_version(tool.version) for name, tool in programs.etcd_tools.items() if name in not_uploaded
             ]
             tool_versions = [version for version in (*upload_versions, *host_versions) if version]
             yield self._judge_versions(node, server, tool_versions, evidence)
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
-            versions = listed(f"{host} {dots(version)}" for host, version in running.items())
+            versions = listed(f"{host} {format_version(version)}" for host, version in running.items())
             do = "after this run, finish the etcd upgrade"
             yield self.warns("", f"the hosts run different versions of etcd: {versions}", do, ADVICE_FOR_LATER)
 
@@ -399,43 +416,43 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
 
     def _judge_versions(self, node: Node, server: Version, tool_versions: Sequence[Version], evidence: str) -> Finding:
         series = f"{server[0]}.{server[1]}"
-        if mismatched := {dots(version) for version in tool_versions if version[:2] != server[:2]}:
-            saw = f"etcdctl or etcdutl is {listed(sorted(mismatched))}, but etcd is {dots(server)}{evidence}"
+        if mismatched := {format_version(version) for version in tool_versions if version[:2] != server[:2]}:
+            saw = f"etcdctl or etcdutl is {listed(sorted(mismatched))}, but etcd is {format_version(server)}{evidence}"
             do = f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {series}"
             return self.blocks(node.name, saw, do)
-        if bugs := faults(server, *tool_versions):
-            saw = f"etcd is {dots(server)}{evidence}; etcd or its tools have known bugs: {'; '.join(bugs)}"
-            do = f"after this run, upgrade etcd and its tools to {dots(better(server))} or later"
+        if bugs := known_bugs(server, *tool_versions):
+            saw = f"etcd is {format_version(server)}{evidence}; etcd or its tools have known bugs: {'; '.join(bugs)}"
+            do = f"after this run, upgrade etcd and its tools to {format_version(recommended_version(server))} or later"
             return self.warns(node.name, saw, do, ADVICE_FOR_LATER)
-        return self.ok(node.name, f"etcd and its tools are {series} (etcd {dots(server)}{evidence})")
+        return self.ok(node.name, f"etcd and its tools are {series} (etcd {format_version(server)}{evidence})")
 
 
 def _parse_tool_version(text: str) -> Version | None:
     try:
-        return parse.version(text)
+        return parse.parse_version(text)
     except untrusted.ParseError:
         return None
 
 
-def version_of(number: str) -> Version | None:
+def parse_version(number: str) -> Version | None:
     """Parse a version of etcd; None if it is none."""
     return _parse_tool_version(f"etcd version: {number}")
 
 
 def _find_etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
-    for source in (answering(answers).get(node), member_configs(answers).get(node)):
-        if source and (version := version_of(source.version)):
+    for source in (member_statuses(answers).get(node), member_configs(answers).get(node)):
+        if source and (version := parse_version(source.version)):
             return version
     return None
 
 
-def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
+def upgrade_commands(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
     """Return the commands that give a member etcd 3.5. ``machine`` is as ``uname -m`` prints it."""
     if not member.unit:
         retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
         return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
-    download, directory = release(OLDEST, machine)
+    download, directory = release_download(OLDEST, machine)
     receive = ssh_command(node, "sh", "-c", _REPLACE_PROGRAMS, member.program, member.unit)
     send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"
     return (download, send) if download else (send,)
@@ -456,7 +473,7 @@ class NewerVersions(Surveyed, id="NewerVersions"):
         """One line for the whole cluster."""
         kubernetes = []
         etcd = []
-        if plan.fresh_hosts and (plane := plane_of(plan)):
+        if plan.fresh_hosts and (plane := bundled_control_plane(plan)):
             kubernetes.append(plane.api.version)
             etcd.append(plane.member.version)
         for config in CONFIG.of(answers).values():
@@ -464,10 +481,12 @@ class NewerVersions(Surveyed, id="NewerVersions"):
                 kubernetes.append(config.api.version)
             if config.member:
                 etcd.append(config.member.version)
-        etcd += [status.version for status in answering(answers).values()]
-        if older(etcd) and not plan.repair:
+        etcd += [status.version for status in member_statuses(answers).values()]
+        if find_too_old(etcd) and not plan.repair:
             return  # the check of etcd's version refuses the restore
-        if saw := untested(kubernetes=kubernetes, etcd=etcd):
-            yield self.warns("", saw, f"go on, and upgrade {'etcd' if older(etcd) else 'runbook'} when there is time")
+        if saw := describe_untested(kubernetes=kubernetes, etcd=etcd):
+            yield self.warns(
+                "", saw, f"go on, and upgrade {'etcd' if find_too_old(etcd) else 'runbook'} when there is time"
+            )
         else:
             yield self.ok("", "no host shows a version that is newer than the tested ones")

@@ -16,10 +16,10 @@ from runbook.model.host_lock import LockHolder, parse_lock_output
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
-from runbook.supervisors.observing import rows
+from runbook.supervisors.observing import parse_rows
 from runbook.survey.discovering.setup import READ_LOCK
 
-JOBS = shell("running_etcd_jobs", "jobs.LOOK")
+RUNNING_JOBS_SCRIPT = shell("running_etcd_jobs", "jobs.LOOK")
 
 
 class Locks(Check, id="Locks"):
@@ -57,14 +57,17 @@ class Locks(Check, id="Locks"):
             saw = f"locked{by_run}: the lock file {HOST_LOCK_PATH} is {lock.later_format}"
             do = f"leave the lock there, and {formats.UPGRADE} to see whose run it is"
         elif not lock.run:
-            saw = f"the lock file {HOST_LOCK_PATH} exists, but names no run: {lock.holder or 'the file is empty'}"
+            saw = (
+                f"the lock file {HOST_LOCK_PATH} exists, but names no run: "
+                f"{lock.user_at_machine or 'the file is empty'}"
+            )
             do = f"find out who created the lock file, then remove it: {ssh_command(node, 'rm', HOST_LOCK_PATH)}"
         else:
             activity = "no activity in the run's directory"
             if lock.last_sign_of_life:
                 activity = f"last activity {lock.last_sign_of_life}"
             saw = (
-                f"locked by run {lock.run} of {lock.holder or 'an unknown user'} since "
+                f"locked by run {lock.run} of {lock.user_at_machine or 'an unknown user'} since "
                 f"{lock.since or 'an unknown time'}; {activity}"
             )
             do = (
@@ -84,8 +87,10 @@ class OtherJobs(Check, id="OtherJobs"):
         """Running jobs of etcdctl, etcdutl and kubeadm."""
         if not is_node(target) or concerns.is_only_fenced(target.plan, target.node):
             return ()
-        is_touched = concerns.stopped(target.plan, target.node) or concerns.handles_etcd(target.plan, target.node)
-        return [read_only_script(JOBS)] if is_touched else ()
+        is_touched = concerns.stopped_services(target.plan, target.node) or concerns.handles_etcd(
+            target.plan, target.node
+        )
+        return [read_only_script(RUNNING_JOBS_SCRIPT)] if is_touched else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
@@ -94,7 +99,7 @@ class OtherJobs(Check, id="OtherJobs"):
                 do = f"check manually that no backup and no restore is running: {ssh_command(node, 'ps', '-ef')}"
                 yield self.warns(node.name, f"cannot list the running processes: {result.tail() or 'no answer'}", do)
                 continue
-            pids_by_kind = {kind: pids for kind, pids in rows(result.out).items() if kind}
+            pids_by_kind = {kind: pids for kind, pids in parse_rows(result.out).items() if kind}
             for kind, pids in pids_by_kind.items():
                 command = ssh_command(node, "ps", "-fp", ",".join(pids))
                 if kind == "restore":

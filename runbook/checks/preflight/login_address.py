@@ -13,7 +13,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 from runbook.survey import virtual_ips
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import MachineFacts
 
 
 class LoginAddress(Surveyed, id="LoginAddress"):
@@ -28,7 +28,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
         """The addresses of names, only on a host that may hold a virtual IP."""
         if not is_node(target) or target.node not in CONFIG.of(answers):
             return ()
-        machine = MACHINE.of(answers).get(target.node, Machine())
+        machine = MACHINE.of(answers).get(target.node, MachineFacts())
         question = virtual_ips.question(target.node, CONFIG.of(answers)[target.node], machine)
         return [question] if question else ()
 
@@ -36,7 +36,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
         """The same for the preview."""
         return [read_only_script(virtual_ips.RESOLVE, "$NAMES")] if is_node(target) else ()
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Other checks report a fact that is missing, and it proves no virtual IP."""
         return None
 
@@ -45,11 +45,11 @@ class LoginAddress(Surveyed, id="LoginAddress"):
 
         A rollback only warns, because it is the last way out.
         """
-        stops_services = any(concerns.stopped(plan, node) for node in plan.nodes)
+        stops_services = any(concerns.stopped_services(plan, node) for node in plan.nodes)
         for node, config in CONFIG.of(answers).items():
             resolved = "".join(result.out for result in answers.get(node.name, ()))
-            machine = MACHINE.of(answers).get(node, Machine())
-            login = virtual_ips.of_login(node, config, machine, resolved)
+            machine = MACHINE.of(answers).get(node, MachineFacts())
+            login = virtual_ips.find_virtual_login(node, config, machine, resolved)
             if not login and virtual_ips.is_in_doubt(node, config, machine):
                 saw = f"{node.host} may be a virtual IP: the host has kube-vip, whose address could not be read"
                 yield self.warns(

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 
 from runbook.base.text import listed, plural
-from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering, view_questions
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, member_statuses, view_questions
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
-from runbook.cluster.etcd import statuses
+from runbook.cluster.etcd import answering_endpoints
 from runbook.cluster.kubernetes import KubeNode
-from runbook.cluster.member_questions import all_statuses
+from runbook.cluster.member_questions import all_statuses_question
 from runbook.hosts.commands import is_member
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
@@ -25,9 +25,9 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
 from runbook.survey.facts.member import MemberState
-from runbook.survey.requests import roster_in
+from runbook.survey.requests import parse_roster
 
-DOWN = (
+DOWN_ERRORS = (
     "connection refused",
     "was refused",
     "timeout",
@@ -38,9 +38,9 @@ DOWN = (
     "unavailable",
     "leader",
 )
-REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}|etcdserver: permission denied")
+REFUSED_LOGIN = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}|etcdserver: permission denied")
 """etcdctl errors if the server rejects the client's certificate, or the client rejects the server's."""
-LEAVES = (
+STOP_MEMBER = (
     "on that host, move etcd.yaml and kube-apiserver.yaml out of the manifests directory and keep both stopped; "
     "then repeat this rollback; afterwards, join the host to the cluster again"
 )
@@ -49,11 +49,11 @@ COMPARE_MEMBERS = "compare the plan's hosts with your own list of control planes
 NEVER_START = "this member must never start with its old data: keep its host off, or move etcd's data directory away"
 
 
-def take_in(plan: Plan, inputs: RunInputs, add: str) -> str:
+def advise_on_unplanned_member(plan: Plan, inputs: RunInputs, add: str) -> str:
     """Return the advice for a running member outside the plan: ``add``, or in a rollback, to stop the member."""
     if inputs.generation.is_rollback and (unit := plan.runs_as.etcd_unit):
         return f"on that host, type `systemctl disable --now {unit}` and stop its API server; then repeat this rollback"
-    return LEAVES if inputs.generation.is_rollback else add
+    return STOP_MEMBER if inputs.generation.is_rollback else add
 
 
 class Members(Surveyed, id=check_ids.MEMBERS):
@@ -69,11 +69,11 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         members = MEMBER_LIST.of(answers)[target.node].members
         if not members:
             return view_questions(target) if STATUS.of(answers)[target.node].has_leader else ()
-        running_ids = {status.member_id for status in answering(answers).values()}
+        running_ids = {status.member_id for status in member_statuses(answers).values()}
         unseen = [member for member in members if member.id not in running_ids]
         if any(not _find_planned_node(target.plan, member) for member in unseen):
-            return [with_longer_timeout(all_statuses(target))]
-        return [all_statuses(target)] if unseen else ()
+            return [with_longer_timeout(all_statuses_question(target))]
+        return [all_statuses_question(target)] if unseen else ()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """The member list and the statuses, with more time."""
@@ -83,15 +83,15 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
         states = STATUS.of(answers)
         rosters = MEMBER_LIST.of(answers)
-        known_statuses = list(answering(answers).values())
+        known_statuses = list(member_statuses(answers).values())
         members = {member.id: member for roster in rosters.values() for member in roster.members}
         for node, follow_ups in hosts_that_answered(answers, plan.members):
             if rosters[node].members:
                 (everyone,) = follow_ups
             else:
                 listing, everyone = follow_ups
-                members |= {member.id: member for member in roster_in(listing).members}
-            known_statuses += statuses(everyone)
+                members |= {member.id: member for member in parse_roster(listing).members}
+            known_statuses += answering_endpoints(everyone)
         if not states:
             return
         if all(state.answer.code in (126, 127) for state in states.values()):
@@ -107,7 +107,7 @@ class Members(Surveyed, id=check_ids.MEMBERS):
     def _judge_silence(self, states: Mapping[Node, MemberState]) -> Finding:
         refusals = []
         for node, state in states.items():
-            if refusal := REFUSED.search(state.answer.err):
+            if refusal := REFUSED_LOGIN.search(state.answer.err):
                 refusals.append(f"{node.name}: {refusal[0]}")
         if not refusals:
             return self.ok("", "no etcd answers, so there is no member list to compare with the plan")
@@ -129,7 +129,11 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         for member_id, member in unplanned.items():
             subject = f"the etcd member {member.name or '(never started)'} at {listed(member.peer_urls)}"
             if member_id in running_ids:
-                yield self.blocks("", f"{subject} is running, but not in the plan", take_in(plan, inputs, ADD_MEMBER))
+                yield self.blocks(
+                    "",
+                    f"{subject} is running, but not in the plan",
+                    advise_on_unplanned_member(plan, inputs, ADD_MEMBER),
+                )
             else:
                 saw = f"{subject} does not answer, and is not in the plan, but is still in etcd's member list"
                 yield self.warns("", saw, NEVER_START)
@@ -163,7 +167,7 @@ def _find_planned_node(plan: Plan, member: etcd.Member) -> Node | None:
 
 def is_down(error: str) -> bool:
     """Return True if kubectl's error means that no server listens, or that the server has no working etcd."""
-    return any(words.lower() in error.lower() for words in DOWN)
+    return any(words.lower() in error.lower() for words in DOWN_ERRORS)
 
 
 def _is_planned_node(plan: Plan, node: KubeNode) -> bool:
@@ -184,7 +188,9 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         listings = CONTROL_PLANE_NODES.of(answers)
         kube_nodes = {node.name: node for listing in listings.values() for node in listing.nodes}
         errors = {
-            node.name: listing.said for node, listing in listings.items() if listing.said and not is_down(listing.said)
+            node.name: listing.error
+            for node, listing in listings.items()
+            if listing.error and not is_down(listing.error)
         }
         if not kube_nodes:
             if errors:

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from runbook.base.text import duration, utc
-from runbook.base.untrusted import whole
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.base.untrusted import parse_digits
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight.restore_needed import identity_questions
 from runbook.checks.preflight.running_keys import ask_identity
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.etcd_files.format import identity_keys
@@ -22,11 +22,11 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, RunInputs, Target
-from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
+from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
 from runbook.survey.collecting import Cost
 
-WRITTEN = shell("log_written", "newest_data.WRITTEN")
-BEHIND = 60
+LAST_WRITE_SCRIPT = shell("log_written", "newest_data.WRITTEN")
+TOLERATED_LAG_SECONDS = 60
 """Seconds by which a followed log may end before a member's: a follower ships every few seconds, and clocks differ."""
 
 
@@ -39,15 +39,15 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
 
     def applies(self, plan: Plan) -> bool:
         """Only for a snapshot from a store, or one that was built on such a snapshot and has something to report."""
-        snapshot = plan.restore.snapshot
+        snapshot = plan.as_restore.snapshot
         return snapshot.store is not None or bool(snapshot.by_date or snapshot.warnings)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
-        for warning in plan.restore.snapshot.warnings:
+        for warning in plan.as_restore.snapshot.warnings:
             yield self.warns("", warning.saw, warning.do, {"id": warning.id, "empty": warning.is_about_empty_data})
-        if plan.restore.snapshot.is_fetched and not plan.restore.snapshot.warnings:
-            yield self.ok("", plan.restore.snapshot.by_date or plan.restore.snapshot.display_name)
+        if plan.as_restore.snapshot.is_fetched and not plan.as_restore.snapshot.warnings:
+            yield self.ok("", plan.as_restore.snapshot.by_date or plan.as_restore.snapshot.display_name)
 
 
 class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
@@ -61,27 +61,29 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""
-        recovery = plan.restore.snapshot.recovery
+        recovery = plan.as_restore.snapshot.recovery
         return bool(recovery and recovery.from_store and not recovery.until)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """When the member last wrote to its log."""
         if not is_member(target):
             return ()
-        return [read_only_script(WRITTEN, target.node.paths.wal_dir or f"{target.node.paths.data_dir}/member/wal")]
+        return [
+            read_only_script(LAST_WRITE_SCRIPT, target.node.paths.wal_dir or f"{target.node.paths.data_dir}/member/wal")
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
-        report = plan.restore.snapshot.recovery_report or RecoveryReport()
+        report = plan.as_restore.snapshot.recovery_report or RecoveryReport()
         ends = [note["data"]["end"] for note in report.notes if note["id"] == "followed"]
         if not ends:
             return
         end = datetime.fromisoformat(ends[0])
         lag_by_host = {}
         for node, (last_write,) in hosts_that_answered(answers, plan.members):
-            status = answering(answers).get(node)
-            lag = (whole(last_write.out.strip()) or 0) - end.timestamp()
-            if lag > BEHIND and (not status or status.revision > report.revision):
+            status = member_statuses(answers).get(node)
+            lag = (parse_digits(last_write.out.strip()) or 0) - end.timestamp()
+            if lag > TOLERATED_LAG_SECONDS and (not status or status.revision > report.revision):
                 lag_by_host[node.name] = lag
         if not lag_by_host:
             yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")
@@ -91,7 +93,7 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
             f"{duration(max(lag_by_host.values()))}: log shipping had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
-        if plan.restore.was_compared_with_disks:
+        if plan.as_restore.was_compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(lag_by_host)})
 
@@ -106,7 +108,7 @@ CLUSTER_AT_ANY_PREFIX = Fact(
 )
 
 
-class BackupsCluster(OfContent, id="BackupsCluster"):
+class BackupsCluster(ContentCheck, id="BackupsCluster"):
     """The newest backup in the directory is of this cluster."""
 
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
@@ -116,22 +118,22 @@ class BackupsCluster(OfContent, id="BackupsCluster"):
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""
-        return bool(plan.restore.snapshot.by_date)
+        return bool(plan.as_restore.snapshot.by_date)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The cluster's CA."""
         return [ca_question(target)] if is_node(target) else ()
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count."""
         cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
         uids = set()
         for results in CLUSTER_AT_ANY_PREFIX.of(answers).values():
-            running = identity_keys.answered(results)
+            running = identity_keys.parse_identity(results)
             if running and running.kubeadm_config and running.uid:
                 uids.add(running.uid)
-        source = plan.restore.snapshot
-        if why := objection(content, plan.members, cas, uids):
+        source = plan.as_restore.snapshot
+        if why := find_objection(content, plan.members, cas, uids):
             do = "name one file in spec.snapshot.from: a backup of this cluster, or this one if you do mean it"
             yield self.blocks("", f"the newest good backup is {source.by_date}, but {why}", do)
         elif not is_certain(content, cas, uids):

@@ -18,28 +18,28 @@ from runbook.model.step import Result
 from runbook.supervisors.static_pods import crictl
 
 
-def places_of(node: Node) -> set[str]:
+def node_addresses(node: Node) -> set[str]:
     """Return every host name and address of a node in the plan, normalized for comparison."""
     return {normalize_host(node.host), *map(host_of, (*node.peer_urls, *node.client_urls))} - {""}
 
 
-def api_places(plan: Plan, apis: Iterable[ApiServerConfig | None]) -> set[str]:
+def api_server_addresses(plan: Plan, apis: Iterable[ApiServerConfig | None]) -> set[str]:
     """Return every name and address of the plan's API servers, including those that they advertise."""
     advertised = {normalize_host(api.flag("advertise-address")) for api in apis if api}
-    return advertised.union(*map(places_of, plan.api_hosts))
+    return advertised.union(*map(node_addresses, plan.api_hosts))
 
 
-def is_at(node: Node, addresses: Iterable[str]) -> bool:
+def has_any_address(node: Node, addresses: Iterable[str]) -> bool:
     """Return True if one of the addresses belongs to the node."""
-    return bool(places_of(node) & {normalize_host(address) for address in addresses})
+    return bool(node_addresses(node) & {normalize_host(address) for address in addresses})
 
 
-def kube_name(node: Node, kube_nodes: Sequence[kubernetes.KubeNode]) -> str:
+def find_node_name(node: Node, kube_nodes: Sequence[kubernetes.KubeNode]) -> str:
     """Return the name of the Kubernetes node at the host's address, or the member's name if there is no such node."""
-    return next((kube_node.name for kube_node in kube_nodes if is_at(node, kube_node.addresses)), node.name)
+    return next((kube_node.name for kube_node in kube_nodes if has_any_address(node, kube_node.addresses)), node.name)
 
 
-def workers_of(plan: Plan, nodes: Iterable[kubernetes.KubeNode]) -> dict[str, str]:
+def match_workers(plan: Plan, nodes: Iterable[kubernetes.KubeNode]) -> dict[str, str]:
     """Return the plan's worker for each Node that is one, by address or by name with or without a domain."""
     by_host = {worker.host.lower(): worker.name for worker in reversed(plan.workers)}
     by_short_name = {name: worker.name for worker in reversed(plan.workers) for name in _without_domains(worker.host)}
@@ -56,10 +56,10 @@ def _without_domains(name: str) -> list[str]:
     return [name[:index] for index, character in enumerate(name) if character == "."]
 
 
-def told_by_runtime(result: Result, components: Sequence[str]) -> str:
+def parse_node_name(result: Result, components: Sequence[str]) -> str:
     """Return the node's name from the host's own ``crictl ps -a -o json``; "" if it has no matching container."""
     try:
-        containers = crictl.containers(result.out) if result.ok else ()
+        containers = crictl.parse_containers(result.out) if result.ok else ()
     except untrusted.ParseError:
         return ""
     control_plane = [

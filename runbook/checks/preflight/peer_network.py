@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 from runbook.base.ip_versions import with_port
 from runbook.base.text import listed
 from runbook.checks import concerns
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import is_member, ssh_command
@@ -21,7 +21,7 @@ from runbook.model.step import Command, RunInputs, Target
 from runbook.survey import peers
 from runbook.survey.facts.member import MemberState
 
-RESTARTING = 15.0
+RESTART_SECONDS = 15.0
 """Seconds during which an unreachable port is tried again."""
 
 
@@ -45,7 +45,7 @@ class PeerPorts(Surveyed, id="PeerPorts"):
 
     def retry_seconds(self, plan: Plan) -> float:
         """An etcd that is restarting does not listen all the time."""
-        return RESTARTING
+        return RESTART_SECONDS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """All peer ports at once, even the host's own. A refused connection is an answer too."""
@@ -60,7 +60,9 @@ class PeerPorts(Surveyed, id="PeerPorts"):
         """
         attempts_by_node = {node: attempts for node, (attempts,) in hosts_that_answered(answers, plan.members)}
         members = {
-            node.name: MemberState(answering(answers).get(node), peers=peers.connections(plan.members, attempts))
+            node.name: MemberState(
+                member_statuses(answers).get(node), peers=peers.parse_connections(plan.members, attempts)
+            )
             for node, attempts in attempts_by_node.items()
         }
         for node in attempts_by_node:
@@ -71,7 +73,7 @@ class PeerPorts(Surveyed, id="PeerPorts"):
                 yield self.ok(node.name, "not tested: the host has no bash")
 
     def _judge_host(self, plan: Plan, node: Node, members: Mapping[str, MemberState], needed: Sequence[str]) -> Finding:
-        blocked = [peer for peer in peers.blocked(node.name, members) if peer.member in needed]
+        blocked = [peer for peer in peers.find_blocked(node.name, members) if peer.member in needed]
         if not blocked:
             refusing = [peer.member for peer in members[node.name].peers if peer.refused and peer.member in needed]
             refusals = f" (refused by {listed(refusing)}: no listener, or a firewall)" if refusing else ""
@@ -88,7 +90,7 @@ class PeerPorts(Surveyed, id="PeerPorts"):
         return report(node.name, saw, do)
 
 
-HOLDERS = {
+VIRTUAL_IP_HOLDERS = {
     "kube-vip": "kube-vip holds the address, and needs a working API server to elect its leader",
     "keepalived": "keepalived holds the address",
 }
@@ -112,14 +114,14 @@ class ApiAddress(Surveyed, id="ApiAddress"):
         holders: set[str] = set()
         for node, servers in API_URLS.of(answers).items():
             services = CONFIG.of(answers)[node].services
-            holders |= {tool for tool in HOLDERS for name in services if tool in name}
+            holders |= {tool for tool in VIRTUAL_IP_HOLDERS for name in services if tool in name}
             for server in servers:
                 host, _ = host_and_port(server, 0) or ("", 0)
                 if (host or server) not in host_addresses:
                     clients_by_endpoint.setdefault(server, []).append(node.name)
         for server, clients in clients_by_endpoint.items():
             saw = f"clients on {listed(clients)} reach the API through {server}, a virtual IP or load balancer"
-            held_by = "".join(f"; {text}" for tool, text in HOLDERS.items() if tool in holders)
+            held_by = "".join(f"; {text}" for tool, text in VIRTUAL_IP_HOLDERS.items() if tool in holders)
             do = f"no action needed: after the restore, runbook checks that {server} answers again{held_by}"
             yield self.warns("", saw, do, NO_ACTION)
         if any(API_URLS.of(answers).values()) and not clients_by_endpoint:

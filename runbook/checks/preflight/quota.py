@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import size
-from runbook.checks.facts.host import CONFIG, member_configs, plane_of
+from runbook.checks.facts.host import CONFIG, bundled_control_plane, member_configs
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.disk_space import DiskSpace, Sizes, snapshot_size
+from runbook.checks.preflight.disk_space import DiskSpace, SnapshotSizes, snapshot_size
 from runbook.cluster.clients import etcdctl_by_hand
 from runbook.cluster.host_config import DEFAULT_QUOTA, MemberConfig
 from runbook.etcd_files.format.content import Content
@@ -31,15 +31,15 @@ class Quota(DiskSpace, id="Quota"):
     slow = True
     fetches_snapshot = True
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
+    def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
         """Also the size without the history, if the snapshot has the alarm NOSPACE."""
         sizes = super().look(plan, inputs)
-        content = snapshot_content.look(plan, inputs)
+        content = snapshot_content.read_snapshot_content(plan, inputs)
         if isinstance(content, Content) and NOSPACE in content.alarms:
-            return Sizes(sizes.file, content.live_size)
+            return SnapshotSizes(sizes.file, content.live_size)
         return sizes
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The checks of etcd's settings and of the disks block for a fact that is missing."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -53,7 +53,7 @@ class Quota(DiskSpace, id="Quota"):
             return  # reported by the snapshot's own check
         defragmented_bytes = sizes.defragmented if sizes else 0
         configs = member_configs(answers)
-        if plan.fresh_hosts and (plane := plane_of(plan)):
+        if plan.fresh_hosts and (plane := bundled_control_plane(plan)):
             configs = dict.fromkeys(CONFIG.of(answers), plane.member)
         for node, member in configs.items():
             yield self._judge_quota(
@@ -72,7 +72,7 @@ class Quota(DiskSpace, id="Quota"):
     def _judge_quota(
         self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool
     ) -> Finding:
-        location = member.place_of("quota-backend-bytes")
+        location = member.locate_setting("quota-backend-bytes")
         edit = ssh_command(node, "vi", *location.files)
         configured = member.quota_setting
         if configured is None:

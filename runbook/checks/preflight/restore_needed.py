@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.running_keys import ask_identity, which_cluster
-from runbook.checks.preflight.snapshot_content import Unread
+from runbook.checks.preflight.running_keys import ask_identity, cluster_identity_questions
+from runbook.checks.preflight.snapshot_content import UnreadSnapshot
 from runbook.checks.surveyed import Fact, LookingCheck, Surveyed, on_members
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import Identity, Profile
+from runbook.cluster.identity import ClusterProfile, Identity
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.model import check_ids
@@ -32,7 +32,7 @@ def _ask_running_etcd(visit: Visit) -> Collecting[Sequence[Result]]:
     if not member.status:
         return ()
     api = (yield from CONFIG.collect(visit)).api
-    questions = which_cluster(visit.target, api.etcd_prefix) if api else identity_questions(visit.target)
+    questions = cluster_identity_questions(visit.target, api.etcd_prefix) if api else identity_questions(visit.target)
     return (yield from ask_identity(questions))
 
 
@@ -42,12 +42,12 @@ RUNNING_CLUSTER = Fact(
     Cost.REQUEST,
     _ask_running_etcd,
     on_members,
-    lambda target: which_cluster(target, "$PREFIX"),
+    lambda target: cluster_identity_questions(target, "$PREFIX"),
     keeps_failures=True,
 )
 
 
-class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTORE_NEEDED):
+class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_ids.RESTORE_NEEDED):
     """State of the cluster before the restore."""
 
     advice = (
@@ -60,23 +60,23 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, RUNNING_CLUSTER)
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
+    def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
         """The snapshot's content, read once for all checks."""
-        return snapshot_content.look(plan, inputs)
+        return snapshot_content.read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.
 
-        ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
+        ``state`` in the data is ``healthy``, ``failing``, ``report_gap``, or a result of ``identity.find_mismatch``.
         """
         findings = list(self._judge_state(plan, answers))
-        stakes = Stakes(service=_service_level(answers, empty_hosts(plan, findings)))
+        stakes = Stakes(service=_service_level(answers, find_empty_hosts(plan, findings)))
         for finding in findings:
             yield replace(finding, stakes=stakes)
 
     def _judge_state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         identities = {
-            node.name: identity_keys.answered(results)
+            node.name: identity_keys.parse_identity(results)
             for node, results in RUNNING_CLUSTER.of(answers).items()
             if results
         }
@@ -86,7 +86,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
         if foreign := list(self._report_other_clusters(plan, identities, snapshot_content.content_in(answers))):
             yield from foreign
             return
-        statuses = answering(answers)
+        statuses = member_statuses(answers)
         rosters = MEMBER_LIST.of(answers)
         serving_members = {node for node, status in statuses.items() if status.leader and rosters[node].answer.ok}
         serving_apis = {node for node, listing in CONTROL_PLANE_NODES.of(answers).items() if listing.answer.ok}
@@ -104,9 +104,9 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
         self, plan: Plan, identities: dict[str, Identity | None], content: Content | None
     ) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
-        snapshot = Profile(content.identity, content.kinds) if content else None
+        snapshot = ClusterProfile(content.identity, content.kinds) if content else None
         reasons = {
-            host: identity.running_mismatch(running, snapshot) for host, running in identities.items() if running
+            host: identity.find_running_mismatch(running, snapshot) for host, running in identities.items() if running
         }
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
@@ -116,7 +116,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
                 if identity.setup_of(plan) is not identity.BY_KUBEADM:
                     saw = f"etcd answers on {', '.join(hosts)}; nothing shows whether it has started again empty"
                 do = TRIAGE_FIRST
-                if plan.restore.was_compared_with_disks:
+                if plan.as_restore.was_compared_with_disks:
                     do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
             else:
                 saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
@@ -135,7 +135,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | Unread], id=check_ids.RESTO
         return self.warns("", saw, do, {"state": "healthy" if is_identified else "unknown"})
 
 
-def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
+def find_empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
     """Return the hosts whose etcd has started again empty, by this check's findings."""
     hosts: list[str] = []
     for finding in findings:
@@ -146,7 +146,7 @@ def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
 
 def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
     """One host that serves is enough, unless its etcd is ``empty``."""
-    has_leader = any(status.leader for node, status in answering(answers).items() if node.name not in empty)
+    has_leader = any(status.leader for node, status in member_statuses(answers).items() if node.name not in empty)
     if empty and not has_leader:
         return ServiceLevel.DOWN
     if any(nodes.answer.ok for node, nodes in CONTROL_PLANE_NODES.of(answers).items() if node.name not in empty):
@@ -160,9 +160,9 @@ def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | Non
 
 
 def identity_questions(target: Target) -> list[Command]:
-    """Return the questions for ``identity_keys.answered`` to a member whose prefix is unknown."""
-    namespace, config = which_cluster(target, ETCD_PREFIX)
-    at_any_prefix = below_prefix.get(
+    """Return the questions for ``identity_keys.parse_identity`` to a member whose prefix is unknown."""
+    namespace, config = cluster_identity_questions(target, ETCD_PREFIX)
+    at_any_prefix = below_prefix.keys_question(
         target, below_prefix.UNKNOWN, f"{identity.KUBE_SYSTEM} {identity.KUBEADM_CONFIG}", "-w json"
     )
     return [below_prefix.or_else(namespace, at_any_prefix), config]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.base.text import some
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.base.text import list_first_few
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster.add_ons import AUTOSCALERS
 from runbook.etcd_files.format.content import Content
 from runbook.model.check import Answers
@@ -14,13 +14,13 @@ from runbook.model.own_step import BEFORE_CONTROLLERS
 from runbook.model.plan import Plan
 
 
-class RestoredControllers(OfContent, id="RestoredControllers"):
+class RestoredControllers(ContentCheck, id="RestoredControllers"):
     """The snapshot starts no GitOps tool or autoscaler."""
 
     advice = "Correct Git first, or hold the controller with `spec.steps`, as `plans/gitops.yaml` does."
     severity = Severity.WARNS
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """The live cluster does not matter: a pause that was made there is in the data that the restore replaces."""
         hold = "hold it with spec.steps, as the example plans/gitops.yaml does"
         if any(step.run and step.at == BEFORE_CONTROLLERS for step in plan.steps):
@@ -29,7 +29,7 @@ class RestoredControllers(OfContent, id="RestoredControllers"):
         for workload, tool in sorted(content.controllers.items()):
             controllers.setdefault(tool, []).append(workload)
         for tool, workloads in controllers.items():
-            saw = f"the restored data starts {tool} ({some(workloads, 2)}), even if you have paused it since"
+            saw = f"the restored data starts {tool} ({list_first_few(workloads, 2)}), even if you have paused it since"
             data = {**SETTLED_BY_RESTORE, "tool": tool, "workloads": workloads[:20]}
             if tool in AUTOSCALERS:
                 yield self.warns("", f"{saw}: this autoscaler may remove nodes or pods by outdated facts", hold, data)

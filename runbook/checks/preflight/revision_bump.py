@@ -10,11 +10,11 @@ from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.earlier_restores import SEEN_REVISION, earlier_restores
-from runbook.checks.preflight.snapshot_content import Unread, fetched
-from runbook.checks.preflight.snapshot_integrity import status_there
+from runbook.checks.preflight.earlier_restores import SEEN_REVISION, list_earlier_restores
+from runbook.checks.preflight.snapshot_content import UnreadSnapshot, fetch_from_node
+from runbook.checks.preflight.snapshot_integrity import snapshot_status_question
 from runbook.checks.surveyed import (
     ExaminingCheck,
     LookingCheck,
@@ -23,8 +23,8 @@ from runbook.checks.surveyed import (
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
-from runbook.members.recovery.account import BUILT_EARLIER
-from runbook.members.recovery.disks import host_disks
+from runbook.members.recovery.disks import open_host_disks
+from runbook.members.recovery.note_texts import BUILT_EARLIER
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import NO_ACTION, REVISION_UNKNOWN, Finding
@@ -39,13 +39,14 @@ MARGIN = 1_000_000_000
 """etcd's own advice: enough for a week at under 1,500 writes per second."""
 HEADROOM = 10_000_000
 """Revisions that a busy cluster may make between the checks and the outage."""
-FRESH = 3600 * 1_000_000
-"""The bump in a plan that ``init`` wrote within the last hour is high enough for one restore; see :func:`beyond`."""
-_REVISIONS_PER_DAY = 24 * FRESH
+REVISIONS_PER_HOUR = 3600 * 1_000_000
+"""The bump in a plan that ``init`` wrote within the last hour is high enough for one restore; see
+:func:`unreachable_revision`."""
+_REVISIONS_PER_DAY = 24 * REVISIONS_PER_HOUR
 
 
 @dataclass(frozen=True)
-class Reached:
+class ReachedRevision:
     """The revision that the cluster had in an earlier run. Clients have seen more, by the writes since."""
 
     run: str = ""
@@ -57,17 +58,17 @@ class Reached:
         return f"the run {self.run} shows that the cluster {verb} revision {self.revision}"
 
 
-def enough(current: int, snapshot: int) -> int:
+def sufficient_bump(current: int, snapshot: int) -> int:
     """Return a bump that lifts the snapshot above the current revision, with a margin for writes until the outage."""
     return round_up_bump(current - snapshot + MARGIN)
 
 
-def billions(current: int, snapshot: int) -> int:
+def default_bump(current: int, snapshot: int) -> int:
     """Return the bump of a plan that names none: as many billions as it takes to stay above the current revision."""
     return max(1, (current + HEADROOM - snapshot) // MARGIN + 1) * MARGIN
 
 
-def beyond(now: float) -> int:
+def unreachable_revision(now: float) -> int:
     """Return a revision that no cluster can have reached at this time (seconds since 1970).
 
     It grows by a million per second, faster than etcd can write. So a restore to this revision is also above any
@@ -76,7 +77,7 @@ def beyond(now: float) -> int:
     return int(now) * 1_000_000
 
 
-def local_revision(path: Path) -> int | None:
+def read_local_revision(path: Path) -> int | None:
     """Return the last revision of a snapshot on the responder's machine; None if it cannot be read."""
     try:
         fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
@@ -106,16 +107,20 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         """The revision of a snapshot on this host."""
         if _known_snapshot_revision(target.inputs) is not None:
             return ()
-        return [status_there(target)] if is_member(target) and target.plan.restore.snapshot.node == target.name else ()
+        return (
+            [snapshot_status_question(target)]
+            if is_member(target) and target.plan.as_restore.snapshot.node == target.name
+            else ()
+        )
 
     def look(self, plan: Plan, inputs: RunInputs) -> int | None:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
         if (revision := _known_snapshot_revision(inputs)) is not None:
             return revision
-        if not plan.restore.snapshot.node:
-            return local_revision(plan.restore.snapshot.path)
+        if not plan.as_restore.snapshot.node:
+            return read_local_revision(plan.as_restore.snapshot.path)
         try:
-            return fetched(plan).result().facts.revision
+            return fetch_from_node(plan).result().facts.revision
         except (Flawed, ValueError, OSError):
             return None
 
@@ -124,18 +129,20 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
 
         An earlier restore may have raised it. Only a few pages are read, over connections of their own.
         """
-        if not plan.restore.cluster.bump_may_grow or answering(answers) or _highest_revision_on_disks(plan):
+        if not plan.as_restore.cluster.bump_may_grow or member_statuses(answers) or _highest_revision_on_disks(plan):
             return 0
         nodes = [Target(plan, inputs, node) for node in STATUS.of(answers)]
         if not nodes:
             return 0
-        with host_disks(nodes) as disks:
+        with open_host_disks(nodes) as disks:
             return max((disk.revision for disk in disks if disk.settled and disk.revision <= MAX_REVISION), default=0)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Add the cluster's revision to the finding. After a total loss, it is the floor for a later run."""
         revisions = {
-            node.name: status.revision for node, status in answering(answers).items() if status.revision <= MAX_REVISION
+            node.name: status.revision
+            for node, status in member_statuses(answers).items()
+            if status.revision <= MAX_REVISION
         }
         highest = max(_highest_revision_on_disks(plan), self.examine_result(answers) or 0, *revisions.values())
         for finding in self._judge_bump(plan, inputs, answers, revisions, highest):
@@ -154,11 +161,11 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
                 saw = "cannot read the snapshot's revision, so the revision bump was not checked"
                 yield replace(self.warns("", saw, do, NO_ACTION), code=REVISION_UNKNOWN)
             return
-        bump = plan.restore.cluster.bump_revision
+        bump = plan.as_restore.cluster.bump_revision
         reached = _reached_by_earlier_runs(plan, inputs, snapshot)
         only_a_journal_knows = reached.revision > max(highest, snapshot)
-        needed = billions(reached.revision + MARGIN // 2 if only_a_journal_knows else highest, snapshot)
-        if plan.restore.cluster.bump_may_grow and needed > Cluster.bump_revision:
+        needed = default_bump(reached.revision + MARGIN // 2 if only_a_journal_knows else highest, snapshot)
+        if plan.as_restore.cluster.bump_may_grow and needed > Cluster.bump_revision:
             bump = max(bump, needed)
             evidence = str(reached) if only_a_journal_knows else f"the cluster has reached revision {highest}"
             saw = f"{evidence}, so the bump grows to {bump}"
@@ -176,10 +183,10 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         elif on_disks and restored >= max(snapshot, on_disks, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif current is None or current < snapshot:
-            if restored >= beyond(time.time()) - FRESH:
+            if restored >= unreachable_revision(time.time()) - REVISIONS_PER_HOUR:
                 yield self._judge_bump_from_clock(plan, snapshot)
             else:
-                yield self._judge_without_revision(snapshot, restored, current, beyond(time.time()))
+                yield self._judge_without_revision(snapshot, restored, current, unreachable_revision(time.time()))
         elif restored > current:
             saw = (
                 f"the restored revision will be {snapshot} + {bump} = {restored}, above the current revision {current}"
@@ -191,9 +198,13 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
                 f"the restored revision would be {snapshot} + {bump} = {restored}, which is not above the current "
                 f"revision {current} ({where})"
             )
-            yield self.blocks("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(current, snapshot)}")
+            yield self.blocks(
+                "", saw, f"in the plan, set spec.cluster.bumpRevision: {sufficient_bump(current, snapshot)}"
+            )
 
-    def _judge_overtaken_bump(self, snapshot: int, restored: int, reached: Reached, *, is_total_loss: bool) -> Finding:
+    def _judge_overtaken_bump(
+        self, snapshot: int, restored: int, reached: ReachedRevision, *, is_total_loss: bool
+    ) -> Finding:
         """Judge a number in the plan that does not clear an earlier run's revisions.
 
         A cluster that has data below them was set back by other means, so its clients may have started anew.
@@ -202,17 +213,17 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             f"{reached}; if clients have seen its data, the restored revision {restored} is too low, and their "
             "watches stay silent"
         )
-        higher = enough(reached.revision, snapshot)
+        higher = sufficient_bump(reached.revision, snapshot)
         do = f"in the plan, remove spec.cluster.bumpRevision, or set spec.cluster.bumpRevision: {higher}"
         report = self.blocks if is_total_loss and reached.is_exact else self.warns
         return report("", saw, do)
 
     def _judge_bump_from_clock(self, plan: Plan, snapshot: int) -> Finding:
         """Judge a bump that only another restore of this kind can have overtaken."""
-        bump = plan.restore.cluster.bump_revision
+        bump = plan.as_restore.cluster.bump_revision
         restored = snapshot + bump
-        clock = beyond(time.time())
-        known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
+        clock = unreachable_revision(time.time())
+        known = max([snapshot, *(copy.revision for copy in plan.as_restore.newer_copies)])
         if known >= clock:
             return self._judge_cluster_ahead_of_clock(snapshot, restored, known)
         if restored > clock + _REVISIONS_PER_DAY:
@@ -226,13 +237,15 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         return self.ok("", f"{saw}, unless an earlier restore has used this bump or a higher one")
 
     def _judge_cluster_ahead_of_clock(self, snapshot: int, restored: int, known: int) -> Finding:
-        """Judge the bump of a cluster that an earlier bump has put beyond :func:`beyond`."""
+        """Judge the bump of a cluster that an earlier bump has put beyond :func:`unreachable_revision`."""
         saw = (
             f"the cluster's last revision is unknown, but a copy has reached {known}; if clients have seen a revision "
             f"above {restored}, their watches stay silent"
         )
         if restored < known + MARGIN // 2:
-            return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(known, snapshot)}")
+            return self.warns(
+                "", saw, f"in the plan, set spec.cluster.bumpRevision: {sufficient_bump(known, snapshot)}"
+            )
         do = (
             f"no action needed unless the cluster was restored, or has made {restored - known} revisions, since "
             f"revision {known}; then raise spec.cluster.bumpRevision by those bumps and revisions"
@@ -260,24 +273,24 @@ def _known_snapshot_revision(inputs: RunInputs) -> int | None:
     return inputs.earlier_look.snapshot_revision if inputs.earlier_look else None
 
 
-def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Reached:
+def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> ReachedRevision:
     """Return the highest revision at which another run on this machine has found or started the cluster.
 
     If a journal lacks it, the run's bump is added to what the cluster had reached, unless the snapshot is newer.
     """
     if inputs.earlier_look and inputs.earlier_look.is_data_unchanged:
-        return Reached()
-    restores = [restore for restore in earlier_restores(plan.name, plan.members) if restore.run != inputs.run]
+        return ReachedRevision()
+    restores = [restore for restore in list_earlier_restores(plan.name, plan.members) if restore.run != inputs.run]
     if not restores:
-        return Reached()
-    content = snapshot_content.look(plan, inputs)
-    uid = "" if isinstance(content, Unread) else content.identity.uid
-    taken = 0.0 if isinstance(content, Unread) else content.renewed
-    highest = Reached()
+        return ReachedRevision()
+    content = snapshot_content.read_snapshot_content(plan, inputs)
+    uid = "" if isinstance(content, UnreadSnapshot) else content.identity.uid
+    taken = 0.0 if isinstance(content, UnreadSnapshot) else content.renewed
+    highest = ReachedRevision()
     for restore in restores:
         if uid and restore.cluster_uid and uid != restore.cluster_uid:
             continue
-        is_from_the_clock = restore.bump > beyond(restore.outage) // 2
+        is_from_the_clock = restore.bump > unreachable_revision(restore.outage) // 2
         if restore.revision:
             revision = restore.revision
         elif taken > restore.outage or (is_from_the_clock and snapshot > restore.bump):
@@ -287,7 +300,7 @@ def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Re
         else:
             revision = max(snapshot, highest.revision) + restore.bump
         if revision > highest.revision:
-            highest = Reached(restore.run, revision, is_exact=bool(restore.revision))
+            highest = ReachedRevision(restore.run, revision, is_exact=bool(restore.revision))
     return highest
 
 
@@ -296,10 +309,10 @@ def _highest_revision_on_disks(plan: Plan) -> int:
 
     A log may go beyond its database, but not by the half of :data:`MARGIN` that the caller adds.
     """
-    recovery = plan.restore.snapshot.recovery
-    if not (recovery and plan.restore.snapshot.recovery_report) or recovery.directory:
+    recovery = plan.as_restore.snapshot.recovery
+    if not (recovery and plan.as_restore.snapshot.recovery_report) or recovery.directory:
         return 0
-    notes = plan.restore.snapshot.recovery_report.notes
+    notes = plan.as_restore.snapshot.recovery_report.notes
     note_ids = {note["id"] for note in notes}
     if BUILT_EARLIER in note_ids or not note_ids & {"disk", "log"}:
         return 0
@@ -310,7 +323,7 @@ def _snapshot_revision_on_host(plan: Plan, answers: Answers) -> int | None:
     for _, (status,) in hosts_that_answered(answers, plan.members):
         if status.ok:
             try:
-                return etcd.snapshot_status(status.out).revision
+                return etcd.parse_snapshot_status(status.out).revision
             except untrusted.ParseError:
                 return None
     return None

@@ -15,17 +15,28 @@ from dataclasses import replace
 
 from runbook.base.shell import Script
 from runbook.base.text import listed, size
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.host import DISKS
-from runbook.checks.preflight.disk_space import SNAPSHOT_BYTES, WAL, Sizes, measure_local_snapshot, snapshot_size
-from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount, remount
+from runbook.checks.preflight.disk_space import (
+    SNAPSHOT_BYTES,
+    WAL_BYTES,
+    SnapshotSizes,
+    measure_local_snapshot,
+    snapshot_size,
+)
+from runbook.checks.preflight.workspace_programs import (
+    advise_move_or_remount,
+    advise_remount,
+    describe_noexec,
+    noexec_question,
+)
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import (
     LookingCheck,
     Surveyed,
 )
 from runbook.cluster import tools
-from runbook.cluster.kept_server import ask_server, kept_version
+from runbook.cluster.kept_server import parse_kept_version, version_question
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
@@ -33,18 +44,18 @@ from runbook.model.finding import NO_WAY_BACK, SETTLED_BY_RESTORE, Finding, Seve
 from runbook.model.plan import Node, Plan
 from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey.facts.machine import Disk, reserve
+from runbook.survey.facts.machine import Disk, reserved_bytes
 
-IDENTITY = shell("old_data_identity", "way_back.IDENTITY")
-LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", "") + "\n" + IDENTITY)
-FAULT = shell("old_data_fault", "way_back.FAULT")
+IDENTITY_SCRIPT = shell("old_data_identity", "way_back.IDENTITY")
+REQUIREMENTS_SCRIPT = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", "") + "\n" + IDENTITY_SCRIPT)
+FAULT_SCRIPT = shell("old_data_fault", "way_back.FAULT")
 NO_DATA = "there is no data"
-"""The answer of :data:`FAULT` for a member with neither a database nor a log."""
-READING = 60.0
+"""The answer of :data:`FAULT_SCRIPT` for a member with neither a database nor a log."""
+PAGE_CHECK_SECONDS = 60.0
 """Seconds for etcdutl to check the pages of a database."""
 
 
-class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
+class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
     """What a rollback needs after the API servers have started."""
 
     reads_data = True
@@ -57,19 +68,25 @@ class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
         if not is_member(target):
             return ()
         paths = target.node.paths
-        fault = read_only_script(FAULT, paths.data_dir, paths.wal_dir, *tools.early(target, "etcdutl"), timeout=READING)
+        fault = read_only_script(
+            FAULT_SCRIPT,
+            paths.data_dir,
+            paths.wal_dir,
+            *tools.early_argv(target, "etcdutl"),
+            timeout=PAGE_CHECK_SECONDS,
+        )
         words = (paths.data_dir, paths.wal_dir, target.plan.tools.etcd, paths.manifests)
-        return [read_only_script(LOOK, *words), noexec_mount(target), replace(fault, parallel=True)]
+        return [read_only_script(REQUIREMENTS_SCRIPT, *words), noexec_question(target), replace(fault, parallel=True)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot_bytes = snapshot_size(plan, self.look_result(answers), answers) or 0
-        if not inputs.joining:  # one node that catches up says nothing about the others
+        if not inputs.returning_node:  # one node that catches up says nothing about the others
             yield from self._judge_old_data(plan, answers)
         for node, (requirements, mount, _fault) in hosts_that_answered(answers, plan.members):
             target = Target(plan, inputs, node)
             rows = [line.split() for line in requirements.out.splitlines()]
-            sizes = [whole(row[-1]) or 0 for row in rows if row[:1] == ["bytes"]]
+            sizes = [parse_digits(row[-1]) or 0 for row in rows if row[:1] == ["bytes"]]
             database_bytes = sizes[0] if sizes else 0
             disks = DISKS.of(answers).get(node)
             shortage = _describe_shortage(
@@ -78,9 +95,9 @@ class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
             # Other checks report a runtime that does not answer, and a unit without its program.
             has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in rows)
             warnings = []
-            if why := noexec(node, mount):
+            if why := describe_noexec(node, mount):
                 saw = f"{why}, so a rollback is impossible once API servers have started: it runs a copy of etcd there"
-                warnings.append(self.warns(node.name, saw, move_or_remount(node, mount)))
+                warnings.append(self.warns(node.name, saw, advise_move_or_remount(node, mount)))
             if not has_server:
                 warnings.append(self._warn_of_missing_server(node))
             if shortage:
@@ -118,7 +135,7 @@ class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
         for node, (requirements, _mount, fault) in hosts_that_answered(answers, plan.members):
             faults[node.name] = fault.out.strip()
             if fault.ok:
-                old_data[node.name] = old_data_in(requirements, fault)
+                old_data[node.name] = parse_old_data(requirements, fault)
         stakes = Stakes(old_data=old_data)
         if faults and all(faults.values()):
             hosts_by_fault: dict[str, list[str]] = {}
@@ -133,19 +150,19 @@ class WayBack(Surveyed, LookingCheck[Sizes], id=check_ids.WAY_BACK):
             readable = listed(name for name, fault in faults.items() if not fault)
             yield replace(self.ok("", f"no damage was found in the old data on {readable}"), stakes=stakes)
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Sizes:
+    def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
         """The size of a snapshot on this machine."""
         return measure_local_snapshot(plan)
 
 
-def old_data_in(look: Result, fault: Result) -> OldData:
-    """Return a member's data, from its answers to :data:`LOOK` and :data:`FAULT`."""
+def parse_old_data(look: Result, fault: Result) -> OldData:
+    """Return a member's data, from its answers to :data:`REQUIREMENTS_SCRIPT` and :data:`FAULT_SCRIPT`."""
     state = {"": DataState.READABLE, NO_DATA: DataState.NONE}.get(fault.out.strip(), DataState.DAMAGED)
     return identify_data(look, state)
 
 
 def identify_data(identity: Result, state: DataState) -> OldData:
-    """Return a member's data, from an answer that has the lines of :data:`IDENTITY`."""
+    """Return a member's data, from an answer that has the lines of :data:`IDENTITY_SCRIPT`."""
 
     def find(pattern: str) -> str:
         match = re.search(pattern, identity.out, re.MULTILINE)
@@ -172,15 +189,15 @@ def _describe_shortage(
         return ""
     data_disk = disks[data_directories.hidden_dirs_parent(target)]
     workspace_disk = disks[target.node.paths.workspace]
-    free = {disk.number: disk.free - reserve(disk.size) for disk in (data_disk, workspace_disk)}
+    free = {disk.number: disk.free - reserved_bytes(disk.size) for disk in (data_disk, workspace_disk)}
     needed = dict.fromkeys(free, 0)
 
-    needed[data_disk.number] += snapshot_bytes + WAL
+    needed[data_disk.number] += snapshot_bytes + WAL_BYTES
     needed[workspace_disk.number] += snapshot_bytes
     if any(free[device] < needed[device] for device in needed):
         return ""
 
-    needed[data_disk.number] += data_bytes + WAL + database_bytes + WAL
+    needed[data_disk.number] += data_bytes + WAL_BYTES + database_bytes + WAL_BYTES
     needed[workspace_disk.number] += 2 * database_bytes
     return listed(
         f"{size(needed[device])} may be needed, {size(max(0, free[device]))} free"
@@ -197,18 +214,18 @@ class KeptServer(Check, id=check_ids.KEPT_SERVER):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The version of the kept server, and the mount on which it must run."""
-        return [ask_server(target), noexec_mount(target)] if is_member(target) else []
+        return [version_question(target), noexec_question(target)] if is_member(target) else []
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
         answered = list(hosts_that_answered(answers, plan.members))
-        is_kept_anywhere = any(kept_version(server) for _, (server, _mount) in answered)
+        is_kept_anywhere = any(parse_kept_version(server) for _, (server, _mount) in answered)
         for node, (server, mount) in answered:
-            if version := kept_version(server):
+            if version := parse_kept_version(server):
                 yield self.ok(node.name, f"etcd {'.'.join(map(str, version))} is kept for a rollback")
-            elif why := noexec(node, mount):
+            elif why := describe_noexec(node, mount):
                 saw = f"this host keeps no copy of the etcd program, because {why}"
-                yield self.warns(node.name, saw, f"before a rollback, {remount(node, mount)}")
+                yield self.warns(node.name, saw, f"before a rollback, {advise_remount(node, mount)}")
             elif is_kept_anywhere:
                 saw = "this host has no copy of the etcd program; a rollback may need it once API servers have started"
                 do = "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH"

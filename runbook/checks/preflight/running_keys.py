@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.text import duration
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.checks.surveyed import Fact, on_members
 from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import Identity, Profile
-from runbook.cluster.member_questions import QUICK
+from runbook.cluster.identity import ClusterProfile, Identity
+from runbook.cluster.member_questions import QUERY_TIMEOUT
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
 from runbook.etcd_files.format import identity_keys
@@ -24,17 +24,17 @@ from runbook.model.stakes import Stakes
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-SECONDS = 900
+MAX_LISTING_SECONDS = 900
 """Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
 
 
 @dataclass
-class Living:
-    """The keys of a running etcd. ``whole``: the list is complete; if not, ``why`` says why."""
+class RunningKeys:
+    """The keys of a running etcd. ``is_complete``: the list is complete; if not, ``why`` says why."""
 
     revision: int = 0
     member: str = ""
-    whole: bool = False
+    is_complete: bool = False
     why: str = ""
     keys: dict[bytes, Stamp] = field(default_factory=dict)
     prefix: str = ETCD_PREFIX
@@ -42,50 +42,64 @@ class Living:
     identity: Identity | None = None
 
 
-def living(result: Result, identifying: Sequence[Result] = ()) -> Living | None:
-    """Parse the answers to :func:`listing` and :func:`which_cluster`; None if this host's etcd does not answer."""
-    rows, why = key_listing.lines(result)
+def parse_live_keys(result: Result, identifying: Sequence[Result] = ()) -> RunningKeys | None:
+    """Parse the answers to :func:`key_listing_question` and :func:`cluster_identity_questions`; None if this host's etcd does not answer."""
+    rows, why = key_listing.parse_lines(result)
     if why:
-        return Living(why=why)
-    member_keys = Living(
-        keys={key: Stamp(changed, created) for key, created, changed in key_listing.keys(rows)},
-        prefix=key_listing.prefix(rows),
+        return RunningKeys(why=why)
+    member_keys = RunningKeys(
+        keys={key: Stamp(changed, created) for key, created, changed in key_listing.listed_keys(rows)},
+        prefix=key_listing.listed_prefix(rows),
         has_leader="leaderless" not in rows[:2],
-        identity=identity_keys.answered(identifying),
+        identity=identity_keys.parse_identity(identifying),
     )
     for line in (row for row in rows if row.startswith(("page ", "late", "failed"))):
         match line.split():
-            case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
+            case ["page", revision, member, more, *_] if (
+                parse_digits(revision) is not None and parse_digits(member, 20) is not None
+            ):
                 member_keys.revision = member_keys.revision or int(revision)
                 member_keys.member = f"{int(member):x}"
-                member_keys.whole = more == "end"
+                member_keys.is_complete = more == "end"
             case ["late"]:
-                member_keys.whole = False
-                member_keys.why = f"too many objects to list within {duration(SECONDS)}"
+                member_keys.is_complete = False
+                member_keys.why = f"too many objects to list within {duration(MAX_LISTING_SECONDS)}"
             case ["failed", *words]:
-                member_keys.whole = False
+                member_keys.is_complete = False
                 member_keys.why = " ".join(words)[:200] or "etcd does not answer"
     return member_keys if member_keys.revision or member_keys.why else None
 
 
-def listing(target: Target) -> Command:
+def key_listing_question(target: Target) -> Command:
     """Return the command that lists a member's keys, unless an earlier member has them all. It needs no quorum."""
     earlier = target.plan.members[: target.plan.members.index(target.node)]
     earlier_urls = " ".join(url for node in earlier for url in node.client_urls[:1])
-    words = ("".join(target.node.client_urls[:1]), earlier_urls, str(SECONDS), "0", key_listing.RESTLESS)
+    words = (
+        "".join(target.node.client_urls[:1]),
+        earlier_urls,
+        str(MAX_LISTING_SECONDS),
+        "0",
+        key_listing.CONSTANTLY_WRITTEN_KINDS,
+    )
     question = read_only_script(
-        key_listing.LIST, *words, *clients.etcdctl_words(target, 6), timeout=SECONDS + 6 * len(target.plan.members) + 10
+        key_listing.LIST,
+        *words,
+        *clients.etcdctl_words(target, 6),
+        timeout=MAX_LISTING_SECONDS + 6 * len(target.plan.members) + 10,
     )
     return replace(question, large_output=True, parallel=True)
 
 
-def which_cluster(target: Target, prefix: str) -> list[Command]:
-    """Return the questions for ``identity_keys.answered``."""
-    return [clients.etcdctl(target, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]
+def cluster_identity_questions(target: Target, prefix: str) -> list[Command]:
+    """Return the questions for ``identity_keys.parse_identity``."""
+    return [
+        clients.etcdctl(target, *words, timeout=QUERY_TIMEOUT, early=True)
+        for words in identity_keys.etcdctl_arguments(prefix)
+    ]
 
 
 def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
-    """Put the questions of :func:`which_cluster`, and return the results for ``identity_keys.answered``."""
+    """Put the questions of :func:`cluster_identity_questions`, and return the results for ``identity_keys.parse_identity``."""
     namespace, config = questions
     answers = yield {"namespace": namespace, "config": config}
     return answers["namespace"], answers["config"]
@@ -93,7 +107,7 @@ def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
 
 @dataclass(frozen=True)
 class KeyListing:
-    """A member's answers to :func:`listing` and, if it has listed keys, to :func:`which_cluster`."""
+    """A member's answers to :func:`key_listing_question` and, if it has listed keys, to :func:`cluster_identity_questions`."""
 
     keys: Result
     identity: Sequence[Result] = ()
@@ -101,11 +115,13 @@ class KeyListing:
 
 def _list_keys(visit: Visit) -> Collecting[KeyListing]:
     """Of members with the same data, only the first lists the keys. Only that list has their prefix."""
-    keys = (yield {"keys": listing(visit.target)})["keys"]
-    rows, _ = key_listing.lines(keys)
+    keys = (yield {"keys": key_listing_question(visit.target)})["keys"]
+    rows, _ = key_listing.parse_lines(keys)
     if not any(row.startswith("page ") for row in rows):
         return KeyListing(keys)
-    return KeyListing(keys, (yield from ask_identity(which_cluster(visit.target, key_listing.prefix(rows)))))
+    return KeyListing(
+        keys, (yield from ask_identity(cluster_identity_questions(visit.target, key_listing.listed_prefix(rows))))
+    )
 
 
 KEY_LISTING = Fact(
@@ -114,37 +130,41 @@ KEY_LISTING = Fact(
     Cost.EXPENSIVE,
     _list_keys,
     on_members,
-    lambda target: which_cluster(target, "$PREFIX"),
+    lambda target: cluster_identity_questions(target, "$PREFIX"),
     keeps_failures=True,
 )
 
 
-def mismatch(live: Living, content: Content) -> str:
-    """Return why this etcd is not of the snapshot's cluster, as ``identity.mismatch`` does; or ""."""
-    snapshot = Profile(content.identity, content.kinds)
-    if not live.whole or live.prefix != content.prefix:
-        return identity.mismatch(Profile(live.identity), snapshot)
+def find_mismatch(live: RunningKeys, content: Content) -> str:
+    """Return why this etcd is not of the snapshot's cluster, as ``identity.find_mismatch`` does; or ""."""
+    snapshot = ClusterProfile(content.identity, content.kinds)
+    if not live.is_complete or live.prefix != content.prefix:
+        return identity.find_mismatch(ClusterProfile(live.identity), snapshot)
     running = live.identity or identity_keys.identity_of(dict.fromkeys(live.keys, b""))
-    return identity.mismatch(Profile(running, Counter(map(kind_of, live.keys))), snapshot)
+    return identity.find_mismatch(ClusterProfile(running, Counter(map(kind_of, live.keys))), snapshot)
 
 
-def revisions_at_stake(members: Sequence[Living]) -> Stakes:
+def revisions_at_stake(members: Sequence[RunningKeys]) -> Stakes:
     """Return the parts of the stakes by which a later look can tell whether clients have written."""
     revision = max((member.revision for member in members), default=None)
-    checksums = [_checksum(member) for member in members if member.whole]
+    checksums = [_checksum(member) for member in members if member.is_complete]
     return Stakes(revision=revision, checksums=tuple(dict.fromkeys(checksums)))
 
 
-def _checksum(member: Living) -> str:
+def _checksum(member: RunningKeys) -> str:
     checksum = hashlib.sha256()
     for key, stamp in sorted(member.keys.items()):
-        if changes.counts(key, member.keys):
+        if changes.counts_as_loss(key, member.keys):
             checksum.update(b"%d %s\n" % (changes.last_write(key, stamp), key))
     return checksum.hexdigest()[:32]
 
 
-def written(live: Living, since: int) -> Changes:
+def find_writes_since(live: RunningKeys, since: int) -> Changes:
     """Return the writes to the running cluster after a revision, without deletions."""
-    newer = {key: stamp for key, stamp in live.keys.items() if stamp.changed > since and changes.counts(key, live.keys)}
+    newer = {
+        key: stamp
+        for key, stamp in live.keys.items()
+        if stamp.changed > since and changes.counts_as_loss(key, live.keys)
+    }
     created = [key for key, stamp in newer.items() if stamp.created > since]
     return Changes(created, [key for key, stamp in newer.items() if stamp.created <= since])

@@ -10,7 +10,7 @@ from runbook.model.host_paths import is_within
 from runbook.model.plan import Node, Plan
 from runbook.model.services import ETCD
 from runbook.model.step import RunInputs
-from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
 from runbook.survey import service_access
 from runbook.survey.cause import Problem
 from runbook.survey.causes.machine import PERMISSION_DENIED
@@ -18,7 +18,7 @@ from runbook.survey.facts import Facts
 from runbook.survey.service_view import ServiceView
 
 
-def problems(plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Problem]:
+def find_access_problems(plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Problem]:
     """Yield what the plan leaves in each service's way. A fenced host counts too, because a plan may lift the fence."""
     for host in facts.hosts:
         if not host.services:
@@ -35,7 +35,7 @@ def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, acc
     if access.untested:
         evidence = f"could not test the access of the user {access.user}, as which {name} runs: {access.untested}"
         remedy = f"make sure that this user can open the files that {view.service.origin} names"
-        yield replace(view.fault(PERMISSION_DENIED, evidence, remedy), prevents=frozenset())
+        yield replace(view.report_fault(PERMISSION_DENIED, evidence, remedy), prevents=frozenset())
     node = plan.node(view.host.name)
     denials = list(access.denials)
     if name == ETCD and plan.repair:
@@ -44,9 +44,9 @@ def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, acc
         denials = [denial for denial in denials if _hinders_restore(plan, node, view, denial)]
     if not denials:
         return
-    problem = service_access.denied(view, access, denials)
+    problem = service_access.report_denials(view, access, denials)
     if name == ETCD and not plan.repair and not inputs.generation.is_rollback:  # a run's plan cannot change its owner
-        with_owner = replace(plan.restore, owner=access.owner)
+        with_owner = replace(plan.as_restore, owner=access.owner)
         if not any(_hinders_restore(with_owner, node, view, denial) for denial in denials):
             problem = replace(problem, remedy=f'set spec.restore.owner to "{access.owner}", or {problem.remedy}')
     yield problem
@@ -54,25 +54,25 @@ def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, acc
 
 def _hinders_repair(plan: Plan, node: Node, denial: Denial) -> bool:
     """A member that joins writes new data, and creates its WAL directory itself."""
-    if denial.lack is Lack.CONTENT:
+    if denial.lack is MissingPermission.CONTENT:
         return not concerns.moves_data(plan, node)
-    if denial.lack is Lack.EXIST and denial.purpose is Purpose.WAL:
+    if denial.lack is MissingPermission.EXIST and denial.purpose is PathPurpose.WAL:
         return False
-    return denial.lack is not Lack.OWN
+    return denial.lack is not MissingPermission.OWN
 
 
 def _hinders_restore(plan: Plan, node: Node, view: ServiceView, denial: Denial) -> bool:
     """A restore replaces the content of etcd's directories, and creates those that are missing."""
-    if denial.lack is Lack.CONTENT:
+    if denial.lack is MissingPermission.CONTENT:
         return False
-    if denial.lack is Lack.EXIST and denial.purpose is Purpose.HOME:
+    if denial.lack is MissingPermission.EXIST and denial.purpose is PathPurpose.HOME:
         # systemd may only be waiting for that directory, and would start an empty cluster while the run prepares.
         return not (view.is_left_alone and is_within(node.paths.data_dir, denial.needed))
-    if plan.restore.owner == "keep":
-        return not (denial.lack is Lack.EXIST and denial.purpose is Purpose.WAL)
+    if plan.as_restore.owner == "keep":
+        return not (denial.lack is MissingPermission.EXIST and denial.purpose is PathPurpose.WAL)
     return not _is_cured_by_owner(node, denial)
 
 
 def _is_cured_by_owner(node: Node, denial: Denial) -> bool:
     """The swap gives etcd's directories to the plan's owner, unless a link leads to them."""
-    return denial.lack is Lack.OWN or denial.path in (node.paths.data_dir, node.paths.wal_dir)
+    return denial.lack is MissingPermission.OWN or denial.path in (node.paths.data_dir, node.paths.wal_dir)

@@ -17,59 +17,59 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import RunInputs
 from runbook.survey import fitness, service_settings
-from runbook.survey.cause import COMMAND, TO_RUN_API, TO_RUN_ETCD, Need, Problem, Severity
+from runbook.survey.cause import COMMAND_DETAIL, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Need, Problem, ProblemSeverity
 from runbook.survey.causes.exits import FLAG_INVALID
 from runbook.survey.causes.kubelet import KUBELET_CREDENTIALS, KUBELET_FAILS
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.moved_hosts import OF_OLD_ADDRESS
+from runbook.survey.moved_hosts import OLD_ADDRESS_CAUSES
 from runbook.survey.service_view import ServiceView
 
 
 def _needs_of_host(plan: Plan, node: Node) -> frozenset[Need]:
     """Return what the plan needs of a host. Triage's ways ask for at least as much."""
-    needs = TO_RUN_ETCD if concerns.needs_etcd(plan, node) else frozenset()
-    stays_down = concerns.only_leaves(plan, node) or concerns.is_only_fenced(plan, node)
+    needs = NEEDS_TO_RUN_ETCD if concerns.needs_etcd(plan, node) else frozenset()
+    stays_down = concerns.is_only_removed(plan, node) or concerns.is_only_fenced(plan, node)
     is_restarted = any(
         repair.node == node.name and repair.revives_etcd and repair.concerns_whole_host for repair in plan.repair
     )
-    if node.is_api_host and not stays_down and (is_restarted or API_SERVER in concerns.stopped(plan, node)):
-        return needs | TO_RUN_API
+    if node.is_api_host and not stays_down and (is_restarted or API_SERVER in concerns.stopped_services(plan, node)):
+        return needs | NEEDS_TO_RUN_API
     return needs
 
 
 def _may_restart_kubelet(plan: Plan, node: Node) -> bool:
     """A kubelet that does not stop its pods is restarted."""
-    return any(not plan.runs_as.unit_of(service) for service in concerns.stopped(plan, node))
+    return any(not plan.runs_as.unit_of(service) for service in concerns.stopped_services(plan, node))
 
 
 def _is_settled(plan: Plan, host: HostFacts, problem: Problem) -> bool:
     """Return True for what the plan may cure, and for a file that the restore's check of the configuration refuses."""
     if problem.cause in (KUBELET_CREDENTIALS, KUBELET_FAILS) and concerns.is_renewed(plan, plan.node(host.name)):
         return True
-    if plan.find_move(host.name) and problem.cause in OF_OLD_ADDRESS:
+    if plan.find_move(host.name) and problem.cause in OLD_ADDRESS_CAUSES:
         return True
-    service = host.services.of(problem.service) if host.services else None
+    service = host.services.named(problem.service) if host.services else None
     return bool(service and service.invalid and not plan.repair)
 
 
 def _may_block(problem: Problem, inputs: RunInputs) -> bool:
     """A rollback is the last way out, so only what a printed command corrects may hold it up."""
-    return not inputs.generation.is_rollback or COMMAND in problem.details
+    return not inputs.generation.is_rollback or COMMAND_DETAIL in problem.details
 
 
 def _find_further_flag_problems(facts: Facts, host: HostFacts, known: list[Problem]) -> Iterator[Problem]:
     """Yield what triage leaves out: mere doubts about etcd's flags, and a refusal on a host that is fenced."""
-    if not host.services or not (etcd := host.services.of(ETCD)):
+    if not host.services or not (etcd := host.services.named(ETCD)):
         return
     if any(problem.cause is FLAG_INVALID and problem.service == ETCD for problem in known):
         return
     view = ServiceView(facts, host, host.services, etcd)
-    yield from service_settings.refused_flags(view)
+    yield from service_settings.find_refused_flags(view)
     if etcd.flag_doubts:
         evidence = f"etcd may not start, and could not be asked about its flags: {'; '.join(etcd.flag_doubts)}"
         remedy = f"correct {etcd.origin} on {host.name}, unless you know that its etcd takes these flags"
-        yield replace(view.fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
+        yield replace(view.report_fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
 
 
 class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
@@ -83,7 +83,7 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
         """Only the hosts on which the plan waits for a service, or stops a pod."""
         return isinstance(host, Node) and bool(_needs_of_host(plan, host) or _may_restart_kubelet(plan, host))
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
         """Only a known obstacle blocks."""
         return self.warns(host.name, f"could not look at {why}", "check the host, then try again")
 
@@ -93,11 +93,11 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
         for collector in self.collectors:
             for node, value in collector.of(answers).items():
                 hosts.setdefault(node, {})[collector.field] = value
-        return self.findings(plan, inputs, Facts(tuple(HostFacts(node, **value) for node, value in hosts.items())))
+        return self.judge_facts(plan, inputs, Facts(tuple(HostFacts(node, **value) for node, value in hosts.items())))
 
-    def findings(self, plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Finding]:
+    def judge_facts(self, plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Finding]:
         """What may have been corrected since only warns."""
-        problems = [*fitness.lasting_problems(facts), *service_access.problems(plan, inputs, facts)]
+        problems = [*fitness.find_lasting_problems(facts), *service_access.find_access_problems(plan, inputs, facts)]
         for host in facts.hosts:
             host_problems = [
                 problem for problem in problems if problem.host == host.name and not _is_settled(plan, host, problem)
@@ -121,7 +121,7 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
         risks = [
             problem
             for problem in problems
-            if problem.service == KUBELET and problem.severity is Severity.RISK and problem.prevents
+            if problem.service == KUBELET and problem.severity is ProblemSeverity.RISK and problem.prevents
         ]
         for problem in risks:
             saw = f"{problem.evidence}; the run may restart it to stop the pods, and that Node would then be down"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from runbook.base.text import listed
 from runbook.checks.facts.host import CERTIFICATES
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster.certificates import public_keys
 from runbook.etcd_files.format.content import Content
 from runbook.model.check import Answers
@@ -15,7 +15,7 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.survey.facts.certificates import CA
 
 
-class SnapshotCa(OfContent, id="SnapshotCa"):
+class SnapshotCa(ContentCheck, id="SnapshotCa"):
     """The snapshot's objects name the hosts' CA."""
 
     advice = "If the cluster was installed anew, restore it, and then do the tasks that the result lists."
@@ -26,10 +26,10 @@ class SnapshotCa(OfContent, id="SnapshotCa"):
         """The API servers' hosts."""
         return host in plan.api_hosts
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The check of the certificates reports that."""
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Compare the keys, because a renewed CA keeps its key.
 
         cluster-info decides: API servers add their CA to the other ConfigMap, but nothing corrects this one.
@@ -38,7 +38,7 @@ class SnapshotCa(OfContent, id="SnapshotCa"):
         on_hosts: set[str] = set()
         paths: set[str] = set()
         for certificates in CERTIFICATES.of(answers).values():
-            if (ca := certificates.of(CA)) and ca.public_keys:
+            if (ca := certificates.with_role(CA)) and ca.public_keys:
                 on_hosts.update(ca.public_keys)
                 paths.add(ca.path)
         if not in_snapshot or not on_hosts:

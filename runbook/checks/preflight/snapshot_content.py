@@ -14,17 +14,17 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from runbook.base.text import listed, plural, some
+from runbook.base.text import list_first_few, listed, plural
 from runbook.checks.facts.cluster import STATUS
-from runbook.checks.facts.host import CONFIG, plane_of
+from runbook.checks.facts.host import CONFIG, bundled_control_plane
 from runbook.checks.preflight.earlier_restores import CLUSTER_UID
 from runbook.checks.surveyed import (
     LookingCheck,
-    Seen,
+    SurveyAnswers,
     Surveyed,
 )
 from runbook.cluster import etcd_versions
-from runbook.cluster.tested_versions import series
+from runbook.cluster.tested_versions import parse_series
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.address import Address
 from runbook.model import check_ids
@@ -34,10 +34,10 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.sources.opening import flaws, opener
 from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.on_node import Fetched, There, begin_there
+from runbook.sources.opening.on_node import Fetched, HostSnapshot, begin_fetch
 from runbook.sources.opening.opener import open_snapshot
 
-MOST = 10
+MAX_KINDS = 10
 """Maximum number of kinds in a message, the most frequent first."""
 
 
@@ -51,15 +51,15 @@ class Obstacle(Enum):
 
 
 @dataclass(frozen=True)
-class Unread:
-    """The result of a :func:`look` that has failed."""
+class UnreadSnapshot:
+    """The result of a :func:`read_snapshot_content` that has failed."""
 
     obstacle: Obstacle
     saw: str
     do: str = ""
 
 
-def wanted(plan: Plan) -> Mapping[str, str]:
+def expected_object_keys(plan: Plan) -> Mapping[str, str]:
     """Return the Secrets, roles and bindings in the plan's verify section: name → key in etcd."""
     keys = {f"Secret {secret}": f"/registry/secrets/{secret}" for secret in plan.verify.secrets}
     for text in plan.verify.rbac:
@@ -74,54 +74,54 @@ def begin_reading(plan: Plan) -> None:
     A snapshot on a node must wait for the checks, which first confirm that the host answers and is not locked. A
     snapshot in a store must wait for its download.
     """
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     if source.node is None and (not source.needs_supply or source.is_fetched):
-        opener.begin_reading(plan.restore.snapshot.path, tuple(wanted(plan).values()))
+        opener.begin_reading(plan.as_restore.snapshot.path, tuple(expected_object_keys(plan).values()))
 
 
-def named(plan: Plan) -> str:
+def describe_snapshot(plan: Plan) -> str:
     """Return the snapshot's name for messages: its path, and the node if it is on a node's disk."""
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     return f"{source.path} on {source.node}" if source.node else source.display_name
 
 
-def fetched(plan: Plan) -> Future[Fetched]:
+def fetch_from_node(plan: Plan) -> Future[Fetched]:
     """Download a node's snapshot, once for all checks that need it. Errors are those of ``on_node.fetch``."""
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     node = plan.node(source.node or "")
     address = Address.from_ssh(node.name, node.host, node.ssh).to_json()
-    keys = tuple(wanted(plan).values())
-    return begin_there(There(address, str(source.path), keys, source.sha256 or "", source.allow_missing_trailer))
+    keys = tuple(expected_object_keys(plan).values())
+    return begin_fetch(HostSnapshot(address, str(source.path), keys, source.sha256 or "", source.allow_missing_trailer))
 
 
 def _read_content(plan: Plan) -> Content:
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     if source.node:
-        return fetched(plan).result().content
+        return fetch_from_node(plan).result().content
     begin_reading(plan)  # no flaw of the content is raised here, because SnapshotContent reports them all
-    return open_snapshot(source, Use.IDENTIFY, wanted=tuple(wanted(plan).values())).content
+    return open_snapshot(source, Use.IDENTIFY, wanted=tuple(expected_object_keys(plan).values())).content
 
 
-def look(plan: Plan, inputs: RunInputs) -> Content | Unread:
+def read_snapshot_content(plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
     """Return the snapshot's content."""
     try:
         return Content(revision=0, compacted=0, keys=0, kinds={}) if inputs.without_snapshot else _read_content(plan)
     except Flawed as error:
         obstacle = Obstacle.UNSOUND if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE) else Obstacle.NOT_WHOLE
-        return Unread(obstacle, f"{named(plan)}: {error.flaw.found}", error.flaw.do)
+        return UnreadSnapshot(obstacle, f"{describe_snapshot(plan)}: {error.flaw.saw}", error.flaw.do)
     except TimeoutError as error:
-        return Unread(Obstacle.LATE, f"{named(plan)}: {error}")
+        return UnreadSnapshot(Obstacle.LATE, f"{describe_snapshot(plan)}: {error}")
     except (OSError, subprocess.SubprocessError) as error:
-        return Unread(Obstacle.UNREADABLE, f"{named(plan)}: cannot read the content: {error}")
+        return UnreadSnapshot(Obstacle.UNREADABLE, f"{describe_snapshot(plan)}: cannot read the content: {error}")
 
 
 def content_in(answers: Answers) -> Content | None:
-    """Return the content for a check whose ``look`` is :func:`look`; None if it was not read."""
-    content = answers.looked if isinstance(answers, Seen) else None
+    """Return the content for a check whose ``look`` is :func:`read_snapshot_content`; None if it was not read."""
+    content = answers.look_result if isinstance(answers, SurveyAnswers) else None
     return content if isinstance(content, Content) else None
 
 
-def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
+def format_kinds(kinds: Mapping[str, int], most: int = MAX_KINDS) -> str:
     """List kinds with their counts, the most frequent first."""
     ordered = sorted(kinds, key=lambda kind: (-kinds[kind], kind))
     counts = [f"{kind} {kinds[kind]}" for kind in ordered[:most]]
@@ -130,36 +130,36 @@ def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     return listed(counts)
 
 
-def names(all_names: Sequence[str], most: int = 20) -> str:
+def format_names(all_names: Sequence[str], most: int = 20) -> str:
     """List names, at most ``most`` of them."""
-    return some(all_names, most)
+    return list_first_few(all_names, most)
 
 
-class OfContent(Surveyed, LookingCheck[Content | Unread]):
+class ContentCheck(Surveyed, LookingCheck[Content | UnreadSnapshot]):
     """A check of what the snapshot holds."""
 
     skip_on_catch_up = True
     slow = True
     fetches_snapshot = True
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread:
+    def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
-        return look(plan, inputs)
+        return read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Skipped if the content cannot be read, which one check reports."""
         content = self.look_result(answers)
         if isinstance(content, Content):
-            yield from self.of(plan, content, answers, time.time())
+            yield from self.judge_content(plan, content, answers, time.time())
         elif isinstance(self, SnapshotContent):
-            yield from self.unread(plan, inputs, content)
+            yield from self.report_unread(plan, inputs, content)
 
     @abstractmethod
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Yield findings from the content and the hosts' answers; ``now`` is the local time in seconds since 1970."""
 
 
-class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
+class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
     """The snapshot contains a cluster with the same etcd version."""
 
     advice = "Use another snapshot."
@@ -168,7 +168,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
     why_unchanging = "It judges the snapshot, and the run is bound to the snapshot's checksum."
     collectors = (CONFIG, STATUS)
 
-    def unread(self, plan: Plan, inputs: RunInputs, unread: Unread | None) -> Iterator[Finding]:
+    def report_unread(self, plan: Plan, inputs: RunInputs, unread: UnreadSnapshot | None) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
         advice = (
             "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "
@@ -176,8 +176,11 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
             "version, and whether one of its members still runs outside the plan"
         )
         if unread is None:
-            if plan.restore.snapshot.node in inputs.absent:
-                saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
+            if plan.as_restore.snapshot.node in inputs.absent:
+                saw = (
+                    f"{describe_snapshot(plan)} was not read, "
+                    f"because this run leaves {plan.as_restore.snapshot.node} out"
+                )
                 yield self.warns("", saw, advice)
         elif unread.obstacle is Obstacle.UNSOUND:
             yield self.blocks("", unread.saw, unread.do)
@@ -186,18 +189,19 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
         elif unread.obstacle is Obstacle.UNREADABLE:
             yield self.warns("", unread.saw, advice)
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report the flaws of the content, and compare its version and its members with the plan's."""
-        content_flaws = list(flaws.of_content(content, is_raw=plan.restore.snapshot.allow_missing_trailer))
+        content_flaws = list(flaws.find_content_flaws(content, is_raw=plan.as_restore.snapshot.allow_missing_trailer))
         for flaw in content_flaws:
             report = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            yield report("", f"{named(plan)}: {flaw.found}", flaw.do or self.advice)
+            yield report("", f"{describe_snapshot(plan)}: {flaw.saw}", flaw.do or self.advice)
         if not content.keys:
             return
         version = content.storage_version or content.cluster_version
         minor = ".".join((version or "").split(".")[:2])  # etcd stores no patch version
         summary = (
-            f"{plural(content.keys, 'key')} ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
+            f"{plural(content.keys, 'key')} ({format_kinds(content.kinds)}), "
+            f"from etcd {minor or 'of an unknown version'}"
         )
         if version:
             yield from self._judge_versions(plan, content, answers)
@@ -215,13 +219,13 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
     def _judge_versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
         """Block on a version that the host's etcd refuses, and warn about any other minor version."""
         snapshot_series = max(
-            filter(None, map(series, (content.storage_version, content.cluster_version))), default=None
+            filter(None, map(parse_series, (content.storage_version, content.cluster_version))), default=None
         )
-        plane = plane_of(plan) if plan.fresh_hosts else None
+        plane = bundled_control_plane(plan) if plan.fresh_hosts else None
         for node, state in STATUS.of(answers).items():
             member = plane.member if plane else CONFIG.of(answers)[node].member
-            running = series(state.status.version) if state.status else None
-            configured = series(member.version if member else "")
+            running = parse_series(state.status.version) if state.status else None
+            configured = parse_series(member.version if member else "")
             host_series = dict.fromkeys(filter(None, (configured, running)))  # they differ during an upgrade
             for etcd_series in host_series:
                 if not snapshot_series or etcd_series == snapshot_series:
@@ -229,7 +233,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
                 snapshot_version = "{}.{}".format(*snapshot_series)
                 etcd_version = "{}.{}".format(*etcd_series)
                 saw = f"the snapshot is from etcd {snapshot_version}, but this host runs {etcd_version}"
-                if etcd_versions.refuses(etcd_series, snapshot_series):
+                if etcd_versions.refuses_snapshot(etcd_series, snapshot_series):
                     do = f"give the hosts etcd {snapshot_version}, or use a snapshot from before etcd's upgrade"
                     yield self.predicts(node.name, f"{saw}, which does not start on that data", do)
                 elif etcd_series == (running or configured):
@@ -237,7 +241,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
                     yield self.warns(node.name, saw, do)
 
 
-class KnownObjects(OfContent, id="KnownObjects"):
+class KnownObjects(ContentCheck, id="KnownObjects"):
     """The snapshot contains the Secrets and roles in the plan."""
 
     why_unchanging = "It compares the plan with the snapshot, and the run is bound to the checksums of both."
@@ -248,21 +252,21 @@ class KnownObjects(OfContent, id="KnownObjects"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan names objects."""
-        return bool(wanted(plan))
+        return bool(expected_object_keys(plan))
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Block on missing objects: they could not be read after the restore, and the run would halt in the outage."""
-        missing = {name: key for name, key in wanted(plan).items() if key not in content.present}
+        missing = {name: key for name, key in expected_object_keys(plan).items() if key not in content.present}
         if missing:
             descriptions = [f"{name}{_suggest_similar(content.near.get(key, ()))}" for name, key in missing.items()]
             do = "correct spec.verify in the plan, or restore a snapshot that contains these objects"
             if content.objects and flaws.is_empty(content):
-                do = f"this cluster is empty: {flaws.OLDER}"
+                do = f"this cluster is empty: {flaws.USE_OLDER_SNAPSHOT}"
             # With another --etcd-prefix, no key looks like an object, so nothing is certain.
             report = self.blocks if content.objects else self.warns
-            yield report("", f"the snapshot does not contain: {names(descriptions)}", do)
+            yield report("", f"the snapshot does not contain: {format_names(descriptions)}", do)
         else:
-            yield self.ok("", f"the snapshot contains {names(list(wanted(plan)))}")
+            yield self.ok("", f"the snapshot contains {format_names(list(expected_object_keys(plan)))}")
 
 
 def _suggest_similar(keys: Sequence[str]) -> str:

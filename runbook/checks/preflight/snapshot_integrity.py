@@ -10,9 +10,9 @@ from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.shell import Script
 from runbook.base.text import size
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
-from runbook.checks.preflight.snapshot_content import fetched
+from runbook.checks.preflight.snapshot_content import fetch_from_node
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import (
     LookingCheck,
@@ -30,30 +30,30 @@ from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 
-READ = Script(
+CHECKSUMS_SCRIPT = Script(
     "snapshot.READ",
     shell("snapshot_checksums", "snapshot.READ").replace(
         "# runbook inserts file_kind.LOOK here.\n", f"{file_kind.LOOK}\n"
     ),
 )
 
-STATUS = shell("snapshot_status", "snapshot.STATUS")
+STATUS_SCRIPT = shell("snapshot_status", "snapshot.STATUS")
 
-MIND = "the restore can continue, but correct this first if you can"
+CORRECT_IF_POSSIBLE = "the restore can continue, but correct this first if you can"
 """The advice for warnings about the file."""
 OTHER_COPY = "use another copy of this snapshot, or another snapshot"
 UNPACK = "unpack the file on the host, then correct spec.snapshot.from in the plan"
 
 
-IN_USE = 75
-"""The exit code of :data:`STATUS` for the database of a running etcd."""
+IN_USE_EXIT_CODE = 75
+"""The exit code of :data:`STATUS_SCRIPT` for the database of a running etcd."""
 
 
-NEWEST = "/root/etcd-newest.db"
-"""Where :func:`save_there` puts the snapshot on its host."""
-BROUGHT = "/root/etcd-newest.etcdctl"
-"""Where :func:`save_there` puts the etcdctl of ``tools.upload``: no run has staged one yet."""
-OR_CONTAINERS = (
+SAVED_SNAPSHOT_PATH = "/root/etcd-newest.db"
+"""Where :func:`save_on_host_commands` puts the snapshot on its host."""
+UPLOADED_ETCDCTL_PATH = "/root/etcd-newest.etcdctl"
+"""Where :func:`save_on_host_commands` puts the etcdctl of ``tools.upload``: no run has staged one yet."""
+RUN_ANY_ETCDCTL = (
     "PATH=$PATH:/proc/$(crictl inspect -o go-template --template {{.info.pid}} $(crictl ps -q --name ^etcd$ --label "
     'io.kubernetes.pod.namespace=kube-system))/root/usr/local/bin; exec "$0" "$@"'
 )
@@ -64,24 +64,25 @@ FileFacts = SnapshotFacts | SourceProblem | None
 """What reading the whole file has shown. None: there is no copy of a node's file, which another check reports."""
 
 
-def save_there(target: Target) -> list[str]:
+def save_on_host_commands(target: Target) -> list[str]:
     """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
-    _, *words = clients.etcdctl(target, "snapshot", "save", NEWEST, timeout=600).unmasked_argv()
-    if not (target.plan.tools.upload and "etcdctl" in tools.in_directory(target.plan.tools.upload)):
-        return [runtime_command(target.node, "sh", "-c", OR_CONTAINERS, target.plan.tools.etcdctl, *words)]
-    receive = ssh_command(target.node, "dd", f"of={BROUGHT}", "status=none")
+    _, *words = clients.etcdctl(target, "snapshot", "save", SAVED_SNAPSHOT_PATH, timeout=600).unmasked_argv()
+    if not (target.plan.tools.upload and "etcdctl" in tools.tools_in_directory(target.plan.tools.upload)):
+        return [runtime_command(target.node, "sh", "-c", RUN_ANY_ETCDCTL, target.plan.tools.etcdctl, *words)]
+    receive = ssh_command(target.node, "dd", f"of={UPLOADED_ETCDCTL_PATH}", "status=none")
     copy = f"{receive} < {shlex.quote(str(target.plan.tools.upload / 'etcdctl'))}"
     return [
-        f"{copy} && {ssh_command(target.node, 'chmod', '700', BROUGHT)}",
-        f"{ssh_command(target.node, BROUGHT, *words)} && {ssh_command(target.node, 'rm', BROUGHT)}",
+        f"{copy} && {ssh_command(target.node, 'chmod', '700', UPLOADED_ETCDCTL_PATH)}",
+        f"{ssh_command(target.node, UPLOADED_ETCDCTL_PATH, *words)} && "
+        f"{ssh_command(target.node, 'rm', UPLOADED_ETCDCTL_PATH)}",
     ]
 
 
-def status_there(target: Target) -> Command:
+def snapshot_status_question(target: Target) -> Command:
     """Return the question for the status of the plan's snapshot, which is on this host."""
-    path = str(target.plan.restore.snapshot.path)
-    words = (*tools.early(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
-    return read_only_script(STATUS, path, *words, timeout=5 * target.plan.timeouts.command)
+    path = str(target.plan.as_restore.snapshot.path)
+    words = (*tools.early_argv(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
+    return read_only_script(STATUS_SCRIPT, path, *words, timeout=5 * target.plan.timeouts.command)
 
 
 class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
@@ -96,15 +97,15 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Checksums and status, only from the node that has the snapshot."""
-        source = target.plan.restore.snapshot
+        source = target.plan.as_restore.snapshot
         if source.node != target.name or not isinstance(target.host, Node):
             return ()
         timeout = target.plan.timeouts.restore
-        return [read_only_script(READ, str(source.path), timeout=timeout), status_there(target)]
+        return [read_only_script(CHECKSUMS_SCRIPT, str(source.path), timeout=timeout), snapshot_status_question(target)]
 
     def look(self, plan: Plan, inputs: RunInputs) -> FileFacts:
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
-        source = plan.restore.snapshot
+        source = plan.as_restore.snapshot
         if source.node:
             return _inspect_downloaded_copy(plan)
         if source.trouble:
@@ -117,9 +118,9 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
         copy = self.look_result(answers)
-        if plan.restore.snapshot.node is None and copy:
+        if plan.as_restore.snapshot.node is None and copy:
             yield from self._judge_file(plan, inputs, "", copy)
-        holders = [node for node in plan.members if node.name == plan.restore.snapshot.node]
+        holders = [node for node in plan.members if node.name == plan.as_restore.snapshot.node]
         for node, (read, status) in hosts_that_answered(answers, holders):
             yield from self._judge_on_host(plan, inputs, node, read, status, copy)
 
@@ -129,8 +130,8 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         if isinstance(facts, SourceProblem):
             yield self.blocks(host, facts.saw, facts.do)
             return
-        path = plan.restore.snapshot.display_name
-        changed = self.changed(inputs, host, path, facts.sha256)
+        path = plan.as_restore.snapshot.display_name
+        changed = self.report_if_replaced(inputs, host, path, facts.sha256)
         if changed:
             yield changed
         elif facts.revision == 0:
@@ -139,12 +140,12 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             saw = f"{path}: {size(facts.size)}, revision {facts.revision}, sha256 {facts.sha256}"
             data = {"bytes": facts.size, SNAPSHOT_REVISION: facts.revision}
             yield replace(self.ok(host, saw, data), value=facts.sha256)
-        for flaw in flaws.of_file(facts):
+        for flaw in flaws.find_file_flaws(facts):
             report = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            finding = report(host, f"{path}: {flaw.found}", flaw.do or MIND)
+            finding = report(host, f"{path}: {flaw.saw}", flaw.do or CORRECT_IF_POSSIBLE)
             yield replace(finding, data=SETTLED_BY_RESTORE) if flaw.id == flaws.ALARM else finding
 
-    def changed(self, inputs: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
+    def report_if_replaced(self, inputs: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
         """Report a file that was replaced after the run was bound to it."""
         if not (inputs.is_sha256_known and inputs.sha256) or inputs.sha256 == sha256:
             return None
@@ -154,35 +155,35 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
     def _judge_on_host(
         self, plan: Plan, inputs: RunInputs, node: Node, read: Result, status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
-        path = str(plan.restore.snapshot.path)
+        path = str(plan.as_restore.snapshot.path)
         if path.lower().endswith(".part"):
             do = "wait until the backup is complete, or use another snapshot"
             yield self.blocks(node.name, f"{path} is an incomplete snapshot (.part); a backup may be writing it", do)
             return
         if not read.ok:
-            list_files = ssh_command(node, "ls", "-la", str(plan.restore.snapshot.path.parent))
+            list_files = ssh_command(node, "ls", "-la", str(plan.as_restore.snapshot.path.parent))
             do = f"correct spec.snapshot.from in the plan; to see the files on the host: {list_files}"
             yield self.blocks(node.name, f"{path}: {read.tail()}", do)
             return
-        if status.code == IN_USE:
-            do = f"take a snapshot first, and name it in the plan (host://{node.name}{NEWEST}): "
-            do += " && ".join(save_there(Target(plan, inputs, node)))
+        if status.code == IN_USE_EXIT_CODE:
+            do = f"take a snapshot first, and name it in the plan (host://{node.name}{SAVED_SNAPSHOT_PATH}): "
+            do += " && ".join(save_on_host_commands(Target(plan, inputs, node)))
             yield self.blocks(node.name, f"{path}: {status.tail()}", do)
             return
         facts = dict(line.split(" ", 1) for line in read.out.splitlines() if " " in line)
         if (other_kind := file_kind.parse(facts)) and other_kind.packed:
-            command, _ = file_kind.unpacking(path, other_kind.packed)
+            command, _ = file_kind.unpack_command(path, other_kind.packed)
             do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
-            yield self.blocks(node.name, f"{path}: {other_kind.found}. {other_kind.do}", do)
+            yield self.blocks(node.name, f"{path}: {other_kind.saw}. {other_kind.do}", do)
             return
         yield from self._judge_checksums(plan, inputs, node, facts, status, copy)
 
     def _judge_checksums(
         self, plan: Plan, inputs: RunInputs, node: Node, facts: Mapping[str, str], status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
-        path = str(plan.restore.snapshot.path)
+        path = str(plan.as_restore.snapshot.path)
         damage = _describe_damage(plan, facts) or _describe_status_error(status)
-        changed = self.changed(inputs, node.name, path, facts.get("whole", ""))
+        changed = self.report_if_replaced(inputs, node.name, path, facts.get("whole", ""))
         if damage and isinstance(copy, SourceProblem):
             # Reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes.
             yield from self._judge_file(plan, inputs, node.name, copy)
@@ -198,7 +199,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             yield from self._judge_file(plan, inputs, node.name, copy)
         elif "trailer" not in facts:
             saw = f"{path} has no checksum at its end, so only a sha256 in the plan can reveal damage"
-            yield self.warns(node.name, saw, MIND)
+            yield self.warns(node.name, saw, CORRECT_IF_POSSIBLE)
         else:
             saw = f"{path}: {size(int(facts['size']))}, sha256 {facts['whole']}"
             yield replace(self.ok(node.name, saw, {"bytes": int(facts["size"])}), value=facts["whole"])
@@ -215,7 +216,7 @@ def snapshot_sha256_from(findings: Iterable[Finding]) -> str:
 def _inspect_downloaded_copy(plan: Plan) -> FileFacts:
     """Return the facts of a downloaded copy as for a local file."""
     try:
-        return fetched(plan).result().facts
+        return fetch_from_node(plan).result().facts
     except Flawed as error:
         if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE):
             return None
@@ -226,19 +227,19 @@ def _inspect_downloaded_copy(plan: Plan) -> FileFacts:
 
 def _describe_damage(plan: Plan, facts: Mapping[str, str]) -> str:
     """Describe the damage to the file; "" if it is intact."""
-    octets = whole(facts.get("size", "")) or 0
+    octets = parse_digits(facts.get("size", "")) or 0
     sha256 = facts.get("whole", "")
     body = facts.get("body", "")
     if octets == 0:
         return "the file is empty"
     if other_kind := file_kind.parse(facts):
-        return other_kind.found
+        return other_kind.saw
     if not facts.get("magic"):
-        return file_kind.NOT_BOLT.found
+        return file_kind.NOT_BOLT.saw
     if octets % 512 not in (0, TRAILER):
         size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
         return f"the file is truncated, or something was added: {size_is}"
-    if octets % 512 == 0 and not plan.restore.snapshot.allow_missing_trailer:
+    if octets % 512 == 0 and not plan.as_restore.snapshot.allow_missing_trailer:
         return (
             "the file has no checksum at its end; if it is a raw copy of member/snap/db, set "
             "spec.snapshot.allowMissingTrailer: true"
@@ -250,8 +251,8 @@ def _describe_damage(plan: Plan, facts: Mapping[str, str]) -> str:
     if octets % 512 == TRAILER and facts.get("trailer") != body:
         end = facts.get("trailer", "")[:16]
         return f"the file is damaged: the checksum at its end is {end}…, but that of its content is {body[:16]}…"
-    if plan.restore.snapshot.sha256 and plan.restore.snapshot.sha256.lower() != sha256:
-        return f"the file's sha256 is {sha256}, but the plan has {plan.restore.snapshot.sha256.lower()}"
+    if plan.as_restore.snapshot.sha256 and plan.as_restore.snapshot.sha256.lower() != sha256:
+        return f"the file's sha256 is {sha256}, but the plan has {plan.as_restore.snapshot.sha256.lower()}"
     return ""
 
 
@@ -262,6 +263,6 @@ def _describe_status_error(status: Result) -> str:
     if not status.ok:
         return f"etcdutl cannot read the file: {status.tail()}"
     try:
-        return "" if etcd.snapshot_status(status.out).total_key else "the snapshot contains no keys"
+        return "" if etcd.parse_snapshot_status(status.out).total_key else "the snapshot contains no keys"
     except untrusted.ParseError as error:
         return str(error)

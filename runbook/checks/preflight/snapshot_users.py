@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.base.text import printable, some
+from runbook.base.text import list_first_few, printable
 from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
 from runbook.checks.preflight import client_access
-from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster.host_config import is_true
 from runbook.etcd_files.format.content import Content
 from runbook.model.check import Answers
@@ -25,7 +25,7 @@ _TURN_IT_OFF = (
 )
 
 
-class SnapshotUsers(OfContent, id="SnapshotUsers"):
+class SnapshotUsers(ContentCheck, id="SnapshotUsers"):
     """The certificates can log in to the restored etcd."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to the pair of a user with the role root."
@@ -36,7 +36,7 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
         """New machines have no certificates yet."""
         return isinstance(host, Node) and not plan.fresh_hosts
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """The check of the certificates reports that."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -47,14 +47,17 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
             else:
                 yield finding
 
-    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Block only where another certificate would help."""
         if not content.asks_for_a_login:
             yield self.ok("", "the snapshot does not have etcd's authentication")
             return
         roots = sorted(printable(user) for user, roles in content.users.items() if "root" in roles)
         if plan.fresh_hosts:
-            saw = f"the snapshot has etcd's authentication: spec.paths.etcdCert must be issued to {some(roots, 5)}"
+            saw = (
+                "the snapshot has etcd's authentication: "
+                f"spec.paths.etcdCert must be issued to {list_first_few(roots, 5)}"
+            )
             yield self.warns("", saw, _TURN_IT_OFF, ADVICE_FOR_LATER)
             return
         for node, member in member_configs(answers).items():
@@ -77,16 +80,16 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
             return
         saw = (
             f"the snapshot has etcd's authentication, and {path} is issued to {subjects[path]}, "
-            f"but only these users have the role root: {some(roots, 5)}"
+            f"but only these users have the role root: {list_first_few(roots, 5)}"
         )
-        for certificate, key in client_access.pairs(node.paths):
+        for certificate, key in client_access.candidate_key_pairs(node.paths):
             if subjects.get(certificate) in roots:
                 yield self.blocks(node.name, saw, f"set spec.paths.etcdCert: {certificate} and etcdKey: {key}")
                 return
         yield self.blocks(node.name, saw, client_access.root_pair_advice(node))
 
     def _judge_api_server_login(self, node: Node, certificates: Certificates, content: Content) -> Iterator[Finding]:
-        file = certificates.of(API_ETCD_CLIENT)
+        file = certificates.with_role(API_ETCD_CLIENT)
         if not file or not file.not_after or content.users.get(file.subject):
             return
         saw = (

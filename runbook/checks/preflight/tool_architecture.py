@@ -22,7 +22,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-HEADER = shell("program_header", "tools.HEADER")
+HEADER_SCRIPT = shell("program_header", "tools.HEADER")
 _ELF = "7f454c46"
 _MACH_O = ("cffaedfe", "cafebabe")
 _ELF_MACHINES = {"3e00": "amd64", "b700": "arm64", "1500": "ppc64le", "0016": "s390x"}
@@ -52,7 +52,7 @@ def _has_planned_server(visit: Visit) -> bool:
 
 
 def _read_server_header(visit: Visit) -> Collecting[Result]:
-    return (yield {"header": read_only_script(HEADER, visit.target.plan.tools.etcd)})["header"]
+    return (yield {"header": read_only_script(HEADER_SCRIPT, visit.target.plan.tools.etcd)})["header"]
 
 
 SERVER_HEADER = Fact(
@@ -80,7 +80,9 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
         directory = plan.tools.upload
         if not directory:
             return {}
-        return {name: _parse_target_system(_read_header(directory / name)) for name in tools.uploaded(plan, inputs)}
+        return {
+            name: _parse_target_system(_read_header(directory / name)) for name in tools.uploaded_tools(plan, inputs)
+        }
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A run might otherwise start the wrong program for the first time in the outage."""

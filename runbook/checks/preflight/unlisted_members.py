@@ -11,11 +11,11 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from runbook.base.text import listed
-from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, answering
+from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
-from runbook.checks.preflight.snapshot_content import Obstacle, Unread
+from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, advise_on_unplanned_member
+from runbook.checks.preflight.snapshot_content import Obstacle, UnreadSnapshot
 from runbook.checks.surveyed import (
     Fact,
     LookingCheck,
@@ -24,12 +24,12 @@ from runbook.checks.surveyed import (
 )
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import (
-    LIMIT,
+    MAX_UNPLANNED,
+    MemberSource,
     Outsider,
-    Search,
-    Source,
+    OutsiderSearch,
+    find_outsiders,
     named_on_host,
-    outsiders,
     recall_members,
     store_members,
 )
@@ -45,15 +45,17 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-READING = 15
+READING_SECONDS = 15
 """Seconds to read the members in a host's data."""
-COPY = {"copy": True}
+MAKES_A_COPY = {"copy": True}
 """The data of the warning that the restore makes a copy of a running cluster."""
 KEEP_APART = (
     "keep the copy away from the original's workers, volumes and cloud account; to recover the original instead, type "
     "`runbook triage` with its hosts"
 )
-READ_IT = "try again, with room for the snapshot in TMPDIR, or name a copy on a local disk in spec.snapshot.from"
+MAKE_SNAPSHOT_READABLE = (
+    "try again, with room for the snapshot in TMPDIR, or name a copy on a local disk in spec.snapshot.from"
+)
 TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
 LOGIN_CHECKS = (
     "client-certificate",
@@ -75,7 +77,7 @@ def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
 
 def _read_member_names(visit: Visit) -> Collecting[Result]:
     database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
-    question = read_only_script(member_database.NAMED, database, str(READING), timeout=READING + 5)
+    question = read_only_script(member_database.NAMED, database, str(READING_SECONDS), timeout=READING_SECONDS + 5)
     return (yield {"names": question})["names"]
 
 
@@ -95,7 +97,7 @@ MEMBERS_IN_DATA = Fact(
 _NOT_READ_AGAIN = Result(0)
 
 
-def _build_search(target: Target, answers: Answers) -> Search:
+def _build_search(target: Target, answers: Answers) -> OutsiderSearch:
     """Return a host's search, from its facts and from the snapshot."""
     config = CONFIG.of(answers)[target.node]
     data = MEMBERS_IN_DATA.of(answers).get(target.node, _NOT_READ_AGAIN)
@@ -105,15 +107,18 @@ def _build_search(target: Target, answers: Answers) -> Search:
     on_host = named_on_host(config, data.out.splitlines(), listing.members)
     earlier_look = target.inputs.earlier_look
     recalled = recall_members(earlier_look.named_members.get(target.name)) if earlier_look else []
-    return Search(target, [*recalled, *on_host, *stored], config.member)
+    return OutsiderSearch(target, [*recalled, *on_host, *stored], config.member)
 
 
-def _remembers_peers(search: Search) -> bool:
+def _remembers_peers(search: OutsiderSearch) -> bool:
     """Return True if the host's data lists several members. A wiped host lists none, or only itself."""
-    return len({known.peer_urls for known in search.known if known.source in (Source.LISTING, Source.DATA)}) > 1
+    return (
+        len({known.peer_urls for known in search.known if known.source in (MemberSource.LISTING, MemberSource.DATA)})
+        > 1
+    )
 
 
-class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS):
+class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_ids.PEERS):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
@@ -123,9 +128,9 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
     fetches_snapshot = True
     collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST, MEMBERS_IN_DATA)
 
-    def look(self, plan: Plan, inputs: RunInputs) -> Content | Unread | None:
+    def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return None if inputs.generation.is_rollback else snapshot_content.look(plan, inputs)
+        return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
@@ -134,56 +139,65 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return these questions, for members that only the answers name."""
         return (
-            Search(target, ()).questions_to(["$URLS"], ["$PEER_URLS"], ["$HOST", "$PORT"]) if is_member(target) else ()
+            OutsiderSearch(target, ()).questions_to(["$URLS"], ["$PEER_URLS"], ["$HOST", "$PORT"])
+            if is_member(target)
+            else ()
         )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
         searches = []
-        planned_ids = {status.member_id for status in answering(answers).values()}
+        planned_ids = {status.member_id for status in member_statuses(answers).values()}
         for node in STATUS.of(answers):
             data = MEMBERS_IN_DATA.of(answers).get(node, _NOT_READ_AGAIN)
             replies = answers.get(node.name, ())
             search = _build_search(Target(plan, inputs, node), answers)
             searches.append((search, replies))
             yield from self._report_search_gaps(search, data, replies)
-        outside = outsiders(plan, searches, planned_ids)
+        outside = find_outsiders(plan, searches, planned_ids)
         findings: list[Finding] = []
         for outsider in outside:
             if outsider.shares_cluster:
                 findings += self._judge_outsider(plan, inputs, answers, outsider)
-        originals = [outsider.known.shown for outsider in outside if outsider.may_run and not outsider.shares_cluster]
+        originals = [
+            outsider.known.description for outsider in outside if outsider.may_run and not outsider.shares_cluster
+        ]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
-            findings.append(self.warns("", saw, KEEP_APART, COPY))
+            findings.append(self.warns("", saw, KEEP_APART, MAKES_A_COPY))
         content = self.look_result(answers)
-        is_unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
+        is_unread = isinstance(content, UnreadSnapshot) and content.obstacle is Obstacle.UNREADABLE
         are_peers_known = inputs.earlier_look or any(_remembers_peers(search) for search, _ in searches)
         if is_unread and searches and not are_peers_known:
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
-            findings.append(self.blocks("", saw, READ_IT))
+            findings.append(self.blocks("", saw, MAKE_SNAPSHOT_READABLE))
         first, *others = findings or [self.ok("", "no member of this cluster is known outside the plan")]
         named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
         yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
         yield from others
 
-    def _report_search_gaps(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
+    def _report_search_gaps(self, search: OutsiderSearch, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""
         host = search.target.name
         if "late" in data.out.splitlines() or not data.ok:
-            saw = f"could not search all of etcd's data within {READING} s, so runbook may have missed some members"
+            saw = (
+                f"could not search all of etcd's data within {READING_SECONDS} s, "
+                "so runbook may have missed some members"
+            )
             yield self.warns(host, saw, COMPARE_MEMBERS)
         if failed := next((reply for reply in replies if not reply.ok), None):
             yield self.warns(
                 host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", COMPARE_MEMBERS
             )
-        if rest := search.unplanned[LIMIT:]:
-            saw = f"this host's files name more than {LIMIT} etcd members outside the plan; not all were checked"
+        if rest := search.unplanned[MAX_UNPLANNED:]:
+            saw = (
+                f"this host's files name more than {MAX_UNPLANNED} etcd members outside the plan; not all were checked"
+            )
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
     def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
-        subject = f"{outsider.known.shown} (named in {listed(outsider.by)})"
+        subject = f"{outsider.known.description} (named in {listed(outsider.named_in)})"
         has_moved = outsider.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
         in_doubt = self.warns if inputs.generation.is_rollback else self.blocks
@@ -191,10 +205,14 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
             saw = f"{subject} still answers, and a new machine has the address of a member of its cluster"
             yield self.blocks("", saw, f"{TRIAGE}; or turn all old hosts off for good")
         elif outsider.answers:
-            member_list = f"; its member list has {listed(outsider.lists)}" if outsider.lists else ""
+            member_list = f"; its member list has {listed(outsider.listed_nodes)}" if outsider.listed_nodes else ""
             do = f"{TRIAGE}; or {ADD_MEMBER}" if outsider.known.is_in_snapshot else ADD_MEMBER
             do = TriageAdvice(do, "name its host with --host too")
-            yield self.blocks("", f"{subject} is running, but not in the plan{member_list}", take_in(plan, inputs, do))
+            yield self.blocks(
+                "",
+                f"{subject} is running, but not in the plan{member_list}",
+                advise_on_unplanned_member(plan, inputs, do),
+            )
         elif outsider.listens:
             saw = f"{subject} is not in the plan, but its peer port is open, so it may be running"
             do = (
@@ -202,17 +220,17 @@ class Peers(Surveyed, LookingCheck[Content | Unread | None], id=check_ids.PEERS)
                 "port, or block the port for the hosts in the plan"
             )
             if inputs.generation.is_rollback:
-                stop = take_in(plan, inputs, do)
+                stop = advise_on_unplanned_member(plan, inputs, do)
                 do = f"if it is of another cluster, block the port for the hosts in the plan; otherwise, {stop}"
             report = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
             yield report("", saw, do)
-        elif outsider.known.unread and not has_moved:
+        elif outsider.known.unreadable_urls and not has_moved:
             saw = f"{subject} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
             do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
-            yield in_doubt("", saw, take_in(plan, inputs, do))
+            yield in_doubt("", saw, advise_on_unplanned_member(plan, inputs, do))
         elif not has_moved and outsider.sources - {
-            Source.LISTING,
-            Source.KUBERNETES,
+            MemberSource.LISTING,
+            MemberSource.KUBERNETES,
         }:  # the members check has the listed
             do = NEVER_START if outsider.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
             yield self.warns("", f"{subject} does not answer and is not in the plan", do)
@@ -236,7 +254,7 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
-        subject = f"{outsider.known.shown} is not in the plan"
+        subject = f"{outsider.known.description} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
         if plan.find_move(outsider.known.name):
             return

@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.facts.cluster import LISTING
-from runbook.checks.preflight.node_names import kube_name, workers_of
+from runbook.checks.facts.cluster import LISTING_SECONDS
+from runbook.checks.preflight.node_names import find_node_name, match_workers
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients, kubernetes, node_listing
@@ -21,10 +21,10 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.workers import MAX_PARALLEL_WORKERS, NOT_READY, WORKING, workers_beyond_limit
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-LEASES = node_listing.HEARTBEATS.partition("?")[0]
-HEARTBEAT = 11
+LEASES_PATH = node_listing.HEARTBEATS.partition("?")[0]
+HEARTBEAT_SECONDS = 11
 """Seconds within which a kubelet renews its Lease."""
-PAUSE = shell("after_a_pause", "workers.PAUSE")
+AFTER_A_PAUSE_SCRIPT = shell("after_a_pause", "workers.PAUSE")
 
 
 @dataclass(frozen=True)
@@ -40,12 +40,12 @@ def _lists_nodes(visit: Visit) -> bool:
 
 
 def _lease_questions(target: Target) -> dict[str, Command]:
-    return now_and_later(clients.kubectl(target, "get", "--raw", LEASES, timeout=LISTING))
+    return now_and_later(clients.kubectl(target, "get", "--raw", LEASES_PATH, timeout=LISTING_SECONDS))
 
 
 def _shared_lease_questions(target: Target, cluster: str) -> dict[str, Command]:
     """Of the hosts that show the same cluster, only one is asked."""
-    questions = now_and_later(node_listing.all_heartbeats(target))
+    questions = now_and_later(node_listing.all_heartbeats_question(target))
     return {
         name: replace(command, shared_key=f"heartbeat {number} of {cluster}")
         for number, (name, command) in enumerate(questions.items())
@@ -55,10 +55,10 @@ def _shared_lease_questions(target: Target, cluster: str) -> dict[str, Command]:
 def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
     target = visit.target
-    listing = (yield {"listing": node_listing.ask(target, LISTING, early=True)})["listing"]
+    listing = (yield {"listing": node_listing.nodes_question(target, LISTING_SECONDS, early=True)})["listing"]
     nodes = _parse_workers(target.plan, listing)
     ready_nodes = [node for node in nodes if node.ready]
-    if len(workers_of(target.plan, ready_nodes)) == len(ready_nodes):
+    if len(match_workers(target.plan, ready_nodes)) == len(ready_nodes):
         return WorkerNodes(nodes)
     cluster = node_listing.fingerprint(listing.out)
     leases = yield _shared_lease_questions(target, cluster) if cluster else _lease_questions(target)
@@ -94,7 +94,7 @@ class Workers(Surveyed, id=check_ids.WORKERS):
             )
             yield self.ok("", saw)
         if nodes:
-            alive = {*longest.renewing, *workers_of(plan, nodes)}
+            alive = {*longest.renewing, *match_workers(plan, nodes)}
             working = [node.name for node in nodes if node.ready and node.name in alive]
             data = {WORKING: working, NOT_READY: [node.name for node in nodes if not node.ready]}
             ready_count = sum(node.ready for node in nodes)
@@ -103,32 +103,34 @@ class Workers(Surveyed, id=check_ids.WORKERS):
 
 def now_and_later(now: Command) -> dict[str, Command]:
     """Return the question, and the same one heartbeat later, for :func:`find_renewed_leases`."""
-    later = read_only_script(PAUSE, str(HEARTBEAT), *now.unmasked_argv(), timeout=HEARTBEAT + now.timeout)
+    later = read_only_script(
+        AFTER_A_PAUSE_SCRIPT, str(HEARTBEAT_SECONDS), *now.unmasked_argv(), timeout=HEARTBEAT_SECONDS + now.timeout
+    )
     return {
         "now": replace(now, large_output=True, parallel=True),
         "later": replace(later, large_output=True, parallel=True),
     }
 
 
-def nodes_of(listing: Result) -> Sequence[kubernetes.KubeNode]:
+def parse_nodes(listing: Result) -> Sequence[kubernetes.KubeNode]:
     """Return the Nodes in an answer; none if it has no list."""
     try:
-        return node_listing.nodes(listing.out) if listing.ok else ()
+        return node_listing.parse_nodes(listing.out) if listing.ok else ()
     except ParseError:
         return ()
 
 
 def _parse_workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
-    nodes = nodes_of(listing)
-    planned = {kube_name(node, nodes) for node in plan.nodes}
+    nodes = parse_nodes(listing)
+    planned = {find_node_name(node, nodes) for node in plan.nodes}
     return [node for node in nodes if not node.control_plane and node.name not in planned]
 
 
 def find_renewed_leases(now: Result, later: Result) -> frozenset[str]:
     """Return the names of the Leases that were written between two listings."""
     try:
-        revisions_before = node_listing.heartbeats(now.out)
-        revisions_after = node_listing.heartbeats(later.out)
+        revisions_before = node_listing.parse_heartbeats(now.out)
+        revisions_after = node_listing.parse_heartbeats(later.out)
     except ParseError:
         return frozenset()
     return frozenset(name for name, revision in revisions_after.items() if revision > revisions_before.get(name, 0))

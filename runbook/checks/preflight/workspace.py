@@ -12,7 +12,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
-LOOK = shell("owners_of_parents", "workspace.LOOK")
+OWNERS_SCRIPT = shell("owners_of_parents", "workspace.LOOK")
 EVERYBODY = 0o002
 GROUP = 0o020
 STICKY = 0o1000
@@ -31,13 +31,13 @@ class WorkspaceOwner(Check, id="WorkspaceOwner"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Owner and mode of the directory and all its parents."""
-        return [read_only_script(LOOK, target.node.paths.workspace)] if is_node(target) else ()
+        return [read_only_script(OWNERS_SCRIPT, target.node.paths.workspace)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """In a sticky directory such as /tmp, other users cannot replace root's files, but can create them first."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             path = node.paths.workspace
-            writable = open_places(result, path)
+            writable = find_writable_directories(result, path)
             if writable is None:
                 saw = f"cannot read the owner of {path}: {result.tail()}"
                 yield self.blocks(node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-ld', path)}")
@@ -49,8 +49,8 @@ class WorkspaceOwner(Check, id="WorkspaceOwner"):
                 yield self.ok(node.name, f"only root can write to {path}")
 
 
-def open_places(result: Result, path: str) -> list[str] | None:
-    """Return the directories from :data:`LOOK` that other users than root can change; None if unknown."""
+def find_writable_directories(result: Result, path: str) -> list[str] | None:
+    """Return the directories from :data:`OWNERS_SCRIPT` that other users than root can change; None if unknown."""
     lines = dict.fromkeys(result.out.splitlines())
     rows = [row for row in (line.split(" ", 3) for line in lines) if len(row) == 4]
     if not result.ok or not rows:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, printable
-from runbook.checks.facts.host import plane_of
+from runbook.checks.facts.host import bundled_control_plane
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import tools
@@ -16,32 +16,32 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-NOEXEC = shell("noexec_mount", "workspace.NOEXEC")
+NOEXEC_SCRIPT = shell("noexec_mount", "workspace.NOEXEC")
 
 
-def noexec_mount(target: Target) -> Command:
+def noexec_question(target: Target) -> Command:
     """Return the question that prints the mount point of the workspace if it has noexec."""
-    return read_only_script(NOEXEC, target.node.paths.workspace)
+    return read_only_script(NOEXEC_SCRIPT, target.node.paths.workspace)
 
 
-def noexec(node: Node, answer: Result) -> str:
-    """Describe the mount in an answer to :func:`noexec_mount`; "" if programs can run there."""
+def describe_noexec(node: Node, answer: Result) -> str:
+    """Describe the mount in an answer to :func:`noexec_question`; "" if programs can run there."""
     return f"{node.paths.workspace} is on a file system with noexec" if answer.ok and answer.out.strip() else ""
 
 
-def remount(node: Node, answer: Result) -> str:
+def advise_remount(node: Node, answer: Result) -> str:
     """Return the advice that lets programs run on that mount."""
     command = ssh_command(node, "mount", "-o", "remount,bind,exec", printable(answer.out.strip()))
     return f"allow programs there until `runbook finish`: {command}"
 
 
-def move_or_remount(node: Node, answer: Result) -> str:
+def advise_move_or_remount(node: Node, answer: Result) -> str:
     """Return the advice before a run, while the plan can still be changed."""
-    return f"set spec.paths.workspace to a directory without noexec, or {remount(node, answer)}"
+    return f"set spec.paths.workspace to a directory without noexec, or {advise_remount(node, answer)}"
 
 
-def _search_tools(visit: Visit) -> Collecting[Mapping[str, tools.Found]]:
-    return tools.found((yield {"search": tools.where(visit.target)})["search"])
+def _search_tools(visit: Visit) -> Collecting[Mapping[str, tools.FoundTool]]:
+    return tools.parse_located((yield {"search": tools.locate_question(visit.target)})["search"])
 
 
 TOOL_ORIGINS = Fact(
@@ -63,14 +63,16 @@ class WorkspacePrograms(Surveyed, id="WorkspacePrograms"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The workspace's mount."""
-        return [noexec_mount(target)] if is_node(target) else ()
+        return [noexec_question(target)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The host's own tools are only linked, so they run in any case."""
         for node, (mount,) in hosts_that_answered(answers, plan.nodes):
             copied = listed(_list_copied_tools(Target(plan, inputs, node), TOOL_ORIGINS.of(answers).get(node)))
-            if copied and (why := noexec(node, mount)):
-                yield self.blocks(node.name, f"{why}, so {copied} cannot run there", move_or_remount(node, mount))
+            if copied and (why := describe_noexec(node, mount)):
+                yield self.blocks(
+                    node.name, f"{why}, so {copied} cannot run there", advise_move_or_remount(node, mount)
+                )
             elif copied and not mount.ok:
                 saw = f"cannot tell whether {node.paths.workspace} is on a file system with noexec: {mount.tail(1)}"
                 yield self.warns(node.name, saw, "install findmnt, or look for noexec in /proc/mounts")
@@ -87,23 +89,23 @@ def uploads_in_use(target: Target) -> list[str]:
     """Return the uploaded tools that a run starts on this host."""
     return [
         name
-        for name in tools.uploaded(target.plan, target.inputs)
+        for name in tools.uploaded_tools(target.plan, target.inputs)
         if _needs_etcds_tools(target) or name not in tools.ETCD_TOOLS
     ]
 
 
-def _list_copied_tools(target: Target, origins: Mapping[str, tools.Found] | None) -> list[str]:
+def _list_copied_tools(target: Target, origins: Mapping[str, tools.FoundTool] | None) -> list[str]:
     """Return the tools that would run from a copy in the run's directory. Without ``origins``, only uploads do."""
     names = uploads_in_use(target)
     if origins is not None:
-        not_uploaded = tools.of_hosts(target.plan, target.inputs)
+        not_uploaded = tools.tools_from_hosts(target.plan, target.inputs)
         names += [name for name in not_uploaded if _is_from_image(target.plan, name, origins.get(name))]
     return names
 
 
-def _is_from_image(plan: Plan, name: str, tool: tools.Found | None) -> bool:
+def _is_from_image(plan: Plan, name: str, tool: tools.FoundTool | None) -> bool:
     """A new machine does not know its image yet. It keeps its own tool if the plan names it, or its series fits."""
-    if not (plan.fresh_hosts and (plane := plane_of(plan))):
+    if not (plan.fresh_hosts and (plane := bundled_control_plane(plan))):
         return bool(tool and tool.origin != "host")
     fits = tool and tool.version.split(".")[:2] == plane.member.version.split(".")[:2]
-    return not (fits or tools.planned(plan, name).startswith("/"))
+    return not (fits or tools.planned_program(plan, name).startswith("/"))

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.checks import concerns
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CERTIFICATES, CONFIG
-from runbook.checks.preflight.certificates import OnFiles, all_read, once
+from runbook.checks.preflight.certificates import CertificateCheck, certificates_for_plan, drop_duplicates
 from runbook.cluster.host_config import HostConfig
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers
@@ -21,11 +21,17 @@ from runbook.supervisors.kubeadm import pairs
 from runbook.survey import reissuing
 from runbook.survey.causes import certificates as causes
 from runbook.survey.causes.certificates import EXPIRED
-from runbook.survey.certificate_flaws import OF_DATES, flaws, shared, stops_kubelet, strangers
-from runbook.survey.facts.certificates import API_SERVING, CA, PEER_CA, TOKEN_KEY, Certificates, Kind
+from runbook.survey.certificate_flaws import (
+    VALIDITY_CAUSES,
+    find_disagreeing_hosts,
+    find_flaws,
+    find_shared_files,
+    stops_kubelet,
+)
+from runbook.survey.facts.certificates import API_SERVING, CA, PEER_CA, TOKEN_KEY, Certificates, CredentialKind
 
 
-class MemberCertificates(OnFiles, id="MemberCertificates"):
+class MemberCertificates(CertificateCheck, id="MemberCertificates"):
     """Each member that is started has the cluster's CAs, and its own certificates.
 
     For a renewal, and for the restart of a member that serves, this only warns.
@@ -45,19 +51,19 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A newcomer is compared with the members that serve and stay, any other host with the majority."""
-        hosts = all_read(plan, answers)
-        serving = [node for node, status in answering(answers).items() if status.leader]
+        hosts = certificates_for_plan(plan, answers)
+        serving = [node for node, status in member_statuses(answers).items() if status.leader]
         for node, config in CONFIG.of(answers).items():
             if node in hosts and _is_judged(plan, node):
                 joins = node.name in repair_order.newcomers(plan.repair)
                 findings = list(self._judge_shared_files(plan, node, hosts, serving if joins else []))
-                findings += once(self._judge_host_files(plan, node, hosts[node], config))
+                findings += drop_duplicates(self._judge_host_files(plan, node, hosts[node], config))
                 if not joins and (node in serving or not concerns.needs_etcd(plan, node)):
                     findings = [replace(finding, severity=Severity.WARNS) for finding in findings]
                 summary = "no certificate of this host keeps the member out of the cluster"
                 yield from findings or [self.ok(node.name, summary)]
 
-    def if_unread(self, plan: Plan, node: Node) -> Severity:
+    def severity_if_unread(self, plan: Plan, node: Node) -> Severity:
         """That blocks only a member that must serve."""
         return Severity.BLOCKS if concerns.needs_etcd(plan, node) else Severity.WARNS
 
@@ -71,13 +77,13 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
         others = listed(references or (name for name in compared if name != node.name))
         with_api = plan.is_stacked and node.name in repair_order.newcomers(plan.repair)
         roles = (PEER_CA, CA, TOKEN_KEY) if with_api else (PEER_CA,)
-        for flaw in flaws(hosts[node]):
+        for flaw in find_flaws(hosts[node]):
             if flaw.file.role in roles and flaw.cause in (causes.UNREADABLE, causes.TOKEN_KEY_DIFFERS):
-                yield self.finding(node, flaw, blocks=True)
+                yield self.report_flaw(node, flaw, blocks=True)
         for role in roles:
-            if node.name not in strangers(compared, role, references):
+            if node.name not in find_disagreeing_hosts(compared, role, references):
                 continue
-            path = shared(compared, role)[node.name].path
+            path = find_shared_files(compared, role)[node.name].path
             if role == TOKEN_KEY:
                 saw = f"{path} differs from that of {others}: their tokens would fail here"
                 yield self.blocks(node.name, saw, "copy that file, with its private key, from one of them")
@@ -92,24 +98,26 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
         """A renewal cures dates and lost keys. Without one, they block a newcomer, which fails after its removal."""
         must_serve = node.name in repair_order.newcomers(plan.repair) or bool(plan.find_move(node.name))
         is_renewed = concerns.is_renewed(plan, node)
-        etcd_flaws = [flaw for flaw in flaws(certificates) if flaw.file.service == ETCD]
+        etcd_flaws = [flaw for flaw in find_flaws(certificates) if flaw.file.service == ETCD]
         missing_paths = dict.fromkeys(flaw.path for flaw in etcd_flaws if flaw.cause is causes.MISSING)
         if missing_paths and config.member and not is_renewed:
             report = self.blocks if must_serve else self.warns
             do = "put the files back" + ("; `renewCertificates` makes a lost key anew" if plan.is_stacked else "")
             yield report(node.name, f"etcd cannot start without {listed(missing_paths)}", do)
         for flaw in (
-            flaw for flaw in etcd_flaws if flaw.file.kind is Kind.CERTIFICATE and flaw.cause is not causes.MISSING
+            flaw
+            for flaw in etcd_flaws
+            if flaw.file.kind is CredentialKind.CERTIFICATE and flaw.cause is not causes.MISSING
         ):
-            if flaw.cause not in OF_DATES:
-                yield self.finding(node, flaw, blocks=True)
+            if flaw.cause not in VALIDITY_CAUSES:
+                yield self.report_flaw(node, flaw, blocks=True)
             elif not is_renewed:
-                finding = self.finding(node, flaw, blocks=must_serve and flaw.cause is not causes.EXPIRES_SOON)
+                finding = self.report_flaw(node, flaw, blocks=must_serve and flaw.cause is not causes.EXPIRES_SOON)
                 can_renew = flaw.file.renew and flaw.cause is not causes.PREMATURE
                 yield replace(finding, do=f"put `renewCertificates: {node.name}` first") if can_renew else finding
-        for flaw in filter(stops_kubelet, flaws(certificates)):
+        for flaw in filter(stops_kubelet, find_flaws(certificates)):
             if not (is_renewed and flaw.cause is causes.EXPIRED):
-                yield self.finding(node, flaw, blocks=must_serve)
+                yield self.report_flaw(node, flaw, blocks=must_serve)
 
 
 def _is_judged(plan: Plan, node: Node) -> bool:
@@ -122,7 +130,7 @@ def _stays(plan: Plan, node: Node) -> bool:
     return not (concerns.moves_data(plan, node) or concerns.is_only_fenced(plan, node))
 
 
-class Reissuable(OnFiles, id=check_ids.REISSUABLE):
+class Reissuable(CertificateCheck, id=check_ids.REISSUABLE):
     """New certificates come from the cluster's own CAs."""
 
     advice = "List all control planes in `spec.nodes`, and first one that has the cluster's CAs with their keys."
@@ -134,33 +142,37 @@ class Reissuable(OnFiles, id=check_ids.REISSUABLE):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Triage asks the same of its plan."""
-        hosts = {node.name: certificates for node, certificates in all_read(plan, answers).items()}
+        hosts = {node.name: certificates for node, certificates in certificates_for_plan(plan, answers).items()}
         for node in plan.nodes:
             if node.name in hosts and concerns.is_reissued(plan, node):
                 yield from self._judge_host(Target(plan, inputs, node), hosts)
 
-    def if_unread(self, plan: Plan, node: Node) -> Severity | None:
+    def severity_if_unread(self, plan: Plan, node: Node) -> Severity | None:
         """A donor that was not read is among the obstacles."""
         return Severity.BLOCKS if concerns.is_reissued(plan, node) else None
 
     def _judge_host(self, target: Target, hosts: Mapping[str, Certificates]) -> Iterator[Finding]:
-        donors = {role: pairs.donor(target, role).name for role in pairs.authorities(target)}
-        findings = [self.blocks(target.name, saw, do) for saw, do in reissuing.obstacles(target.node, donors, hosts)]
-        if not findings and (replaced_files := reissuing.replaced(target.name, donors, hosts)):
+        donors = {role: pairs.find_donor(target, role).name for role in pairs.authorities(target)}
+        findings = [
+            self.blocks(target.name, saw, do) for saw, do in reissuing.find_obstacles(target.node, donors, hosts)
+        ]
+        if not findings and (replaced_files := reissuing.find_replaced_cas(target.name, donors, hosts)):
             saw = f"the host gets the cluster's CA in the place of {listed(replaced_files)}"
             findings.append(
                 self.warns(target.name, saw, "the old files stay in the run's directory until `runbook finish`")
             )
-        if (serving := hosts[target.name].of(API_SERVING)) and not serving.names:
+        if (serving := hosts[target.name].with_role(API_SERVING)) and not serving.names:
             saw = (
                 f"{serving.path} shows no names, so the new one has further certSANs only if kubeadm-config can be read"
             )
             findings.append(
                 self.warns(target.name, saw, "check its names afterwards, and add a missing one with kubeadm")
             )
-        for flaw in filter(stops_kubelet, flaws(hosts[target.name])):
+        for flaw in filter(stops_kubelet, find_flaws(hosts[target.name])):
             if not (concerns.is_renewed(target.plan, target.node) and flaw.cause is EXPIRED):
-                findings.append(self.finding(target.node, flaw, blocks=concerns.needs_etcd(target.plan, target.node)))
+                findings.append(
+                    self.report_flaw(target.node, flaw, blocks=concerns.needs_etcd(target.plan, target.node))
+                )
         yield from findings or [
             self.ok(target.name, f"the new certificates come from the CAs on {listed(dict.fromkeys(donors.values()))}")
         ]

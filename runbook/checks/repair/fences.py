@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from runbook.base.text import listed
-from runbook.checks.facts.cluster import STATUS, ClusterView, answering, view_of, view_questions
+from runbook.checks.facts.cluster import STATUS, ClusterView, member_statuses, parse_cluster_view, view_questions
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.repair.quorum import TRIAGE
 from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
@@ -62,7 +62,7 @@ def _look_at_data(visit: Visit) -> Collecting[_FenceAnswers]:
     readyz = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
     asks_api = target.plan.is_stacked and target.name in _hosts_to_fence(target.plan)
     host_answers = yield {
-        "log": repair_files.list_log(target),
+        "log": repair_files.wal_question(target),
         "port": read_only_command("ss", "-Hltn", "sport", "=", f":{clients.client_port(target.node)}"),
         "api": readyz if asks_api else read_only_command("false"),
     }
@@ -104,12 +104,12 @@ class _DataCopy(ClusterView):
     def from_answers(cls, status: etcd.EndpointStatus | None, answers: _FenceAnswers) -> _DataCopy:
         signs = (answers.kubeadm_config, answers.workloads)
         return cls(
-            **vars(view_of(status, answers.listing, answers.everyone)),
+            **vars(parse_cluster_view(status, answers.listing, answers.everyone)),
             has_log=bool(answers.log.out.strip()),
             listens=bool(answers.port.out.strip()),
             api_ready=answers.api.ok,
             by_kubeadm=bool(answers.kubeadm_config.out.strip()),
-            empty=all(sign.ok and not below_prefix.shows(sign) for sign in signs),
+            empty=all(sign.ok and not below_prefix.shows_setup(sign) for sign in signs),
         )
 
 
@@ -132,7 +132,7 @@ class FenceSafe(Surveyed, id="FenceSafe"):
         """Each host is judged as if all of the plan's fences stood."""
         fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
         copies = {
-            node.name: _DataCopy.from_answers(answering(answers).get(node), host_answers)
+            node.name: _DataCopy.from_answers(member_statuses(answers).get(node), host_answers)
             for node, host_answers in FENCE_ANSWERS.of(answers).items()
             if node.name not in fenced
         }
@@ -150,13 +150,13 @@ class FenceSafe(Surveyed, id="FenceSafe"):
     def _judge_fence(self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]) -> Finding:
         if copy.empty:
             return self.ok(name, "etcd here has an empty cluster")
-        if copy.own and copy.own.leader:
+        if copy.status and copy.status.leader:
             return self._judge_fence_of_serving_member(plan, name, copy, others)
         if not (copy.has_log or copy.listens):
             return self.ok(name, "etcd here has no data")
         if not others:
             return self.blocks(name, "this may be the only copy of the cluster's data", NAME_THE_OTHERS)
-        if copy.listens and not copy.own:
+        if copy.listens and not copy.status:
             saw = "etcd here runs but does not answer, so it is unknown whether a real cluster needs its vote"
             if copy.api_ready:
                 return self.blocks(name, saw, "let spec.paths name a certificate that etcd accepts, or renew it first")
@@ -167,10 +167,12 @@ class FenceSafe(Surveyed, id="FenceSafe"):
         self, plan: Plan, name: str, copy: _DataCopy, others: Mapping[str, _DataCopy]
     ) -> Finding:
         stopped = {
-            member.id for target in _hosts_to_fence(plan) for member in membership.matching(copy.members, plan, target)
+            member.id
+            for target in _hosts_to_fence(plan)
+            for member in membership.find_matching(copy.members, plan, target)
         }
         voters = {member.id for member in copy.members if not member.is_learner}
-        remaining = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
+        remaining = (voters - stopped) & membership.serving_with(copy.status, copy.all_statuses)
         if 2 * len(remaining) > len(voters):
             return self.warns(
                 name, f"etcd here is one of {len(voters)} voters, and {len(remaining)} keep serving", LIFTED_BY
@@ -199,11 +201,11 @@ def _is_rival(plan: Plan, fenced: _DataCopy, name: str, other: _DataCopy) -> boo
         return other.by_kubeadm
     if not fenced.members:
         return False
-    is_foreign = bool(other.own and fenced.own and other.own.cluster_id != fenced.own.cluster_id)
+    is_foreign = bool(other.status and fenced.status and other.status.cluster_id != fenced.status.cluster_id)
     # A first node that was restored alone keeps the cluster's ID and its own, but knows no other member.
-    known = {member.id for member in other.members if other.own and other.own.leader}
-    has_left = bool(known and fenced.own and fenced.own.member_id not in known)
-    return is_foreign or has_left or not membership.matching(fenced.members, plan, name)
+    known = {member.id for member in other.members if other.status and other.status.leader}
+    has_left = bool(known and fenced.status and fenced.status.member_id not in known)
+    return is_foreign or has_left or not membership.find_matching(fenced.members, plan, name)
 
 
 def _nodes_started_on_their_data(plan: Plan) -> set[str]:

@@ -11,15 +11,15 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS
-from runbook.checks.static_pods.manifests import differences
+from runbook.checks.repair.walk import API_IS_INTERRUPTED, CHOOSE_A_TIME
+from runbook.checks.static_pods.manifests import find_pod_differences
 from runbook.checks.surveyed import (
     ExaminingCheck,
     Surveyed,
 )
 from runbook.cluster import tools
 from runbook.cluster.host_config import ApiServerConfig
-from runbook.cluster.tested_versions import series
+from runbook.cluster.tested_versions import parse_series
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
@@ -29,8 +29,8 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.kubeadm.reverting import exchange, rules
-from runbook.supervisors.kubeadm.reverting.change import Change, Objection
-from runbook.supervisors.kubeadm.reverting.host import Host, Read, questions
+from runbook.supervisors.kubeadm.reverting.change import ManifestChange, RevertObjection
+from runbook.supervisors.kubeadm.reverting.host import FileText, ManifestHost, preview_questions
 
 
 class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORMER_MANIFESTS):
@@ -45,7 +45,7 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """The former manifests, and what they refer to."""
-        return questions(target) if exchange.wanted(target) else ()
+        return preview_questions(target) if exchange.revertible_pods(target) else ()
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> list[Finding]:
         """Apply the rules, each of which asks the host what it needs."""
@@ -55,27 +55,27 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
         other_apis = {
             node.name: config.api for node, config in configs.items() if config.api and node.name not in targets
         }
-        statuses = [status for view in views.values() for status in (view.own, *view.everyone) if status]
+        statuses = [status for view in views.values() for status in (view.status, *view.all_statuses) if status]
         findings: list[Finding] = []
         for index, name in enumerate(targets):
             if plan.node(name) not in configs:
                 continue
-            host = Host.among(hosts, Target(plan, inputs, plan.node(name)), statuses)
+            host = ManifestHost.from_hosts(hosts, Target(plan, inputs, plan.node(name)), statuses)
             try:
                 changes, objections = _apply_rules(host, other_apis)
             except ParseError as error:
                 findings.append(self.blocks(name, str(error), "correct the entry in spec.repair, or the files"))
                 continue
             if any(change.name == ETCD for change in changes):
-                objections += against_restart(views[plan.node(name)], repaired=targets[:index])
+                objections += find_restart_objections(views[plan.node(name)], repaired=targets[:index])
             findings += [self._to_finding(name, objection) for objection in objections]
             findings += [
-                replace(self.ok(name, f"the plan takes {change}"), lines=tuple(change.difference()))
+                replace(self.ok(name, f"the plan takes {change}"), lines=tuple(change.diff_lines()))
                 for change in changes
             ]
         return findings
 
-    def _to_finding(self, host: str, objection: Objection) -> Finding:
+    def _to_finding(self, host: str, objection: RevertObjection) -> Finding:
         report: Callable[[str, str, str], Finding] = self.warns
         if objection.blocks:
             report = self.blocks if _is_guard(objection) else self.predicts
@@ -86,45 +86,49 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
         yield from self.examine_result(answers)
 
 
-def _is_guard(objection: Objection) -> bool:
+def _is_guard(objection: RevertObjection) -> bool:
     """Only an objection that cannot be ignored makes the further rules needless."""
     return objection.blocks and objection.id not in FormerManifests.predicting_codes
 
 
-def _apply_rules(host: Host, other_apis: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:
+def _apply_rules(
+    host: ManifestHost, other_apis: dict[str, ApiServerConfig]
+) -> tuple[list[ManifestChange], list[RevertObjection]]:
     target = host.target
     changes = []
     objections = []
-    if not (host.says("crictl") or "crictl" in tools.uploaded(target.plan, target.inputs)):
-        objections.append(Objection("", "the host has no crictl", "install it, or bring it with spec.tools.upload"))
+    if not (host.identity_lines("crictl") or "crictl" in tools.uploaded_tools(target.plan, target.inputs)):
+        objections.append(
+            RevertObjection("", "the host has no crictl", "install it, or bring it with spec.tools.upload")
+        )
     for entry in (
         repair for repair in target.plan.repair if isinstance(repair, RevertManifests) and repair.target == target.name
     ):
         for name, file in _read_former_manifests(host, entry).items():
             if file.text == host.present[name].text and file.text:
                 continue
-            change = Change(name, entry.source, host.present[name], host.manifest(name, file.text))
+            change = ManifestChange(name, entry.source, host.present[name], host.former_manifest(name, file.text))
             changes.append(change)
-            change_objections = [*rules.of_one(host, change), *_compare_with_other_apis(change, other_apis)]
+            change_objections = [*rules.check_change(host, change), *_compare_with_other_apis(change, other_apis)]
             objections += change_objections
             if not any(map(_is_guard, change_objections)):
                 objections += _compare_with_plan(host, entry, change)
             if file.is_shared:
                 saw = f"others than root can write to {change}, and its pod runs as root"
-                objections.append(Objection("", saw, "read the difference with care", blocks=False))
+                objections.append(RevertObjection("", saw, "read the difference with care", blocks=False))
     if not changes:
         saw = "the former manifests are the same as the present ones, so nothing changes"
         objections.append(
-            Objection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False)
+            RevertObjection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False)
         )
     if not any(map(_is_guard, objections)):
-        objections += rules.of_all(host, changes)
+        objections += rules.check_together(host, changes)
     return changes, objections
 
 
-def _read_former_manifests(host: Host, entry: RevertManifests) -> dict[str, Read]:
+def _read_former_manifests(host: ManifestHost, entry: RevertManifests) -> dict[str, FileText]:
     """Return an entry's manifests. kubeadm's backup may have only some. Raises ParseError."""
-    names = [name for repair, name in exchange.wanted(host.target) if repair is entry]
+    names = [name for repair, name in exchange.revertible_pods(host.target) if repair is entry]
     kind = "file" if entry.local_file else host.kind_of(entry.source)
     if kind == "none":
         raise ParseError(f"{entry.source} does not exist on the host")
@@ -141,71 +145,79 @@ def _read_former_manifests(host: Host, entry: RevertManifests) -> dict[str, Read
     return file_by_name
 
 
-def _read_local_file(entry: RevertManifests) -> Read:
+def _read_local_file(entry: RevertManifests) -> FileText:
     try:
         content = Path(entry.local_file).read_bytes()
     except OSError as error:
         raise ParseError(f"{entry.local_file} on this machine: {error.strerror}") from None
     if (digest := hashlib.sha256(content).hexdigest()) != entry.sha256:
         raise ParseError(f"{entry.local_file} has the SHA-256 {digest}, and the plan has {entry.sha256}")
-    return Read(content.decode(errors="replace"))
+    return FileText(content.decode(errors="replace"))
 
 
-def _compare_with_other_apis(change: Change, other_apis: dict[str, ApiServerConfig]) -> Iterator[Objection]:
+def _compare_with_other_apis(
+    change: ManifestChange, other_apis: dict[str, ApiServerConfig]
+) -> Iterator[RevertObjection]:
     """Compare an API server with those that the plan leaves alone."""
     if change.name != API_SERVER or not (change.former.pod and change.former.pod.name == API_SERVER):
         return
-    encrypting = [name for name, api in other_apis.items() if api.flag(rules.KEYS)]
-    if encrypting and not (change.former.flag(rules.KEYS) or change.present.flag(rules.KEYS)):
-        yield rules.drops_encryption(change, f"the API server on {encrypting[0]} has")
+    encrypting = [name for name, api in other_apis.items() if api.flag(rules.ENCRYPTION_FLAG)]
+    if encrypting and not (change.former.flag(rules.ENCRYPTION_FLAG) or change.present.flag(rules.ENCRYPTION_FLAG)):
+        yield rules.encryption_objection(change, f"the API server on {encrypting[0]} has")
     for name, api in other_apis.items():
         former_series = change.former.series
-        other_series = series(api.version)
+        other_series = parse_series(api.version)
         if former_series and other_series and abs(former_series[1] - other_series[1]) > 1:
             saw = f"{change} has {change.former.version}, more than one minor version from {api.version} on {name}"
-            yield Objection(rules.SKEW, saw, "name a copy of the cluster's version")
+            yield RevertObjection(rules.SKEW, saw, "name a copy of the cluster's version")
 
 
-def _compare_with_plan(host: Host, entry: RevertManifests, change: Change) -> Iterator[Objection]:
+def _compare_with_plan(host: ManifestHost, entry: RevertManifests, change: ManifestChange) -> Iterator[RevertObjection]:
     """The plan must describe the former etcd, because the run waits for that one, and must name a changed directory."""
     pod = change.former.pod
     node = host.target.node
     if change.name != ETCD or not (pod and pod.data_dir):
         return
-    saw = rules.other_data(host, change)
+    saw = rules.describe_other_data(host, change)
     if saw and entry.data_dir != pod.data_dir:
         do = f"to serve that data, add `dataDir: {pod.data_dir}` to the entry; otherwise correct the copy"
-        yield Objection(rules.OTHER_DATA, saw, do)
+        yield RevertObjection(rules.OTHER_DATA, saw, do)
     elif saw:
         do = (
             "the cluster loses the writes that only the other directory has, and again with a rollback; no "
             "directory of the host is deleted. Afterwards, restart the kubelets and other programs that watch the API"
         )
-        yield Objection(rules.OTHER_DATA, saw, do, blocks=False)
+        yield RevertObjection(rules.OTHER_DATA, saw, do, blocks=False)
     elif entry.data_dir not in ("", pod.data_dir):
-        yield Objection(rules.OTHER_DATA, f"{change} has etcd's data in {pod.data_dir}", "correct or remove `dataDir`")
+        yield RevertObjection(
+            rules.OTHER_DATA, f"{change} has etcd's data in {pod.data_dir}", "correct or remove `dataDir`"
+        )
     if saw:
         node = replace(node, paths=replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir or ""))
-    if mismatches := "; ".join(differences(node, pod, host.target.plan.members)):
-        yield Objection("", f"{change} does not match the plan: {mismatches}", "correct the plan, or name another copy")
+    if mismatches := "; ".join(find_pod_differences(node, pod, host.target.plan.members)):
+        yield RevertObjection(
+            "", f"{change} does not match the plan: {mismatches}", "correct the plan, or name another copy"
+        )
 
 
-def against_restart(view: ClusterView, *, repaired: Sequence[str] = ()) -> list[Objection]:
+def find_restart_objections(view: ClusterView, *, repaired: Sequence[str] = ()) -> list[RevertObjection]:
     """Judge the restart of a member that serves. The hosts before it in the plan are ``repaired`` by then."""
-    if not (view.own and view.own.leader):
+    if not (view.status and view.status.leader):
         return []
     if not view.members:
-        return [Objection("", f"etcd serves here, but does not list its members: {view.why_no_list}", "try again")]
+        return [
+            RevertObjection("", f"etcd serves here, but does not list its members: {view.why_no_list}", "try again")
+        ]
     voters = [member for member in view.members if not member.is_learner]
-    serving = {status.member_id for status in view.everyone if status.leader}
+    serving = {status.member_id for status in view.all_statuses if status.leader}
     remaining = [
         member
         for member in voters
-        if member.id != view.own.member_id and (member.id in serving or member.name in repaired)
+        if member.id != view.status.member_id and (member.id in serving or member.name in repaired)
     ]
     if 2 * len(remaining) > len(voters):
         return []
     if len(voters) < 3:
-        return [Objection("", f"{INTERRUPTS} while etcd restarts here", CHOOSE_A_TIME, blocks=False)]
+        return [RevertObjection("", f"{API_IS_INTERRUPTED} while etcd restarts here", CHOOSE_A_TIME, blocks=False)]
     saw = "etcd would have no quorum while this member restarts, because another one does not serve"
-    return [Objection("", saw, "repair that member first, or leave etcd out with `components`")]
+    return [RevertObjection("", saw, "repair that member first, or leave etcd out with `components`")]

@@ -9,9 +9,9 @@ from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
-from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
+from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, describe_force_removal, warn_of_last_api_server
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
 from runbook.checks.surveyed import Fact, Surveyed, on_nodes
@@ -26,19 +26,19 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
-from runbook.supervisors.static_pods.edits import mended
+from runbook.supervisors.static_pods.edits import mend_etcd
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.facts.certificates import Kind
+from runbook.survey.facts.certificates import CredentialKind
 from runbook.survey.facts.machine import room_for_member
 
-SETTINGS = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
-LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
+SETTINGS_SCRIPT = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
+LACKS_SCRIPT = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 
 SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from it"
-NO_MANIFEST = 3
+NO_MANIFEST_EXIT_CODE = 3
 
 
 class RepairFiles(Check, id="RepairFiles"):
@@ -55,27 +55,32 @@ class RepairFiles(Check, id="RepairFiles"):
             return ()
         node = target.node
         paths = node.paths
-        places = (paths.manifests, repair_files.moved_manifest(plan, node.name), repair_files.wal(node), paths.wal_dir)
+        places = (
+            paths.manifests,
+            repair_files.moved_manifest(plan, node.name),
+            repair_files.wal_directory(node),
+            paths.wal_dir,
+        )
         pods = " ".join(
             f"{name}.yaml" for name in plan.pod_services(node) if plan.is_stacked or _is_started(target, name)
         )
-        etcd_pki, pki, _ = repair_files.certificate_places(node)
+        etcd_pki, pki, _ = repair_files.certificate_directories(node)
         certificates = [paths.etcd_ca, paths.etcd_cert] if node.has_tls else []
         if not plan.runs_as.etcd_unit:
             certificates.append(f"{etcd_pki}/peer.crt")
         blank = read_only_command("false")
         if plan.is_stacked:
             certificates.append(f"{pki}/apiserver-etcd-client.crt")
-            blank = read_only_script(blank_host.IS_BLANK, *blank_host.places(node))
-        return [read_only_script(LACKS, *places, pods, *certificates), blank]
+            blank = read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(node))
+        return [read_only_script(LACKS_SCRIPT, *places, pods, *certificates), blank]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
         for node, (result, blank) in hosts_that_answered(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
-            issued = ("manifest", "certificate") if blank.ok and repair_files.joins(plan, node.name) else ()
+            issued = ("manifest", "certificate") if blank.ok and repair_files.members_joined_by(plan, node.name) else ()
             for kind, _, name in (line.partition(" ") for line in result.out.splitlines()):
-                is_uploaded = (kind, name) == ("program", "crictl") and "crictl" in tools.uploaded(plan, inputs)
+                is_uploaded = (kind, name) == ("program", "crictl") and "crictl" in tools.uploaded_tools(plan, inputs)
                 if kind not in issued and not is_uploaded:
                     lacks.setdefault(kind, []).append(name)
             findings = [self.blocks(node.name, saw, do) for saw, do in _find_obstacles(plan, node, lacks)]
@@ -91,7 +96,7 @@ class RepairFiles(Check, id="RepairFiles"):
 
 def _is_started(target: Target, service: str) -> bool:
     """Beside a unit, only a restart and a renewal concern the static pods."""
-    return service == ETCD or concerns.is_tended(target.plan, target.node)
+    return service == ETCD or concerns.is_whole_host_repaired(target.plan, target.node)
 
 
 def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
@@ -99,13 +104,13 @@ def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iter
     retired = [] if joins else lacks.get("retired", [])
     if files := lacks.get("manifest", []) + retired:
         do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
-        if concerns.only_leaves(plan, node):
+        if concerns.is_only_removed(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins and plan.is_stacked:
-            do += f"; if they are lost, the repair issues all files again after {repair_files.RESET}"
+            do += f"; if they are lost, the repair issues all files again after {repair_files.RESET_ADVICE}"
         yield f"{node.paths.manifests} lacks {listed(files)}", do
     if "log" in lacks and concerns.needs_etcd(plan, node) and not joins:
-        saw = f"{repair_files.wal(node)} has no write-ahead log, so etcd might start an empty cluster"
+        saw = f"{repair_files.wal_directory(node)} has no write-ahead log, so etcd might start an empty cluster"
         yield saw, f"write `replace: {node.name}` instead"
     if joins and (hidden := lacks.get("hidden")):
         yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
@@ -150,25 +155,25 @@ class RepairSettings(Surveyed, id="RepairSettings"):
             repair_files.moved_manifest(target.plan, target.name),
             repair_files.config_file(target.plan, target.name),
         )
-        return [read_only_script(SETTINGS, target.node.paths.manifests, *files)]
+        return [read_only_script(SETTINGS_SCRIPT, target.node.paths.manifests, *files)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
-            if result.code == NO_MANIFEST:
+            if result.code == NO_MANIFEST_EXIT_CODE:
                 continue
             try:
                 before, after = _parse_before_and_after(
-                    plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer)
+                    plan, node, result, manifest_files.find_etcd_pod(CONFIG.of(answers)[node].answer)
                 )
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
                 continue
             findings = [self.blocks(node.name, saw, do) for saw, do in _find_setting_faults(plan, node, before, after)]
-            if not findings and (force := etcd_pod.forces_new_cluster(before)):
-                saw = removes_force(force.by, STATUS.of(answers)[node].has_leader)
+            if not findings and (force := etcd_pod.find_force_new_cluster(before)):
+                saw = describe_force_removal(force.spelling, STATUS.of(answers)[node].has_leader)
                 findings.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
-            if repair_files.joins(plan, node.name) and (refusals := after.main.settings.refusals):
+            if repair_files.members_joined_by(plan, node.name) and (refusals := after.main.settings.refusals):
                 do = f"correct this setting in {before.config_file or 'the manifest of etcd'} on the host"
                 findings.insert(0, self.predicts(node.name, "; ".join(refusals), do))
             yield from findings or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
@@ -183,15 +188,15 @@ def _parse_before_and_after(
         raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
     manifest, config, _ = parts
     config_file = repair_files.config_file(plan, node.name)
-    members = repair_files.joins(plan, node.name)
-    edited = mended(config if config_file else manifest, members, is_config=bool(config_file))
-    known = in_place.main.elsewhere if in_place else pod_manifest.NOT_READ
+    members = repair_files.members_joined_by(plan, node.name)
+    edited = mend_etcd(config if config_file else manifest, members, is_config=bool(config_file))
+    known = in_place.main.referenced if in_place else pod_manifest.NOT_READ
     if config_file:
-        before = pod_manifest.manifest(manifest, replace(known, config=config))
-        after = pod_manifest.manifest(manifest, replace(known, config=edited))
+        before = pod_manifest.parse_manifest(manifest, replace(known, config=config))
+        after = pod_manifest.parse_manifest(manifest, replace(known, config=edited))
     else:
-        before = addresses.etcd_afterwards(plan, node, manifest, pod_manifest.manifest(manifest, known))
-        after = addresses.etcd_afterwards(plan, node, edited, pod_manifest.manifest(edited, known))
+        before = addresses.etcd_pod_after_move(plan, node, manifest, pod_manifest.parse_manifest(manifest, known))
+        after = addresses.etcd_pod_after_move(plan, node, edited, pod_manifest.parse_manifest(edited, known))
     return before, after
 
 
@@ -201,9 +206,9 @@ def _unedited_settings(pod: StaticPod) -> dict[str, str]:
 
 def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
     planned_file = repair_files.config_file(plan, node.name)
-    members = repair_files.joins(plan, node.name)
+    members = repair_files.members_joined_by(plan, node.name)
     actual_file = before.config_file or "etcd's manifest"
-    needs_edit = bool(members or etcd_pod.forces_new_cluster(before))
+    needs_edit = bool(members or etcd_pod.find_force_new_cluster(before))
     if (before.config_file or "") != planned_file and (planned_file or needs_edit):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
         yield (
@@ -211,14 +216,18 @@ def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: Stati
             do,
         )
         return
-    if differences := list(manifests.differences(node, before, plan.members)):
+    if differences := list(manifests.find_pod_differences(node, before, plan.members)):
         yield "; ".join(differences), f"correct the plan, or {actual_file} on the host"
     is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if is_edited else before))):
+    if not concerns.is_only_removed(plan, node) and (
+        dangers := list(etcd_pod.describe_destructive_settings(after if is_edited else before))
+    ):
         yield "; ".join(dangers), f"correct {actual_file} on the host"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
     changes_others = _unedited_settings(before) != _unedited_settings(after)
-    unknown = [why for why in etcd_pod.unknown(after) if members and why not in after.main.settings.refusals]
+    unknown = [
+        why for why in etcd_pod.describe_unclear_settings(after) if members and why not in after.main.settings.refusals
+    ]
     if changes_others or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
         saw = f"runbook cannot edit {actual_file} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
@@ -226,8 +235,8 @@ def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: Stati
 
 
 def _renewal_question(target: Target, *certificates: str) -> Command:
-    places = repair_files.renewal_places(target)
-    return read_only_script(RENEWAL_LACKS, *places, *certificates, timeout=repair_files.SIGNING)
+    places = repair_files.renewal_directories(target)
+    return read_only_script(RENEWAL_LACKS, *places, *certificates, timeout=repair_files.SIGNING_TIMEOUT)
 
 
 def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
@@ -236,8 +245,8 @@ def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
     paths: list[str] = []
     if not target.plan.is_stacked:
         config = yield from CONFIG.collect(visit)
-        for file in credentials.expected(target.plan, target.node, config):
-            if file.needed and file.path and file.kind in (Kind.AUTHORITY, Kind.CERTIFICATE):
+        for file in credentials.list_expected_files(target.plan, target.node, config):
+            if file.needed and file.path and file.kind in (CredentialKind.AUTHORITY, CredentialKind.CERTIFICATE):
                 paths.append(file.path)
     answer = (yield {"obstacles": _renewal_question(target, *dict.fromkeys(paths))})["obstacles"]
     if answer.out.splitlines() or answer.ok:
@@ -281,12 +290,12 @@ class Renewal(Surveyed, id="Renewal"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
         ready = [node.name for node, (readyz,) in hosts_that_answered(answers, plan.api_hosts) if readyz.ok]
-        if saw := last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
+        if saw := warn_of_last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
         for node, machine in MACHINE.of(answers).items():
             obstacles = RENEWAL_OBSTACLES.of(answers)[node]
             if not machine.may_sign:
-                yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
+                yield self.blocks(node.name, f"the host's clock is {machine.clock_difference}", SET_THE_CLOCK)
             elif obstacles:
                 do = "renew these certificates by hand, as kubeadm documents"
                 yield self.blocks(node.name, "; ".join(obstacles), do)
@@ -313,18 +322,20 @@ class RepairRoom(Surveyed, id="RepairRoom"):
         """Whether etcdutl can verify the snapshot."""
         if target.name != _node_taking_snapshot(target.plan, target.inputs):
             return ()
-        return [read_only_command(*tools.early(target, "etcdutl"), "version")]
+        return [read_only_command(*tools.early_argv(target, "etcdutl"), "version")]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each copy is taken to be as large as the largest database."""
-        copy_bytes = max((status.db_size for status in answering(answers).values()), default=0)
+        copy_bytes = max((status.db_size for status in member_statuses(answers).values()), default=0)
         defragments = any(repair.defragments for repair in plan.repair)
         etcdutl_versions = {node: version for node, (version,) in hosts_that_answered(answers, plan.members)}
         for node, disks in DISKS.of(answers).items():
             takes_snapshot = node in etcdutl_versions
             workspace_bytes = copy_bytes if takes_snapshot else 0
             data_bytes = copy_bytes if defragments else 0
-            if repair_files.joins(plan, node.name):  # it receives a snapshot next to its own, nearly empty database
+            if repair_files.members_joined_by(
+                plan, node.name
+            ):  # it receives a snapshot next to its own, nearly empty database
                 data_bytes = room_for_member(copy_bytes)
             workspace_disk = disks[node.paths.workspace]
             data_disk = disks[node.paths.data_dir]

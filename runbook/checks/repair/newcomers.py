@@ -9,11 +9,11 @@ from dataclasses import dataclass, replace
 from runbook.base.text import listed, printable, size
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
-from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.static_pods import manifests
 from runbook.checks.surveyed import Fact, Surveyed
-from runbook.cluster.tested_versions import series
+from runbook.cluster.tested_versions import parse_series
 from runbook.hosts.commands import is_member, read_only_command, read_only_script
 from runbook.model import repair_order
 from runbook.model.bundle import Bundle
@@ -30,7 +30,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 
 BLANK = "the host has none of kubeadm's files"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
-SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
+ALLOWED_SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
 """By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
 KUBEADM_QUESTIONS = {
     "kubeadm_version": read_only_command("kubeadm", "version", "-o", "short"),
@@ -67,22 +67,22 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One member above its quota raises NOSPACE for all. A host without settings gets another member's."""
         configs = {node.name: member for node, member in member_configs(answers).items()}
-        statuses = {node.name: status for node, status in answering(answers).items()}
+        statuses = {node.name: status for node, status in member_statuses(answers).items()}
         staying = {name: status for name, status in statuses.items() if not concerns.moves_data(plan, plan.node(name))}
-        oldest = min((series(status.version) or (0, 0) for status in staying.values()), default=(0, 0))
+        oldest = min((parse_series(status.version) or (0, 0) for status in staying.values()), default=(0, 0))
         database_bytes = min((status.db_size for status in staying.values()), default=0)
         usual_quotas = {configs[name].quota for name in staying if name in configs}
         for name in (name for name in repair_order.newcomers(plan.repair) if name in configs):
             member = configs[name]
             version = statuses[name].version if name in statuses else member.version
             quota = member.quota
-            if (series(version) or oldest) < oldest:
+            if (parse_series(version) or oldest) < oldest:
                 saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
                 yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
             elif quota and quota <= database_bytes and quota not in usual_quotas:
                 saw = f"etcd's quota is {size(quota)} here, and the database has {size(database_bytes)}"
                 saw += ": all writes would fail"
-                yield self.blocks(name, saw, f"raise {member.place_of('quota-backend-bytes')}")
+                yield self.blocks(name, saw, f"raise {member.locate_setting('quota-backend-bytes')}")
             else:
                 yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")
 
@@ -96,12 +96,12 @@ class NewcomerAnswers(KubeadmAnswers):
 
 def _is_newcomer(visit: Visit) -> bool:
     target = visit.target
-    is_donor = target.name == blank_host.donor(target.plan, target.inputs.absent)
+    is_donor = target.name == blank_host.find_donor(target.plan, target.inputs.absent)
     return not is_donor and target.name in repair_order.newcomers(target.plan.repair)
 
 
 def _ask_newcomer(visit: Visit) -> Collecting[NewcomerAnswers]:
-    blank = read_only_script(blank_host.IS_BLANK, *blank_host.places(visit.target.node))
+    blank = read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(visit.target.node))
     return NewcomerAnswers(**(yield {"blank": blank, **KUBEADM_QUESTIONS}))
 
 
@@ -123,16 +123,16 @@ class BlankHosts(Surveyed, id="BlankHosts"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The donor shows what it would give, without its private keys. The others show an outline of their files."""
-        if target.name == blank_host.donor(target.plan, target.inputs.absent):
-            return [capture.question(target, with_keys=False)]
+        if target.name == blank_host.find_donor(target.plan, target.inputs.absent):
+            return [capture.bundle_question(target, with_keys=False)]
         if is_member(target) or target.name in repair_order.newcomers(target.plan.repair):
-            return [capture.outline(target)]
+            return [capture.outline_question(target)]
         return ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The keys of the CAs leave their host, so the responder is told before the question."""
         files_by_host = {node.name: files for node, (files,) in hosts_that_answered(answers, plan.nodes)}
-        donor = blank_host.donor(plan, inputs.absent)
+        donor = blank_host.find_donor(plan, inputs.absent)
         for name, index in repair_order.newcomers(plan.repair).items():
             if name == donor or not {name, donor} <= files_by_host.keys():
                 continue
@@ -151,14 +151,14 @@ class BlankHosts(Surveyed, id="BlankHosts"):
         except ParseError as error:
             yield self.blocks(name, f"{BLANK}, and {donor.name} does not show its own: {error}", "check that host")
             return
-        newcomer = donation.newcomer(plan, index, donor, donated)
+        newcomer = donation.make_newcomer(plan, index, donor, donated)
         faults = [*_find_host_faults(newcomer.node, host_answers)] or [
             *_find_donor_faults(plan, newcomer, donated.causes)
         ]
         if not faults:
-            version = needs.pods(newcomer.bundle)[API_SERVER].version
-            faults = [*_find_version_faults(version, SKEW, host_answers)]
-            faults += kernel.refusals(host_answers.kernel.out, host_answers.kubelet_version.out, newcomer.bundle)
+            version = needs.parse_pods(newcomer.bundle)[API_SERVER].version
+            faults = [*_find_version_faults(version, ALLOWED_SKEW, host_answers)]
+            faults += kernel.find_refusals(host_answers.kernel.out, host_answers.kubelet_version.out, newcomer.bundle)
         if faults:
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
             return
@@ -172,7 +172,7 @@ class BlankHosts(Surveyed, id="BlankHosts"):
 
 def _list_donations(newcomer: Newcomer) -> Iterator[str]:
     bundle = newcomer.bundle
-    usual_paths = {need.path for need in needs.of(bundle) if not need.pod} | {
+    usual_paths = {need.path for need in needs.find_needs(bundle) if not need.pod} | {
         bundle.pods[name].path for name in COMPONENTS
     }
     yield "the CAs with their keys"
@@ -192,18 +192,21 @@ def _parse_outlines(plan: Plan, files_by_host: Mapping[str, Result]) -> dict[str
 def _list_withheld(newcomer: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
     """Yield the static pods and the kubelet's settings that another host has, and that the newcomer will lack."""
     present = hosts.get(newcomer.node.name, replace(newcomer.bundle, files=(), kubelet_flags=()))
-    withheld = donation.withheld(donor, hosts[donor.name])
+    withheld = donation.withheld_pods(donor, hosts[donor.name])
     flags = {*kubelet.added_flags(present)}
     for name, why in withheld.items():
         if name not in present.pods:
             yield f"{hosts[donor.name].pods[name].path} of {donor.name}, because {why}"
     yield from (
-        f"{setting} of {donor.name}" for setting in kubelet.not_passed_on(newcomer.bundle, newcomer.old_address, flags)
+        f"{setting} of {donor.name}"
+        for setting in kubelet.settings_not_passed_on(newcomer.bundle, newcomer.old_address, flags)
     )
     pods = {*withheld, *present.pods}
     flags = flags | kubelet.added_flags(newcomer.bundle).keys()
     for other in hosts.values():
-        lacking = [other.pods[name].path for name in comparison.only_there(other, newcomer.bundle) if name not in pods]
+        lacking = [
+            other.pods[name].path for name in comparison.pods_only_in(other, newcomer.bundle) if name not in pods
+        ]
         lacking += [f"the kubelet's --{name}" for name in kubelet.added_flags(other) if name not in flags]
         if lacking:
             yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
@@ -213,8 +216,8 @@ def find_new_machine_faults(node: Node, answers: KubeadmAnswers, version: str, b
     """Judge a host for a new cluster of this version. A newer kubeadm may need other roles."""
     return [
         *_find_host_faults(node, answers),
-        *_find_version_faults(version, SKEW | {"kubeadm": range(1)}, answers),
-        *kernel.refusals(answers.kernel.out, answers.kubelet_version.out, bundle),
+        *_find_version_faults(version, ALLOWED_SKEW | {"kubeadm": range(1)}, answers),
+        *kernel.find_refusals(answers.kernel.out, answers.kubelet_version.out, bundle),
     ]
 
 
@@ -224,8 +227,8 @@ def _find_host_faults(node: Node, answers: KubeadmAnswers) -> Iterator[tuple[str
         yield saw, "install kubeadm and the kubelet in the cluster's version"
     if "not-found" in answers.kubelet_unit.out:
         yield "it has no kubelet", "install the kubelet in the cluster's version"
-    if blank_host.places(node)[-1] != blank_host.KUBEADMS_OWN:
-        yield f"the cluster's certificates are not below {blank_host.KUBEADMS_OWN}", BY_HAND
+    if blank_host.script_directories(node)[-1] != blank_host.KUBEADM_DIRECTORY:
+        yield f"the cluster's certificates are not below {blank_host.KUBEADM_DIRECTORY}", BY_HAND
     planned_address = parse_ip_address(node.address)
     host_addresses = (parse_ip_address(word.partition("/")[0]) for word in answers.addresses.out.split())
     if planned_address is None:
@@ -236,9 +239,9 @@ def _find_host_faults(node: Node, answers: KubeadmAnswers) -> Iterator[tuple[str
 
 def _find_version_faults(version: str, skew: Mapping[str, range], answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
     """A version that does not show is not judged: an image may have only a digest."""
-    cluster_major, cluster_minor = series(version) or (0, 0)
+    cluster_major, cluster_minor = parse_series(version) or (0, 0)
     for program, result in (("kubeadm", answers.kubeadm_version), ("kubelet", answers.kubelet_version)):
-        major, minor = series(result.out) or (0, 0)
+        major, minor = parse_series(result.out) or (0, 0)
         if cluster_major == major == 1 and minor - cluster_minor not in skew[program]:
             saw = f"its {program} is 1.{minor}, but the cluster has Kubernetes 1.{cluster_minor}"
             yield saw, f"install {program} 1.{cluster_minor}"
@@ -248,17 +251,17 @@ def _find_donor_faults(plan: Plan, newcomer: Newcomer, causes: Sequence[str]) ->
     bundle = newcomer.bundle
     donor = bundle.host
     node = newcomer.node
-    lacks = needs.lacks(bundle)
+    lacks = needs.describe_lacks(bundle)
     if any(repair.target == donor and repair.concerns_whole_host for repair in plan.repair):
-        lacks = needs.lacks_on_disk(bundle)  # its API server may answer only after that repair
-    if kubelet.setting(bundle.cluster_configuration, "certificatesDir") not in ("", bundle.pki):
+        lacks = needs.describe_lacks_on_disk(bundle)  # its API server may answer only after that repair
+    if kubelet.read_setting(bundle.cluster_configuration, "certificatesDir") not in ("", bundle.pki):
         lacks.append(f"{bundle.pki} as the certificatesDir of the ConfigMap kubeadm-config")
     if lacks:
         saw = "; ".join([f"{donor} lacks {listed(lacks)}", *causes])
         yield printable(saw), f"list another member first in spec.nodes, or {BY_HAND}"
         return
     try:
-        pods = {name: pod_manifest.manifest(newcomer.manifest(name)) for name in COMPONENTS}
+        pods = {name: pod_manifest.parse_manifest(newcomer.manifest(name)) for name in COMPONENTS}
     except ParseError as error:
         yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
         return
@@ -266,7 +269,7 @@ def _find_donor_faults(plan: Plan, newcomer: Newcomer, causes: Sequence[str]) ->
     if etcd.config_file:
         mismatches = ["its etcd has a configuration file"]
     else:
-        mismatches = list(manifests.differences(node, etcd, plan.members))
+        mismatches = list(manifests.find_pod_differences(node, etcd, plan.members))
         if etcd.flag("initial-cluster-state") != "existing":
             mismatches.append("its etcd.yaml cannot be edited")
     if pods[API_SERVER].flag("advertise-address") not in ("", node.address):

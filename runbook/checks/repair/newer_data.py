@@ -17,18 +17,18 @@ from runbook.checks.surveyed import (
     Surveyed,
 )
 from runbook.cluster import clients, divergence, membership
-from runbook.cluster.etcd import statuses
+from runbook.cluster.etcd import answering_endpoints
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, Profile, Stage
-from runbook.cluster.member_questions import own_status
+from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, ClusterProfile, SetupStage
+from runbook.cluster.member_questions import status_question
 from runbook.etcd_files.format.content import read_open
 from runbook.etcd_files.objects.index import label
 from runbook.hosts.commands import read_only_command, ssh_command
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import dissent, missing_writes
-from runbook.members.recovery.candidate import Relation, relation
-from runbook.members.recovery.disks import Disk, State, host_disks, read_whole_logs
-from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.candidate import LogRelation, relate_logs
+from runbook.members.recovery.disks import Disk, DiskState, open_host_disks, read_whole_logs
+from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers, hosts_that_answered
@@ -37,11 +37,11 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 
-KEPT = "its data is set aside until `runbook finish`"
+DATA_IS_KEPT = "its data is set aside until `runbook finish`"
 
 
 @dataclass(frozen=True)
-class Comparison:
+class DiskComparison:
     """How a disk differs from the cluster. Each field has the words for its case, or is empty.
 
     ``missing`` and ``overwritten`` name keys. ``better`` and ``outvoted`` say what the cluster lacks of a member with
@@ -62,7 +62,7 @@ class JoiningData:
 
     host: str
     is_member: bool
-    comparison: Comparison
+    comparison: DiskComparison
 
 
 @dataclass(frozen=True)
@@ -78,31 +78,33 @@ class _ServingCluster:
 
     def is_not_behind(self, disk: Disk) -> bool:
         """Return True if the disk is of this very etcd cluster, and not ahead of it. A restore changes the IDs."""
-        cluster_statuses = statuses(self._ask(own_status(self.witness)))
+        cluster_statuses = answering_endpoints(self._ask(status_question(self.witness)))
         return any(
             status.member_id in disk.position.members and status.revision >= disk.revision
             for status in cluster_statuses
         )
 
-    def dissent_of(self, disk: Disk) -> Comparison | None:
+    def dissent_of(self, disk: Disk) -> DiskComparison | None:
         """Weigh a member with the cluster's log but other revisions, as triage does. Return None for any other disk."""
-        cluster_statuses = statuses(self._ask(own_status(self.witness)))
-        points = divergence.of_statuses(
+        cluster_statuses = answering_endpoints(self._ask(status_question(self.witness)))
+        points = divergence.points_from_statuses(
             {status.endpoint: status for status in cluster_statuses if status.member_id in disk.position.members}
         )
-        if not any(divergence.Point(disk.applied, disk.revision).differs_from(point) for point in points.values()):
+        if not any(
+            divergence.RevisionPoint(disk.applied, disk.revision).differs_from(point) for point in points.values()
+        ):
             return None
-        with contextlib.suppress(OSError), host_disks([self.witness]) as (witness_disk,):
+        with contextlib.suppress(OSError), open_host_disks([self.witness]) as (witness_disk,):
             disk.read_position()
             disk.has_quorum()
             read_whole_logs([witness_disk, disk])
             if (
-                relation(witness_disk.candidate(), disk.candidate()) is Relation.SAME
-                and disk.verify().state is State.VERIFIED
+                relate_logs(witness_disk.candidate(), disk.candidate()) is LogRelation.SAME
+                and disk.verify().state is DiskState.VERIFIED
             ):
-                of_witness, of_disk = dissent.compared(witness_disk, disk, witness_disk.entries)
-                lacks = of_witness.lacks(of_disk)
-                return Comparison(outvoted=lacks) if of_witness.outweighs(of_disk) else Comparison(better=lacks)
+                of_witness, of_disk = dissent.read_both_holdings(witness_disk, disk, witness_disk.entries)
+                lacks = of_witness.describe_lack(of_disk)
+                return DiskComparison(outvoted=lacks) if of_witness.outweighs(of_disk) else DiskComparison(better=lacks)
         return None
 
     def revision_of(self, key: bytes) -> int:
@@ -157,9 +159,9 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
         answered = hosts_that_answered(answers, _joining_nodes(plan))
         with_data = [node for node, (has_database,) in answered if has_database.ok and node.name != name]
         joining_data = []
-        with host_disks([Target(plan, inputs, node) for node in with_data]) as disks:
+        with open_host_disks([Target(plan, inputs, node) for node in with_data]) as disks:
             for disk in disks:
-                is_member = bool(membership.matching(view.members, plan, disk.name))
+                is_member = bool(membership.find_matching(view.members, plan, disk.name))
                 dissent_comparison = serving.dissent_of(disk) if is_member else None
                 joining_data.append(
                     JoiningData(disk.name, is_member, dissent_comparison or _compare_with_cluster(disk, serving))
@@ -174,25 +176,27 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
             newer = _describe_stakes(comparison)
             if node.name in repair_order.nodes_discarding_writes(plan.repair):
                 # A fork keeps the IDs, and is then not compared.
-                yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", KEPT)
+                yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", DATA_IS_KEPT)
             elif newer and joining.is_member and not comparison.better:
-                yield self.warns(node.name, f"the data here {newer}", KEPT)
+                yield self.warns(node.name, f"the data here {newer}", DATA_IS_KEPT)
             elif newer:
-                yield self.blocks(node.name, f"the data here {newer}", keep_or_give_up(node))
+                yield self.blocks(node.name, f"the data here {newer}", advise_on_newer_data(node))
             elif keys := comparison.overwritten:
-                yield self.warns(node.name, f"the cluster has overwritten the last changes here, to {keys}", KEPT)
+                yield self.warns(
+                    node.name, f"the cluster has overwritten the last changes here, to {keys}", DATA_IS_KEPT
+                )
             elif comparison.damage and not joining.is_member:
-                yield self.warns(node.name, f"the data here could not be compared: {comparison.damage}", KEPT)
+                yield self.warns(node.name, f"the data here could not be compared: {comparison.damage}", DATA_IS_KEPT)
             else:
                 yield self.ok(node.name, "no usable data here has writes that the cluster lacks")
 
 
-def objection(disk: Disk, hosts: Hosts, witness: Target, prefix: str) -> str:
+def why_cannot_join(disk: Disk, hosts: Hosts, witness: Target, prefix: str) -> str:
     """Return why the check would not let a former member join, as words that follow "the data"; "" if it would."""
     return _describe_stakes(_compare_with_cluster(disk, _ServingCluster(hosts, witness, prefix)))
 
 
-def keep_or_give_up(node: Node) -> str:
+def advise_on_newer_data(node: Node) -> str:
     """Return a person's two choices for a former member's newer data."""
     data = f"{node.paths.data_dir}/member"
     rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
@@ -202,7 +206,7 @@ def keep_or_give_up(node: Node) -> str:
     )
 
 
-def _describe_stakes(comparison: Comparison) -> str:
+def _describe_stakes(comparison: DiskComparison) -> str:
     if unread := comparison.unread:
         return f"may have writes that the cluster lacks, and could not be compared: {unread}"
     if lacks := comparison.better or comparison.outvoted:
@@ -212,32 +216,32 @@ def _describe_stakes(comparison: Comparison) -> str:
     return ""
 
 
-def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> Comparison:
+def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> DiskComparison:
     """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
     if not (disk.revision or disk.changing):
-        return Comparison(unread=disk.why) if disk.silent else Comparison(damage=disk.why)
+        return DiskComparison(unread=disk.why) if disk.silent else DiskComparison(damage=disk.why)
     if serving.is_not_behind(disk):
-        return Comparison()
+        return DiskComparison()
     try:
-        with scratch.room(0) as copy, readable():
+        with scratch.create_file(0) as copy, refusing_damage():
             disk.has_quorum()  # without one, the file is copied, because etcd would never send a snapshot
             disk.copy_database(copy)
             content = read_open(copy.fileno())
-            database = opened(copy)
+            database = open_database(copy)
             is_in_use = not content.objects or set(content.namespaces) - SYSTEM_NAMESPACES
             can_tell = disk.setup == BY_KUBEADM or not is_in_use
-            if can_tell and Profile(content.identity, content.kinds).stage is not Stage.SET_UP:
-                return Comparison()  # it has started empty
+            if can_tell and ClusterProfile(content.identity, content.kinds).stage is not SetupStage.SET_UP:
+                return DiskComparison()  # it has started empty
             disk.read_log(database.applied())
-            writes = missing_writes.writes_of(database, disk.candidate())
+            writes = missing_writes.read_writes(database, disk.candidate())
             prefix = content.prefix if content.objects else serving.prefix
             keys = missing_writes.compare(writes, serving.revision_of, prefix.encode())
     except Refused as error:
-        return Comparison(damage=error.message)
+        return DiskComparison(damage=error.message)
     except (Unreadable, SourceError, OSError) as error:
-        return Comparison(unread=str(error))
-    return Comparison(missing=_format_keys(keys.missing), overwritten=_format_keys(keys.overwritten))
+        return DiskComparison(unread=str(error))
+    return DiskComparison(missing=_format_keys(keys.missing), overwritten=_format_keys(keys.overwritten))
 
 
 def _format_keys(keys: Sequence[bytes]) -> str:
-    return printable(listed(map(label, keys[: missing_writes.ENOUGH])))
+    return printable(listed(map(label, keys[: missing_writes.ENOUGH_MISSING])))

@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
-from runbook.checks.facts.cluster import STATUS, answering
-from runbook.checks.preflight.node_names import kube_name
+from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.preflight.node_names import find_node_name
 from runbook.checks.repair.quorum import TRIAGE
 from runbook.checks.surveyed import (
     ExaminingCheck,
@@ -71,12 +71,16 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
             return ()
         ready = clients.kubectl(target, "get", "--raw", "/readyz", early=True)
         has_moved = target.plan.readdress or target.plan.endpoint  # then the checks of the move ask for the same list
-        return [ready, _components_question(target).command, node_listing.ask(target, 30, early=not has_moved)]
+        return [
+            ready,
+            _components_question(target).command,
+            node_listing.nodes_question(target, 30, early=not has_moved),
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A cluster that is down only warns if the first checks have found it so: it has another fault."""
         findings = list(self._judge_hosts(plan, inputs, answers))
-        has_leader = any(status.leader for status in answering(answers).values())
+        has_leader = any(status.leader for status in member_statuses(answers).values())
         readiness = [readyz.ok for _, (readyz, _, _) in hosts_that_answered(answers, plan.api_hosts)]
         is_api_down = bool(readiness) and len(readiness) == len(plan.api_hosts) and not any(readiness)
         has_lost_etcd = not has_leader and bool(inputs.earlier_look and inputs.earlier_look.did_etcd_serve)
@@ -94,7 +98,7 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
             node: _ApiAnswers(readyz, containers, listing)
             for node, (readyz, containers, listing) in hosts_that_answered(answers, plan.nodes)
         }
-        serving = {node.name: status for node, status in answering(answers).items() if status.leader}
+        serving = {node.name: status for node, status in member_statuses(answers).items() if status.leader}
         witnesses = repair_order.witnesses(plan, inputs.absent)
         cluster_ids = {serving[name].cluster_id for name in witnesses if name in serving}
         only_renewed = _find_only_renewed(plan)
@@ -156,7 +160,7 @@ def _started_nodes(plan: Plan) -> list[str]:
 
 def _has_started_api_server(target: Target) -> bool:
     """Whether the repair has started the host's API server."""
-    restarted = concerns.is_tended(target.plan, target.node)
+    restarted = concerns.is_whole_host_repaired(target.plan, target.node)
     return (
         target.name in _started_nodes(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
     )
@@ -178,11 +182,11 @@ def _find_api_faults(target: Target, api: _ApiAnswers) -> Iterator[str]:
     if not target.plan.verify.nodes_ready:
         return
     try:
-        kube_nodes = node_listing.nodes(api.listing.out)
+        kube_nodes = node_listing.parse_nodes(api.listing.out)
     except ParseError as error:
         yield str(error)
         return
-    name = kube_name(target.node, kube_nodes)
+    name = find_node_name(target.node, kube_nodes)
     kube_node = next((node for node in kube_nodes if node.name == name), None)
     if not (kube_node and kube_node.ready):
         yield f"the node is not Ready: {kube_node.why if kube_node else 'it is not registered'}"
@@ -201,7 +205,7 @@ class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_
         """A few pages of the database."""
         if not is_member(target):
             return ()
-        return [remote_database.piece_command(_database_path(target.node), 0, remote_database.LENGTH)]
+        return [remote_database.piece_command(_database_path(target.node), 0, remote_database.PIECE_BYTES)]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
@@ -253,7 +257,7 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
 
 def _current_statuses(answers: Answers) -> list[etcd.EndpointStatus]:
     """A member without a leader may still show an alarm that the others have disarmed."""
-    statuses = list(answering(answers).values())
+    statuses = list(member_statuses(answers).values())
     return [status for status in statuses if status.leader] or statuses
 
 
@@ -270,7 +274,7 @@ def _read_stored_alarms(hosts: Hosts, node: Node) -> list[str]:
         return hosts.ask({node.name: [command]})[node.name][0]
 
     try:
-        rows = remote_database.remote_database(ask, _database_path(node)).newest_first(b"alarm")
+        rows = remote_database.open_remote_database(ask, _database_path(node)).newest_first(b"alarm")
         return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _ALARM_KIND_FIELD]
     except (NotBolt, Unreadable, LookupError, ValueError):
         return []

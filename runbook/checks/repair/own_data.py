@@ -16,11 +16,11 @@ from runbook.checks.surveyed import (
     Surveyed,
 )
 from runbook.cluster import repair_files
-from runbook.etcd_files.wal.reader import Reader
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.wal.reader import WalReader
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.members import remote_reader
 from runbook.members.recovery import skimming
-from runbook.members.recovery.disks import HostDisk, host_disks
+from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
@@ -28,7 +28,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-HEAD = 64
+HEAD_BYTES = 64
 """Bytes that hold the first two records of a log file: a checksum and the IDs. Entries with values come later."""
 
 
@@ -52,9 +52,9 @@ def _keeps_log(visit: Visit) -> bool:
 
 
 def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
-    question = remote_reader.command(remote_reader.LIST, repair_files.wal(visit.target.node))
+    question = remote_reader.command(remote_reader.LIST, repair_files.wal_directory(visit.target.node))
     listing = (yield {"listing": question})["listing"]
-    files = remote_reader.sizes(listing, "") if listing.ok else {}
+    files = remote_reader.parse_sizes(listing, "") if listing.ok else {}
     if not files:
         return _LogHead()
     newest = max(files)
@@ -84,13 +84,13 @@ class OwnData(Surveyed, id="OwnData"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data, and has another one."""
-        return len(plan.members) > 1 and any(starts_as_it_is(plan, node) for node in plan.members)
+        return len(plan.members) > 1 and any(starts_on_its_data(plan, node) for node in plan.members)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check reports a missing log, and etcd itself refuses one without IDs."""
         owners = {node.name: _parse_owner(head) for node, head in LOG_HEAD.of(answers).items()}
         for name, owner in owners.items():
-            if not (owner and starts_as_it_is(plan, plan.node(name))):
+            if not (owner and starts_on_its_data(plan, plan.node(name))):
                 continue
             saw = f"the data here is that of the member {owner.member:x}"
             if twins := [other for other in owners if other != name and owners[other] == owner]:
@@ -101,22 +101,24 @@ class OwnData(Surveyed, id="OwnData"):
                 yield self.ok(name, saw)
 
 
-def starts_as_it_is(plan: Plan, node: Node) -> bool:
+def starts_on_its_data(plan: Plan, node: Node) -> bool:
     """Whether the plan may start this member on the data that it has."""
     return concerns.may_start_etcd(plan, node) and not concerns.moves_data(plan, node)
 
 
 def _head_question(target: Target, file: str) -> Command:
-    return remote_reader.command(remote_reader.PIECE, repair_files.wal(target.node), file, "1", str(HEAD))
+    return remote_reader.command(
+        remote_reader.PIECE, repair_files.wal_directory(target.node), file, "1", str(HEAD_BYTES)
+    )
 
 
 def _parse_owner(head: _LogHead) -> _Owner | None:
     if head.piece is None:
         return None
-    reader = Reader()
+    reader = WalReader()
     reader.begin(head.file)
     try:
-        reader.feed(remote_reader.piece(remote_reader.checked(head.piece, head.file), head.file))
+        reader.feed(remote_reader.decode_piece(remote_reader.require_output(head.piece, head.file), head.file))
     except remote_reader.Unreadable:
         return None
     log = reader.log()
@@ -145,13 +147,13 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data."""
-        return any(starts_as_it_is(plan, node) for node in plan.members)
+        return any(starts_on_its_data(plan, node) for node in plan.members)
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[_LogState]:
         """Read each stopped member's log as triage does."""
         if not (stopped := _find_members_at_risk(plan, answers)):
             return ()
-        with host_disks([Target(plan, inputs, node) for node in stopped]) as disks:
+        with open_host_disks([Target(plan, inputs, node) for node in stopped]) as disks:
             return [_inspect_log(disk) for disk in disks]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -172,7 +174,7 @@ def _find_members_at_risk(plan: Plan, answers: Answers) -> list[Node]:
     # A member that leads nobody may have started an empty cluster.
     if len([state for state in states.values() if state.has_leader]) > len(plan.members) // 2:
         return []
-    return [node for node, state in states.items() if not state.status and starts_as_it_is(plan, node)]
+    return [node for node, state in states.items() if not state.status and starts_on_its_data(plan, node)]
 
 
 def _inspect_log(disk: HostDisk) -> _LogState:
@@ -185,4 +187,4 @@ def _inspect_log(disk: HostDisk) -> _LogState:
             return _LogState(unread=str(error))
     if disk.silent:
         return _LogState(unread=disk.why)
-    return _LogState(disk.log.why if disk.log and disk.log.tail is Tail.CORRUPT else "")
+    return _LogState(disk.log.why if disk.log and disk.log.tail is LogTail.CORRUPT else "")

@@ -9,7 +9,7 @@ from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
+from runbook.checks.repair.walk import API_IS_INTERRUPTED, CHOOSE_A_TIME, RepairSimulation, warn_of_last_api_server
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
@@ -24,7 +24,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 
 TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses least")
 DEEP_TRIAGE = TriageAdvice("type `runbook triage --deep` with all hosts")
-UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
+NO_HASHES = Result(1, err="the member through which the repair talks to etcd gets no status of them")
 _NOT_ASKED = Result(None)
 
 
@@ -80,9 +80,9 @@ class _MemberView(ClusterView):
     def from_answers(cls, view: ClusterView, log: Result, signs: ClusterSigns) -> _MemberView:
         return cls(
             **vars(view),
-            unconfigured=signs.config.ok and not below_prefix.shows(signs.config),
+            unconfigured=signs.config.ok and not below_prefix.shows_setup(signs.config),
             api_ready=signs.api.ok,
-            has_workloads=below_prefix.shows(signs.workloads),
+            has_workloads=below_prefix.shows_setup(signs.workloads),
             may_have_log=log.unknown or bool(log.out.strip()),
         )
 
@@ -92,16 +92,16 @@ def _may_be_the_real_one(dropped: _MemberView, witness_view: _MemberView) -> boo
 
     A client may have written those into a cluster that has started empty. That has one member, and was never restored.
     """
-    if not witness_view.own or (dropped.serves and not dropped.unconfigured):
+    if not witness_view.status or (dropped.serves and not dropped.unconfigured):
         return True
     if (
-        dropped.own
-        and dropped.own.leader != witness_view.own.leader
-        and dropped.own.revision > witness_view.own.revision
+        dropped.status
+        and dropped.status.leader != witness_view.status.leader
+        and dropped.status.revision > witness_view.status.revision
     ):
         return True
     was_restored = (
-        witness_view.own.revision > witness_view.own.raft_index + 1
+        witness_view.status.revision > witness_view.status.raft_index + 1
     )  # otherwise, each revision has an entry in the log
     return dropped.may_have_log and len(witness_view.members) == 1 and not was_restored
 
@@ -118,7 +118,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The write-ahead log."""
-        return [repair_files.list_log(target)] if is_member(target) else ()
+        return [repair_files.wal_question(target)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
@@ -141,16 +141,16 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     def _record_serving_members(self, views: Sequence[_MemberView]) -> Finding:
         """Note which members serve, for the report and for a repair that halts. The first view that knows counts."""
         witness_view = next((view for view in views if view.serves and view.members), None)
-        if not (witness_view and witness_view.own):
+        if not (witness_view and witness_view.status):
             return self.ok("", "before the repair, no etcd member was seen to serve", {"serving": [], "down": []})
-        serving_ids = membership.serving_with(witness_view.own, (witness_view.own, *witness_view.everyone))
+        serving_ids = membership.serving_with(witness_view.status, (witness_view.status, *witness_view.all_statuses))
         voters = [member for member in witness_view.members if not member.is_learner]
-        serving = [membership.called(member) for member in voters if member.id in serving_ids]
-        down = [membership.called(member) for member in voters if member.id not in serving_ids]
+        serving = [membership.name_or_id(member) for member in voters if member.id in serving_ids]
+        down = [membership.name_or_id(member) for member in voters if member.id not in serving_ids]
         saw = f"before the repair, etcd served on {len(serving)} of {plural(len(voters), 'member')}"
         if down:
             saw += f", but not on {listed(down)}"
-        if alarms := sorted({alarm for _, alarm in witness_view.own.alarms}):
+        if alarms := sorted({alarm for _, alarm in witness_view.status.alarms}):
             saw += f", with the alarm {listed(alarms)}"
         return self.ok("", saw, {"serving": serving, "down": down})
 
@@ -158,19 +158,19 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         serving = {
             status.member_id
             for view in views.values()
-            for status in view.everyone
+            for status in view.all_statuses
             if status.leader and not status.is_learner
         }
         ready = [name for name, view in views.items() if view.api_ready]
         stopped = {repair.target for repair in plan.repair if repair.restarts_api or repair.removes_member}
         stopped -= {repair.target for repair in plan.repair if repair.fences_host}  # a fence must not wait
-        if saw := last_api_server(ready, stopped):
+        if saw := warn_of_last_api_server(ready, stopped):
             yield self.warns("", saw, CHOOSE_A_TIME)
         defragments = any(repair.defragments for repair in plan.repair)
         voters = max((sum(not member.is_learner for member in view.members) for view in views.values()), default=0)
         if defragments and serving and 2 * (len(serving) - 1) <= voters:
             yield self.warns(
-                "", f"{INTERRUPTS} while a member defragments, because the others are no quorum", CHOOSE_A_TIME
+                "", f"{API_IS_INTERRUPTED} while a member defragments, because the others are no quorum", CHOOSE_A_TIME
             )
 
     def _judge_witnesses(self, plan: Plan, views: dict[str, _MemberView], names: Sequence[str]) -> Iterator[Finding]:
@@ -184,16 +184,18 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
                 others = [other for other in views if views[other].serves and other not in (name, *leaving)]
                 do = f"list a member that serves first in spec.nodes: {listed(others)}" if others else TRIAGE
                 yield self.blocks(name, "the repair talks to etcd through this member, which does not serve", do)
-            elif view.own and first.own and view.own.cluster_id != first.own.cluster_id:
+            elif view.status and first.status and view.status.cluster_id != first.status.cluster_id:
                 yield self.blocks(name, f"this member is in another cluster than {names[0]}", TRIAGE)
 
     def _judge_member_changes(self, plan: Plan, views: dict[str, _MemberView], witness: str) -> Iterator[Finding]:
         witness_view = views[witness]
-        cluster_id = witness_view.own.cluster_id if witness_view.own else 0
-        statuses = (status for view in views.values() for status in (*view.everyone, view.own) if status)
-        walk = Walk(plan, list(witness_view.members), membership.serving_with(witness_view.own, statuses))
+        cluster_id = witness_view.status.cluster_id if witness_view.status else 0
+        statuses = (status for view in views.values() for status in (*view.all_statuses, view.status) if status)
+        walk = RepairSimulation(
+            plan, list(witness_view.members), membership.serving_with(witness_view.status, statuses)
+        )
         findings = []
-        for objection in walk.through():
+        for objection in walk.find_objections():
             report = self.blocks if objection.blocks else self.warns
             findings.append(report("", objection.saw, objection.do))
         findings += [
@@ -209,7 +211,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
         for name in repair_order.nodes_discarding_writes(plan.repair):
             view = views.get(name)
-            if view and view.own and membership.serving_with(views[witness].own, [view.own]):
+            if view and view.status and membership.serving_with(views[witness].status, [view.status]):
                 saw = f"etcd here is in one cluster with {witness}, so this plan brings no diverged data back"
                 do = (
                     "if the other side's plan has run, do not `finish` that run: "
@@ -220,13 +222,15 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     def _judge_corrupt_alarm(self, plan: Plan, witness_view: _MemberView) -> Iterator[Finding]:
         """Only a majority with equal hashes can overrule the alarm, which the repair would disarm."""
         targets = (repair.target for repair in plan.repair if repair.removes_member)
-        leaving = [member for target in targets for member in membership.matching(witness_view.members, plan, target)]
+        leaving = [
+            member for target in targets for member in membership.find_matching(witness_view.members, plan, target)
+        ]
         voters = [member for member in witness_view.members if not member.is_learner]
         staying = [member for member in voters if member not in leaving]
-        alarms = witness_view.own.alarms if witness_view.own else set()
+        alarms = witness_view.status.alarms if witness_view.status else set()
         blamed = [member for member in staying if alarms & {(member.id, CORRUPT), (0, CORRUPT)}]
         if blamed and 2 * len(staying) <= len(voters):
-            saw = f"the alarm CORRUPT applies to {listed(map(membership.called, blamed))}, whose data would stay"
+            saw = f"the alarm CORRUPT applies to {listed(map(membership.name_or_id, blamed))}, whose data would stay"
             yield self.blocks("", f"{saw}, and no majority confirms that data", TRIAGE)
 
     def _judge_dropped_data(
@@ -250,8 +254,8 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
                 yield self.warns(witness, saw, "it has workloads, so go on if kubeadm has not made this cluster")
         for name in dropped:
             view = views.get(name)
-            if view and view.own and view.own.cluster_id != cluster_id:
-                saw = f"etcd here is of another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
+            if view and view.status and view.status.cluster_id != cluster_id:
+                saw = f"etcd here is of another cluster, {view.status.cluster_id:x}, at revision {view.status.revision}"
                 is_real_cluster = len(view.members) > 1 and not view.unconfigured
                 if is_real_cluster and name not in repair_order.nodes_discarding_writes(plan.repair):
                     yield self.blocks(name, f"{saw}, with {len(view.members)} members", TRIAGE)
@@ -271,9 +275,9 @@ def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
     plan = visit.target.plan
     view = yield from CLUSTER_VIEW.collect(visit)
     staying_urls = {url for name in _staying_members(plan) for url in plan.node(name).client_urls}
-    urls = {status.member_id: status.endpoint for status in view.everyone if status.endpoint in staying_urls}
+    urls = {status.member_id: status.endpoint for status in view.all_statuses if status.endpoint in staying_urls}
     if not (urls and view.serves):
-        return UNASKED
+        return NO_HASHES
     return (yield {"hashes": _hashes_question(visit.target, ",".join(urls.values()))})["hashes"]
 
 
@@ -309,31 +313,31 @@ class SameData(Surveyed, id="SameData"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
         statuses = {
-            node.name: view.own
+            node.name: view.status
             for node, view in CLUSTER_VIEW.of(answers).items()
-            if view.own and view.serves and node.name in _staying_members(plan)
+            if view.status and view.serves and node.name in _staying_members(plan)
         }
-        points = divergence.of_statuses(statuses)
-        if divergence.sides(points):
-            yield self.blocks("", f"the members' data differs: {divergence.described(points)}", TRIAGE)
+        points = divergence.points_from_statuses(statuses)
+        if divergence.group_into_sides(points):
+            yield self.blocks("", f"the members' data differs: {divergence.describe_points(points)}", TRIAGE)
             return
         serving_ids = {status.member_id for status in statuses.values()}
         if not serving_ids:
             return
         for hashes in STAYING_HASHES.of(answers).values():
             try:
-                hashed_ids = {member_hash.member_id for member_hash in etcd.hashkv(hashes.out)}
+                hashed_ids = {member_hash.member_id for member_hash in etcd.parse_hashkv(hashes.out)}
             except untrusted.ParseError:
                 hashed_ids = set()
-            if objection := membership.unequal(replace(hashes, code=0 if hashed_ids >= serving_ids else 1)):
+            if objection := membership.judge_hashes(replace(hashes, code=0 if hashed_ids >= serving_ids else 1)):
                 yield self.blocks("", objection, DEEP_TRIAGE)
             else:
                 yield self.ok("", f"{len(hashed_ids)} of the members that stay have answered, with the same hash")
 
 
 def _hashes_question(target: Target, urls: str) -> Command:
-    words = (*clients.etcdctl_words(target, membership.HASHING), f"--endpoints={urls}")
-    return read_only_script(clients.HASHES, "", *words, timeout=3 * membership.HASHING)
+    words = (*clients.etcdctl_words(target, membership.HASH_TIMEOUT), f"--endpoints={urls}")
+    return read_only_script(clients.HASHES, "", *words, timeout=3 * membership.HASH_TIMEOUT)
 
 
 def _staying_members(plan: Plan) -> list[str]:

@@ -9,7 +9,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.facts.host import API_URLS, KUBELET_UNIT
 from runbook.checks.preflight.members import is_down
-from runbook.checks.preflight.node_names import places_of
+from runbook.checks.preflight.node_names import node_addresses
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
@@ -30,12 +30,12 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
 
-CONTAINERS = read_only_command("crictl", "ps", "-a", "-o", "json")
+LIST_CONTAINERS = read_only_command("crictl", "ps", "-a", "-o", "json")
 
 
-def _parse_containers(result: Result) -> Sequence[crictl.Container] | None:
+def _parse_containers(result: Result) -> Sequence[crictl.RuntimeContainer] | None:
     try:
-        return crictl.containers(result.out) if result.ok else None
+        return crictl.parse_containers(result.out) if result.ok else None
     except untrusted.ParseError:
         return None
 
@@ -53,10 +53,10 @@ class KubeletActive(Surveyed, id="KubeletActive"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An inactive kubelet does not stop or start pods."""
-        for host, state in KUBELET_UNIT.everywhere(answers).items():
+        for host, state in KUBELET_UNIT.with_workers(answers).items():
             if state == "active":
                 yield self.ok(host.name, "active")
-            elif state == "inactive" and isinstance(host, Node) and plan.restore.start_kubelet:
+            elif state == "inactive" and isinstance(host, Node) and plan.as_restore.start_kubelet:
                 yield self.ok(host.name, "stopped; the run starts it once the restored data is in place")
             else:
                 do = f"start the kubelet: {ssh_command(host, 'systemctl', 'start', 'kubelet')}"
@@ -76,14 +76,14 @@ class Runtime(Check, id=check_ids.RUNTIME):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The same command as in the steps."""
-        return [CONTAINERS] if has_pods(target) else ()
+        return [LIST_CONTAINERS] if has_pods(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without crictl, the steps cannot confirm that a container is gone."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             containers = _parse_containers(result)
             if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
-                if "crictl" in tools.uploaded(plan, inputs):
+                if "crictl" in tools.uploaded_tools(plan, inputs):
                     saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
                     yield self.warns(node.name, saw, "no action needed: the run checks them before it stops anything")
             elif containers is None:
@@ -109,7 +109,7 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The containers, as the check of the runtime lists them."""
-        return [CONTAINERS] if is_api_host(target) and has_pods(target) else ()
+        return [LIST_CONTAINERS] if is_api_host(target) and has_pods(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A kubelet that started while its API server was down deletes no pod until it has reached that server.
@@ -123,7 +123,7 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
             if containers is None:
                 continue
             is_api_down = is_down(
-                CONTROL_PLANE_NODES.of(answers)[node].said
+                CONTROL_PLANE_NODES.of(answers)[node].error
             )  # a crash-looping container may run just now
             serving[node.name] = (
                 any(container.running and container.name == "kube-apiserver" for container in containers)
@@ -152,12 +152,12 @@ def _is_server_reachable(plan: Plan, server: str, name: str, serving: Mapping[st
     if is_self_url(server) and host:
         return serving[name]
     for node in plan.api_hosts:
-        if host in {node.name, *places_of(node)}:
+        if host in {node.name, *node_addresses(node)}:
             return serving.get(node.name, False)
     return any(serving.values())
 
 
-OWNER = shell("missing_owner", "kubelets.OWNER")
+MISSING_OWNER_SCRIPT = shell("missing_owner", "kubelets.OWNER")
 
 
 class OwnerExists(Check, id="OwnerExists"):
@@ -168,12 +168,12 @@ class OwnerExists(Check, id="OwnerExists"):
 
     def applies(self, plan: Plan) -> bool:
         """Not for ``keep``, the default: the new data gets the old data's owner."""
-        return plan.restore.owner != "keep"
+        return plan.as_restore.owner != "keep"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The names that the host does not know."""
-        user, _, group = target.plan.restore.owner.partition(":")
-        return [read_only_script(OWNER, user, group or user)] if is_member(target) else ()
+        user, _, group = target.plan.as_restore.owner.partition(":")
+        return [read_only_script(MISSING_OWNER_SCRIPT, user, group or user)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Numeric IDs need no name."""
@@ -184,4 +184,4 @@ class OwnerExists(Check, id="OwnerExists"):
                 missing = f"the host has no {' and no '.join(unknown)}"
                 yield self.blocks(node.name, missing if unknown else f"cannot look up the owner: {result.tail()}", do)
             else:
-                yield self.ok(node.name, plan.restore.owner)
+                yield self.ok(node.name, plan.as_restore.owner)

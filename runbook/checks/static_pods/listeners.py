@@ -29,10 +29,10 @@ ETCD = "etcd"
 API = "kube-apiserver"
 METRICS_PORT = 2381
 """kubeadm's port for etcd's metrics. The steps do not wait for it, but etcd cannot start if another process uses it."""
-SETTLING = 15.0
+RESTART_SECONDS = 15.0
 """Seconds for a container to restart: its process may change between two queries."""
 
-LOOK = load(__file__, "listening_processes", "listeners.LOOK")
+LISTENERS_SCRIPT = load(__file__, "listening_processes", "listeners.LOOK")
 
 RUNTIMES = (
     "containerd.service",
@@ -59,13 +59,13 @@ class Socket:
 
 @dataclass
 class ListeningSockets:
-    """The parsed output of :data:`LOOK`. ``parents`` and ``groups`` are keyed by process ID."""
+    """The parsed output of :data:`LISTENERS_SCRIPT`. ``parents`` and ``groups`` are keyed by process ID."""
 
     sockets: list[Socket] = field(default_factory=list)
     containers: dict[str, list[tuple[str, int]]] = field(default_factory=dict)
     parents: dict[int, set[int]] = field(default_factory=dict)
     groups: dict[int, str] = field(default_factory=dict)
-    runtime: bool = True
+    has_runtime: bool = True
 
     def is_container(self, pid: int, name: str) -> bool:
         """Return True if the process belongs to a container of that name, by its ancestors or its control group."""
@@ -75,7 +75,7 @@ class ListeningSockets:
             first_pid in ancestors or container_id in self.groups.get(pid, "") for container_id, first_pid in containers
         )
 
-    def shown(self, name: str, pid: int) -> str:
+    def describe_process(self, name: str, pid: int) -> str:
         """Describe a process, with its unit and container, for a message."""
         group = self.groups.get(pid, "")
         facts = [f"process {pid}"]
@@ -85,7 +85,7 @@ class ListeningSockets:
             facts.append(f"container {container[0][:13]}")
         return f"{printable(name)} ({', '.join(facts)})"
 
-    def unit(self, pid: int) -> str:
+    def stoppable_unit(self, pid: int) -> str:
         """Return the systemd service that can be stopped to end the process; "" if there is no safe one.
 
         The service of a container runtime runs all containers, and a user's services do not belong to the system.
@@ -99,8 +99,8 @@ def _is_pid(word: str) -> bool:
     return word.isdecimal() and len(word) < 10
 
 
-def seen(text: str) -> ListeningSockets:
-    """Parse the output of :data:`LOOK`; unknown lines are skipped."""
+def parse_listening_sockets(text: str) -> ListeningSockets:
+    """Parse the output of :data:`LISTENERS_SCRIPT`; unknown lines are skipped."""
     listening = ListeningSockets()
     for line in text.splitlines():
         kind, _, rest = line.partition(" ")
@@ -111,7 +111,7 @@ def seen(text: str) -> ListeningSockets:
                 if port.isdecimal() and len(port) < 6:
                     listening.sockets.append(Socket(address, int(port), processes))
             case "runtime", _:
-                listening.runtime = False
+                listening.has_runtime = False
             case "container", [name, container_id, pid] if _is_pid(pid):
                 listening.containers.setdefault(name, []).append((container_id, int(pid)))
             case "container", [name, container_id, *_]:  # some runtimes return "<no value>"
@@ -122,7 +122,7 @@ def seen(text: str) -> ListeningSockets:
     return listening
 
 
-def ports(node: Node) -> Mapping[int, str]:
+def service_ports(node: Node) -> Mapping[int, str]:
     """Return the ports that the steps wait for, each with its container."""
     urls = [*((url, 2379) for url in node.client_urls), *((url, 2380) for url in node.peer_urls)]
     etcd = {address[1]: ETCD for url, default_port in urls if (address := host_and_port(url, default_port))}
@@ -133,7 +133,7 @@ def _concerned_services(plan: Plan, node: Node) -> set[str]:
     """Return the services whose ports must close, or open, for this plan."""
     if concerns.is_only_fenced(plan, node):
         return set()
-    return concerns.stopped(plan, node) | ({ETCD} if concerns.needs_etcd(plan, node) else set())
+    return concerns.stopped_services(plan, node) | ({ETCD} if concerns.needs_etcd(plan, node) else set())
 
 
 class Listeners(Surveyed, id="Listeners"):
@@ -145,7 +145,7 @@ class Listeners(Surveyed, id="Listeners"):
 
     def retry_seconds(self, plan: Plan) -> float:
         """A container may be restarting."""
-        return SETTLING
+        return RESTART_SECONDS
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
         """The hosts on which a port must close or open."""
@@ -159,7 +159,11 @@ class Listeners(Surveyed, id="Listeners"):
         units = [
             target.plan.runs_as.unit_of(name) for name in target.plan.unit_services(target.node) if name in (ETCD, API)
         ]
-        return [read_only_script(LOOK, "|".join(map(str, [*ports(target.node), METRICS_PORT])), *units, *pods)]
+        return [
+            read_only_script(
+                LISTENERS_SCRIPT, "|".join(map(str, [*service_ports(target.node), METRICS_PORT])), *units, *pods
+            )
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
@@ -170,8 +174,8 @@ class Listeners(Surveyed, id="Listeners"):
                 saw = f"cannot list the processes that use the ports of etcd and the API server: {result.tail()}"
                 yield self.blocks(node.name, saw, do)
                 continue
-            listening = seen(result.out)
-            if listening.runtime or plan.repair:  # otherwise, the check of the runtime reports that
+            listening = parse_listening_sockets(result.out)
+            if listening.has_runtime or plan.repair:  # otherwise, the check of the runtime reports that
                 yield from self._judge_sockets(plan, node, listening, configs.get(node))
 
     def _judge_sockets(
@@ -183,7 +187,7 @@ class Listeners(Surveyed, id="Listeners"):
             for socket in listening.sockets
             if socket.port != api.secure_port or api.collides_with(socket.address)
         ]
-        service_by_port = ports(node)
+        service_by_port = service_ports(node)
         if member and _serves_metrics_on_usual_port(member):
             service_by_port = {METRICS_PORT: ETCD, **service_by_port}
         foreign = []
@@ -209,14 +213,14 @@ class Listeners(Surveyed, id="Listeners"):
         operation = "repair" if plan.repair else "restore"
         for socket, name in foreign:
             users = (
-                listed(listening.shown(*process) for process in socket.processes)
+                listed(listening.describe_process(*process) for process in socket.processes)
                 or "an unknown process (not shown by ss)"
             )
             state = "is not running" if name not in listening.containers else "is also running"
             owner = plan.runs_as.unit_of(name) or f"kubeadm's container {name}, which {state} according to crictl"
             descriptions.append(f"{socket.address}:{socket.port} is used by {users}, not by {owner}")
         processes = [process for socket, _ in foreign for process in socket.processes]
-        units = [listening.unit(pid) for _, pid in processes if listening.unit(pid)]
+        units = [listening.stoppable_unit(pid) for _, pid in processes if listening.stoppable_unit(pid)]
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
         command = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
         do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {command}"
@@ -228,7 +232,7 @@ class Listeners(Surveyed, id="Listeners"):
         yield self.blocks(
             node.name,
             "; ".join(descriptions),
-            f"a {operation} does not free the port; {do}{concerns.or_leave_out(plan, node)}",
+            f"a {operation} does not free the port; {do}{concerns.suggest_leaving_out(plan, node)}",
         )
 
 
@@ -240,8 +244,10 @@ def _serves_metrics_on_usual_port(member: MemberConfig) -> bool:
 def _is_foreign(listening: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
     """Return True if no process of the socket belongs to the unit or container; without one, if no container runs."""
     if unit:
-        return not any(listening.unit(pid) == unit or listening.is_container(pid, unit) for _, pid in socket.processes)
-    if not listening.runtime:  # a repair starts the runtime, whose containers may have outlived it
+        return not any(
+            listening.stoppable_unit(pid) == unit or listening.is_container(pid, unit) for _, pid in socket.processes
+        )
+    if not listening.has_runtime:  # a repair starts the runtime, whose containers may have outlived it
         return any(process != name for process, _ in socket.processes)
     if not socket.processes:
         return name not in listening.containers
@@ -275,6 +281,6 @@ class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
 
 
 def _with_uploaded_crictl(check: Check, target: Target) -> Sequence[Command]:
-    if "crictl" not in tools.uploaded(target.plan, target.inputs):
+    if "crictl" not in tools.uploaded_tools(target.plan, target.inputs):
         return ()
     return [tools.with_crictl(target, command) for command in check.host_commands(target)]

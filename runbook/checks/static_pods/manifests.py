@@ -21,24 +21,24 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
-from runbook.supervisors.mixed import of_pods
+from runbook.supervisors.mixed import without_unit_lines
 from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import (
-    FOUR,
-    File,
-    copies,
-    manifest_of,
-    name_of,
-    not_running,
+    COMPONENTS_BY_FILE,
+    ManifestFile,
+    describe_other_program,
+    find_copies,
+    find_manifest,
+    manifest_name,
+    parse_if_readable,
     programs_by_name,
-    readable,
 )
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
-REPLACED = load(__file__, "replaced_links", "manifest_links.REPLACED")
+REPLACED_LINKS_SCRIPT = load(__file__, "replaced_links", "manifest_links.REPLACED")
 
 
-class OnManifests(Surveyed):
+class ManifestCheck(Surveyed):
     """A check that only needs the manifests."""
 
     collectors = (CONFIG,)
@@ -54,10 +54,10 @@ class OnManifests(Surveyed):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
         for node, config in CONFIG.of(answers).items():
-            result = of_pods(config.answer)
-            files = readable(result)
+            result = without_unit_lines(config.answer)
+            files = parse_if_readable(result)
             if files is not None:
-                yield from self.host(plan, node, files)
+                yield from self.judge_host(plan, node, files)
             elif isinstance(self, Manifests):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
@@ -65,7 +65,7 @@ class OnManifests(Surveyed):
                 yield self.blocks(node.name, saw, _advise_unless_moved(do))
 
     @abstractmethod
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Yield findings from one host's files."""
 
 
@@ -75,17 +75,17 @@ def _advise_unless_moved(advice: str) -> TriageAdvice:
     return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
 
 
-class Manifests(OnManifests, id="Manifests"):
+class Manifests(ManifestCheck, id="Manifests"):
     """The static pod manifests exist and are readable."""
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
     guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         faults: dict[str, str] = {}
-        etcd_name = name_of(files, ETCD)
+        etcd_name = manifest_name(files, ETCD)
         programs = programs_by_name(files, plan.pod_services(node))
         for name, program in programs.items():
             file = files.get(name)
@@ -94,7 +94,7 @@ class Manifests(OnManifests, id="Manifests"):
             elif file.pod is None:
                 faults[name] = f"{name}: {file.why}"
             elif file.pod.main.program != program:
-                faults[name] = f"{name} {not_running(file.pod, program)}"
+                faults[name] = f"{name} {describe_other_program(file.pod, program)}"
         if faults:
             parsed = [name for name in programs if (file := files.get(name)) and file.pod]
             command = ssh_command(node, "ls", "-la", node.paths.manifests)
@@ -113,23 +113,27 @@ class Manifests(OnManifests, id="Manifests"):
             report = self.predicts if can_be_saved and not endangers_data else self.blocks
             yield report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
         else:
-            which = "all four manifests" if len(programs) == len(FOUR) else f"the host's manifests, {listed(programs)},"
+            which = (
+                "all four manifests"
+                if len(programs) == len(COMPONENTS_BY_FILE)
+                else f"the host's manifests, {listed(programs)},"
+            )
             yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
             if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
                 saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
-class OtherManifests(OnManifests, id="OtherManifests"):
+class OtherManifests(ManifestCheck, id="OtherManifests"):
     """No other manifest runs a part of the control plane."""
 
     advice = "Move the other manifest out of the directory."
     guards = "the kubelet could start a pod from the copy while its data is being replaced"
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
         programs = programs_by_name(files, plan.pod_services(node))
-        duplicates = copies(files, programs, or_similar=not plan.repair)
+        duplicates = find_copies(files, programs, or_similar=not plan.repair)
         unrelated: list[str] = []
         if not plan.repair:
             known = {*programs, *duplicates}
@@ -139,7 +143,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             descriptions = listed(f"{name} ({files[name].why or component})" for name, component in duplicates.items())
             saw = f"{node.paths.manifests} has another manifest for the control plane, "
             saw += f"which the kubelet reads: {descriptions}"
-            handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
+            handled = concerns.stopped_services(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
             report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
             yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))
         if unrelated:
@@ -150,16 +154,20 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
 
 
-def _describe_file(file: File) -> str:
+def _describe_file(file: ManifestFile) -> str:
     return f"{file.name} (pod {file.pod.name})" if file.pod else f"{file.name} ({file.why})"
 
 
-def _advise_on_duplicates(plan: Plan, node: Node, files: Mapping[str, File], duplicates: Mapping[str, str]) -> str:
+def _advise_on_duplicates(
+    plan: Plan, node: Node, files: Mapping[str, ManifestFile], duplicates: Mapping[str, str]
+) -> str:
     """``duplicates`` has the component that each further manifest runs, by the file's name."""
     programs = programs_by_name(files, plan.pod_services(node))
     move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
     do = f"move each such file to another directory: {move}"
-    if kept := [name for name, program in programs.items() if name not in FOUR and program in duplicates.values()]:
+    if kept := [
+        name for name, program in programs.items() if name not in COMPONENTS_BY_FILE and program in duplicates.values()
+    ]:
         do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
     absent = programs.keys() - files.keys()
     if lost := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
@@ -171,24 +179,24 @@ def _advise_on_duplicates(plan: Plan, node: Node, files: Mapping[str, File], dup
     return f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
 
 
-class EtcdManifest(OnManifests, id="EtcdManifest"):
+class EtcdManifest(ManifestCheck, id="EtcdManifest"):
     """Each etcd.yaml matches the plan."""
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
     if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
     guards = "the run could replace the data of another member, or in a directory that etcd does not use"
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
-        file = manifest_of(files, ETCD)
+        file = find_manifest(files, ETCD)
         if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
-        pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
-        mismatches = list(differences(node, pod, plan.members, file.name))
+        pod = addresses.etcd_pod_after_move(plan, node, file.text, file.pod)
+        mismatches = list(find_pod_differences(node, pod, plan.members, file.name))
         if mismatches:
-            member = host_config.member(pod, node.paths.manifests)
+            member = host_config.member_config(pod, node.paths.manifests)
             report = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
             yield report(
                 node.name,
@@ -199,31 +207,31 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
 
 
-def differences(
+def find_pod_differences(
     node: Node, pod: pod_manifest.StaticPod, members: Sequence[Node], file_name: str | None = None
 ) -> Iterator[str]:
     """Yield what etcd's pod says otherwise than the plan. ``members`` are all of the plan's."""
-    member = host_config.member(pod, node.paths.manifests, file_name)
-    return member_settings.differences(node, member, members, volume_at=pod.volume_at)
+    member = host_config.member_config(pod, node.paths.manifests, file_name)
+    return member_settings.find_differences(node, member, members, volume_at=pod.describe_volume_at)
 
 
-class EtcdFlags(OnManifests, id="EtcdFlags"):
+class EtcdFlags(ManifestCheck, id="EtcdFlags"):
     """Etcd's settings are clear, and none endangers the data."""
 
     advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
     if_ignored = "etcd does not start, and the run halts with the cluster down"
     guards = "etcd could start with a setting that destroys its data, or splits the cluster"
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
-        file = manifest_of(files, ETCD)
+        file = find_manifest(files, ETCD)
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
         settings_file = file.pod.config_file or file.name
-        dangers = list(etcd_pod.destroys(file.pod))
-        unknown = list(etcd_pod.unknown(file.pod))
-        weaknesses = list(etcd_pod.weakens(file.pod))
+        dangers = list(etcd_pod.describe_destructive_settings(file.pod))
+        unknown = list(etcd_pod.describe_unclear_settings(file.pod))
+        weaknesses = list(etcd_pod.describe_risky_settings(file.pod))
         if dangers:
             yield self.blocks(node.name, "; ".join(dangers), f"remove this setting from {settings_file}: {edit}")
         if unknown:
@@ -238,7 +246,7 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
             yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
 
 
-class PodNames(OnManifests, id="PodNames"):
+class PodNames(ManifestCheck, id="PodNames"):
     """The static pods have kubeadm's names, namespace and labels."""
 
     advice = "Use kubeadm's names in the manifest."
@@ -249,16 +257,16 @@ class PodNames(OnManifests, id="PodNames"):
         """The hosts whose pods are stopped."""
         return (
             isinstance(host, Node)
-            and bool(plan.pod_services(host) and concerns.stopped(plan, host))
+            and bool(plan.pod_services(host) and concerns.stopped_services(plan, host))
             and not concerns.is_only_fenced(plan, host)
         )
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
         differences_by_file: dict[str, str] = {}
         report = self.predicts
         for name, program in programs_by_name(files).items():
-            file = files.get(name) if program in concerns.stopped(plan, node) else None
+            file = files.get(name) if program in concerns.stopped_services(plan, node) else None
             if file is None or file.pod is None or file.pod.main.program != program:
                 continue
             if odd_names := list(_find_odd_names(file.pod, program)):
@@ -279,7 +287,7 @@ def _find_odd_names(pod: StaticPod, component: str) -> Iterator[str]:
     names = (
         ("the pod's name", pod.name, component),
         ("the namespace", pod.namespace, KUBE_SYSTEM),
-        ("the container's name", pod.container, component),
+        ("the container's name", pod.container_name, component),
         ("the label `component`", pod.labels.get("component", ""), component),
         ("the label `tier`", pod.labels.get("tier", ""), "control-plane"),
     )
@@ -298,7 +306,11 @@ class ManifestLinks(Check, id="ManifestLinks"):
         """The links that the run has saved and not put back."""
         if not has_pods(target):
             return ()
-        return [read_only_script(REPLACED, target.node.paths.manifests, f"{target.run_dir}/manifests", *FOUR)]
+        return [
+            read_only_script(
+                REPLACED_LINKS_SCRIPT, target.node.paths.manifests, f"{target.run_dir}/manifests", *COMPONENTS_BY_FILE
+            )
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""

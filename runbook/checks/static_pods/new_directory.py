@@ -8,7 +8,7 @@ from dataclasses import astuple
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.scripts import shell
-from runbook.checks.static_pods.manifests import OnManifests
+from runbook.checks.static_pods.manifests import ManifestCheck
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
@@ -16,13 +16,13 @@ from runbook.model.plan import Node, Plan
 from runbook.model.services import ETCD
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods import host_paths, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import File, manifest_of
+from runbook.supervisors.static_pods.manifest_files import ManifestFile, find_manifest
 
-CONTENT = shell("directory_content", "new_directory.CONTENT")
+CONTENT_SCRIPT = shell("directory_content", "new_directory.CONTENT")
 USE_SWAP = "set spec.restore.strategy to swap"
 
 
-class HostPath(OnManifests, id="HostPath"):
+class HostPath(ManifestCheck, id="HostPath"):
     """One volume of etcd.yaml is the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
@@ -32,13 +32,13 @@ class HostPath(OnManifests, id="HostPath"):
         """Only if the manifest is edited."""
         return plan.uses_new_directory
 
-    def host(self, plan: Plan, node: Node, files: Mapping[str, File]) -> Iterator[Finding]:
+    def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Make the edit that the swap will make, and parse the result."""
-        file = manifest_of(files, ETCD)
+        file = find_manifest(files, ETCD)
         data_dir = node.paths.data_dir
         if file is None or file.pod is None or file.pod.data_dir != data_dir:
             return  # reported by the checks of the manifests
-        if parent_mounts := [path for _, path in file.pod.mounted() if data_dir.startswith(f"{path.rstrip('/')}/")]:
+        if parent_mounts := [path for _, path in file.pod.host_mounts() if data_dir.startswith(f"{path.rstrip('/')}/")]:
             saw = f"etcd's container mounts {listed(parent_mounts)}, and would see the file that blocks {data_dir}"
             yield self.blocks(node.name, saw, USE_SWAP)
         elif (config := file.pod.config_file) and config.startswith(f"{data_dir}/"):
@@ -54,7 +54,12 @@ class HostPath(OnManifests, id="HostPath"):
 def _can_move(text: str, pod: pod_manifest.StaticPod, data_dir: str) -> bool:
     new_dir = f"{data_dir}-new"
     try:
-        return pod_manifest.manifest(host_paths.moved(text, data_dir, new_dir), pod.main.elsewhere).data_dir == new_dir
+        return (
+            pod_manifest.parse_manifest(
+                host_paths.with_host_path(text, data_dir, new_dir), pod.main.referenced
+            ).data_dir
+            == new_dir
+        )
     except ParseError:
         return False
 
@@ -71,7 +76,7 @@ class OldDirectory(Check, id="OldDirectory"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The entries of the data directory, and the mount points in it."""
-        return [read_only_script(CONTENT, target.node.paths.data_dir)] if is_member(target) else ()
+        return [read_only_script(CONTENT_SCRIPT, target.node.paths.data_dir)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Everything in the directory moves with it, and `finish` removes it."""

@@ -11,8 +11,8 @@ from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.member_settings import differences, is_planned_member
-from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
+from runbook.checks.member_settings import find_differences, is_planned_member
+from runbook.checks.repair.walk import EDITED_FLAGS, describe_force_removal
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.host_config import MemberConfig
@@ -24,11 +24,11 @@ from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors import dangers
 from runbook.supervisors.systemd import host_config, unit
-from runbook.supervisors.systemd.host_config import not_running
-from runbook.supervisors.systemd.unit import Unit, hold_of, units
+from runbook.supervisors.systemd.host_config import describe_other_program
+from runbook.supervisors.systemd.unit import Unit, hold_path, parse_units
 
 
-class OnUnits(Surveyed):
+class UnitCheck(Surveyed):
     """A check of the hosts that have units."""
 
     collectors = (CONFIG,)
@@ -42,19 +42,19 @@ class OnUnits(Surveyed):
         return isinstance(host, Node) and bool(plan.unit_services(host))
 
 
-class UnitsUsable(OnUnits, id="Units"):
+class UnitsUsable(UnitCheck, id="Units"):
     """Each unit starts its service as its files say."""
 
     advice = "Correct `spec.etcd.unit` in the plan, or the unit on the host."
     if_ignored = "the service does not start, and the run halts with the cluster down"
     guards = "the run could stop the wrong process, and move the data under a running etcd"
-    judges_accepted = False  # the run itself holds the unit by then
+    judges_changed_config = False  # the run itself holds the unit by then
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps know a service only as its unit's process."""
         for node, config in CONFIG.of(answers).items():
             result = config.answer
-            unit_by_name = units(result.out)
+            unit_by_name = parse_units(result.out)
             findings: list[Finding] = []
             for service in plan.unit_services(node):
                 name = plan.runs_as.unit_of(service)
@@ -68,19 +68,21 @@ class UnitsUsable(OnUnits, id="Units"):
 
     def _judge_unit(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
         name = unit.name
-        facts = unit.facts
+        facts = unit.properties
         reload = ssh_command(node, "systemctl", "daemon-reload")
-        broken_program = next((program for program, version in unit.of_kind("program").items() if not version), "")
-        if why := not_running(unit, service):
+        broken_program = next(
+            (program for program, version in unit.parts_of_kind("program").items() if not version), ""
+        )
+        if why := describe_other_program(unit, service):
             key = "spec.etcd.unit" if service == ETCD else "spec.controlPlane.runsAs"
             do = f"correct {key}, or let the unit start {service} directly; to see it: "
             yield self.blocks(node.name, why, do + ssh_command(node, "systemctl", "cat", name))
         elif facts.get("Id") != name:
             yield self.blocks(node.name, f"{name} is only an alias of {facts.get('Id')}", "use the unit's own name")
         elif unit.is_held:
-            remove = f"{ssh_command(node, 'rm', '-f', hold_of(name))}, then {reload}"
+            remove = f"{ssh_command(node, 'rm', '-f', hold_path(name))}, then {reload}"
             do = f"end that run; if it is gone for good, remove the file: {remove}"
-            yield self.blocks(node.name, f"another run keeps {name} stopped, with {hold_of(name)}", do)
+            yield self.blocks(node.name, f"another run keeps {name} stopped, with {hold_path(name)}", do)
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
@@ -94,13 +96,13 @@ class UnitsUsable(OnUnits, id="Units"):
                 node.name, f"{name} is disabled, so it does not start after a reboot", do, ADVICE_FOR_LATER
             )
         control_plane_units = {plan.runs_as.unit_of(component) for component in COMPONENTS}
-        if others := [follower for follower in unit.followers if follower not in control_plane_units]:
+        if others := [follower for follower in unit.dependents if follower not in control_plane_units]:
             saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
             do = f"start the others after this run: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
             yield self.warns(node.name, saw, do)
 
 
-class EtcdUnit(OnUnits, id="EtcdUnit"):
+class EtcdUnit(UnitCheck, id="EtcdUnit"):
     """Etcd's unit matches the plan, and does not endanger data."""
 
     advice = "Correct the plan, or the setting in the unit's files."
@@ -119,7 +121,9 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
                 continue
             show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
             if member.dangers:
-                location = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
+                location = member.locate_setting(
+                    etcd_config.FORCE_NEW_CLUSTER if member.forces_new_cluster else "proxy"
+                )
                 yield self.blocks(node.name, "; ".join(member.dangers), f"{location.advise_removal()}; {show_files}")
             if member.refusals:
                 refusals = f"{member.unit}: {'; '.join(member.refusals)}"
@@ -127,10 +131,10 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
             if unclear := [fault for fault in member.unclear if fault not in member.refusals]:
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {show_files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
-            elif mismatches := list(differences(node, member, plan.members)):
+            elif mismatches := list(find_differences(node, member, plan.members)):
                 report = self.predicts if is_planned_member(node, member) else self.blocks
                 yield report(node.name, "; ".join(mismatches), f"correct the plan, or the setting; {show_files}")
-            elif weaknesses := list(dangers.weakens(member.settings)):
+            elif weaknesses := list(dangers.describe_risky_settings(member.settings)):
                 yield self.warns(
                     node.name, "; ".join(weaknesses), f"remove this setting unless you need it; {show_files}"
                 )
@@ -163,31 +167,31 @@ class RepairUnit(Surveyed, id="RepairUnit"):
         if not self.concerns(target.plan, target.host):
             return ()
         name = target.plan.runs_as.etcd_unit
-        return [unit.read_as_repaired(name, repair_files.joins(target.plan, target.name))]
+        return [unit.read_as_repaired(name, repair_files.members_joined_by(target.plan, target.name))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
         for node, (as_repaired,) in hosts_that_answered(answers, plan.members):
             as_it_is = CONFIG.of(answers)[node].answer
-            before = unit.units(as_it_is.out).get(name)
-            after = unit.units(as_repaired.out).get(name)
+            before = unit.parse_units(as_it_is.out).get(name)
+            after = unit.parse_units(as_repaired.out).get(name)
             if after:
-                after = _with_mended_config(after, repair_files.joins(plan, node.name))
+                after = _with_mended_config(after, repair_files.members_joined_by(plan, node.name))
             show_files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
                 yield self.blocks(
                     node.name, f"cannot read {name}: {as_it_is.tail(1) if as_it_is.err else 'no answer'}", show_files
                 )
                 continue
-            if refusals := host_config.member(before).refusals:
+            if refusals := host_config.member_config(before).refusals:
                 yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {show_files}")
             if faults := list(_find_unit_faults(plan, node, before, after)):
                 yield from (self.blocks(node.name, saw, f"{do}; {show_files}") for saw, do in faults)
             elif edited := [path for path, text in _file_texts(before).items() if _file_texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
-                if host_config.member(before).forces_new_cluster:
-                    saw += f"; {removes_force('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
+                if host_config.member_config(before).forces_new_cluster:
+                    saw += f"; {describe_force_removal('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
                 yield self.warns(node.name, saw, "the old text is kept in the run's directory")
             elif not refusals:
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
@@ -196,29 +200,31 @@ class RepairUnit(Surveyed, id="RepairUnit"):
 def _with_mended_config(unit: Unit, members: str) -> Unit:
     """Edit the first configuration file, as the repair does. A file that cannot be edited shows in the settings."""
     with contextlib.suppress(ParseError):
-        for path, text in unit.of_kind("config").items():
-            return replace(unit, parts=(*unit.parts, ("config", path, etcd_config.mended(text, members))))
+        for path, text in unit.parts_of_kind("config").items():
+            return replace(unit, parts=(*unit.parts, ("config", path, etcd_config.mend(text, members))))
     return unit
 
 
 def _file_texts(unit: Unit) -> dict[str, str]:
-    return {path: text for kind in ("file", "variables", "config") for path, text in unit.of_kind(kind).items()}
+    return {path: text for kind in ("file", "variables", "config") for path, text in unit.parts_of_kind(kind).items()}
 
 
 def _find_unit_faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
-    if why := host_config.not_running(as_it_is, "etcd"):
+    if why := host_config.describe_other_program(as_it_is, "etcd"):
         yield why, "correct spec.etcd.unit, or let the unit start etcd directly"
         return
-    if as_it_is.facts.get("Id") != as_it_is.name:
-        yield f"{as_it_is.name} is only an alias of {as_it_is.facts.get('Id')}", "use the unit's own name"
+    if as_it_is.properties.get("Id") != as_it_is.name:
+        yield f"{as_it_is.name} is only an alias of {as_it_is.properties.get('Id')}", "use the unit's own name"
     repairs = concerns.repairs_on(plan, node.name)
-    members = repair_files.joins(plan, node.name)
-    if as_it_is.is_held and not (members or concerns.only_leaves(plan, node)):
-        yield f"{unit.hold_of(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
-    if as_it_is.followers and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
-        saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
+    members = repair_files.members_joined_by(plan, node.name)
+    if as_it_is.is_held and not (members or concerns.is_only_removed(plan, node)):
+        yield f"{unit.hold_path(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
+    if as_it_is.dependents and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
+        saw = f"systemd stops {listed(as_it_is.dependents)} together with {as_it_is.name}, and no repair starts that"
         yield saw, "change that dependency to Wants=, and reload systemd"
-    yield from _find_setting_faults(plan, node, host_config.member(as_it_is), host_config.member(as_repaired))
+    yield from _find_setting_faults(
+        plan, node, host_config.member_config(as_it_is), host_config.member_config(as_repaired)
+    )
 
 
 def _unedited_settings(member: MemberConfig) -> dict[str, str]:
@@ -228,13 +234,13 @@ def _unedited_settings(member: MemberConfig) -> dict[str, str]:
 def _find_setting_faults(
     plan: Plan, node: Node, before: MemberConfig, after: MemberConfig
 ) -> Iterator[tuple[str, str]]:
-    members = repair_files.joins(plan, node.name)
+    members = repair_files.members_joined_by(plan, node.name)
     unclear = [fault for fault in before.unclear if fault not in before.refusals]
-    if mismatches := [*unclear, *differences(node, before, plan.members)]:
+    if mismatches := [*unclear, *find_differences(node, before, plan.members)]:
         yield "; ".join(mismatches), "correct the plan, or the setting"
     is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
     started = after if is_edited else before
-    if not concerns.only_leaves(plan, node) and started.dangers:
+    if not concerns.is_only_removed(plan, node) and started.dangers:
         yield "; ".join(started.dangers), "remove this setting"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
     is_garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))

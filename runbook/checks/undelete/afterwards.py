@@ -12,20 +12,20 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import (
     ExaminingCheck,
 )
-from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
+from runbook.checks.undelete.beforehand import ADVICE_BY_VOLUME_FATE, GET_THE_OLD_OBJECT, MAX_JOURNALLED_NAMES
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import NOT_BACK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.undelete import account, roles, sight, volumes
-from runbook.undelete.item import JOB, POD, Id, Item, available, outdated, some
+from runbook.undelete import cluster_objects, roles, source_comparison, volumes
+from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.item import JOB, POD, ObjectId, ParcelItem, count_available, count_outdated, list_briefly
 from runbook.undelete.packing import UNREADABLE
 from runbook.undelete.scopes import Purpose
-from runbook.undelete.sight import Live, Sight
 
-AGAIN = "check the API server, then type `runbook resume`"
+CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
 _NOT_MADE = {
     roles.OPERATED: ("their operators have not created these yet", "let the operators run, and check them"),
     UNREADABLE: ("these could not be read, and are missing", "undelete them with their key, or create them by hand"),
@@ -36,14 +36,14 @@ _BY_KUBERNETES = ("their controllers have not made these again", "see the events
 
 
 def _with_names(finding: Finding, names: Iterable[object]) -> Finding:
-    return replace(finding, data={NOT_BACK: [str(name) for name in islice(names, JOURNALLED)]})
+    return replace(finding, data={NOT_BACK: [str(name) for name in islice(names, MAX_JOURNALLED_NAMES)]})
 
 
 @dataclass(frozen=True)
 class UndeleteOutcome:
     """How the objects compare with their source, and the UID of each one that the run has created."""
 
-    comparison: account.Account
+    comparison: source_comparison.SourceComparison
     uids: Mapping[str, str]
 
 
@@ -58,41 +58,51 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The items, and the new UIDs."""
-        return [sight.look_at_run(target)] if target.name == sight.host_of(target.plan, target.inputs).name else ()
+        return (
+            [cluster_objects.look_at_run(target)]
+            if target.name == cluster_objects.host_of(target.plan, target.inputs).name
+            else ()
+        )
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> UndeleteOutcome | ParseError:
         """Read the objects page by page. Only the names of the fields that differ are kept."""
-        target = sight.host_of(plan, inputs)
+        target = cluster_objects.host_of(plan, inputs)
         (listing,) = answers[target.name]
         try:
-            cluster = sight.parsed(sight.answer(listing))
-            comparison = account.compared(cluster, cluster.items, sight.through(hosts, target), target)
+            cluster = cluster_objects.parse_objects(cluster_objects.require_output(listing))
+            comparison = source_comparison.compare(
+                cluster, cluster.items, cluster_objects.asker_for(hosts, target), target
+            )
         except ParseError as error:
             return error
-        uids = {str(item.id): cluster.created[item.word] for item in cluster.items if item.word in cluster.created}
+        uids = {
+            str(item.id): cluster.created[item.script_name]
+            for item in cluster.items
+            if item.script_name in cluster.created
+        }
         return UndeleteOutcome(comparison, uids)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The journal gets each new UID."""
         outcome = self.examine_result(answers)
         if isinstance(outcome, ParseError):
-            yield self.blocks("", f"cannot list the objects: {outcome}", AGAIN)
+            yield self.blocks("", f"cannot list the objects: {outcome}", CHECK_AND_RESUME)
             return
         comparison = outcome.comparison
         data = {
-            "uids": dict(islice(outcome.uids.items(), JOURNALLED)),
-            "existing": [name for name in comparison.back if name not in outcome.uids][:JOURNALLED],
+            "uids": dict(islice(outcome.uids.items(), MAX_JOURNALLED_NAMES)),
+            "existing": [name for name in comparison.restored if name not in outcome.uids][:MAX_JOURNALLED_NAMES],
         }
         yield self.ok("", f"this run has created {plural(len(outcome.uids), 'object')}", data)
         if comparison.missing:
-            report = self.warns if sight.is_partial(plan) else self.blocks
-            saw = f"these do not exist: {some(comparison.missing)}"
+            report = self.warns if cluster_objects.is_partial(plan) else self.blocks
+            saw = f"these do not exist: {list_briefly(comparison.missing)}"
             yield _with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
         if comparison.differing:
             saw = f"these differ from the source: {comparison.differences()}"
-            yield _with_names(self.warns("", saw, OLD_ONE), comparison.differing)
+            yield _with_names(self.warns("", saw, GET_THE_OLD_OBJECT), comparison.differing)
         if comparison.unmanaged:
-            saw = f"these lack their old field managers: {some(comparison.unmanaged)}"
+            saw = f"these lack their old field managers: {list_briefly(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
             yield _with_names(self.warns("", saw, do), comparison.unmanaged)
 
@@ -112,68 +122,72 @@ class UndeletedWork(Check, id="UndeletedWork"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The claims, their volumes, and the workloads."""
-        if target.name != sight.host_of(target.plan, target.inputs).name:
+        if target.name != cluster_objects.host_of(target.plan, target.inputs).name:
             return ()
-        return [sight.look(target, Purpose.WORK)]
+        return [cluster_objects.look(target, Purpose.WORK)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A claim without its volume only warns, as it did before the question."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             try:
-                yield from self._judge_workloads(plan, sight.parsed(sight.answer(result)))
+                yield from self._judge_workloads(
+                    plan, cluster_objects.parse_objects(cluster_objects.require_output(result))
+                )
             except ParseError as error:
-                yield self.blocks(node.name, f"cannot list the objects: {error}", AGAIN)
+                yield self.blocks(node.name, f"cannot list the objects: {error}", CHECK_AND_RESUME)
 
-    def _judge_workloads(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
-        hopeless: set[Id] = set()
-        for wanted, (saw, do) in VOLUMES.items():
+    def _judge_workloads(self, plan: Plan, cluster: ClusterObjects) -> Iterator[Finding]:
+        hopeless: set[ObjectId] = set()
+        for wanted, (saw, do) in ADVICE_BY_VOLUME_FATE.items():
             if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
                 hopeless.update(item.id for item in claims)
-                names = some(f"pv/{item.volume}" for item in claims)
+                names = list_briefly(f"pv/{item.volume}" for item in claims)
                 yield _with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
         yield from self._judge_controllers(plan, cluster)
         idle = []
         for item in cluster.items:
             must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
-            if must_work and (live := cluster.own(item)) and not _is_working(item, live):
+            if must_work and (live := cluster.find_created(item)) and not _is_working(item, live):
                 idle.append(live)
-        if waiting := some(live.id for live in idle if live.get("status") is not None):
+        if waiting := list_briefly(live.id for live in idle if live.get("status") is not None):
             yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
         elif idle:
-            saw = f"these have no status, so it is unknown whether they work: {some(live.id for live in idle)}"
+            saw = f"these have no status, so it is unknown whether they work: {list_briefly(live.id for live in idle)}"
             yield self.warns("", saw, "check the controller manager")
         elif not hopeless:
             yield self.ok("", "the claims are bound, and the workloads are as available as before")
 
-    def _judge_controllers(self, plan: Plan, cluster: Sight) -> Iterator[Finding]:
+    def _judge_controllers(self, plan: Plan, cluster: ClusterObjects) -> Iterator[Finding]:
         missing = defaultdict(list)
-        for item in account.not_made(cluster):
+        for item in source_comparison.find_not_recreated(cluster):
             if plan.verify.pods or item.left_out in _NOT_MADE:
                 missing[_NOT_MADE.get(item.left_out, _BY_KUBERNETES)].append(item.id)
         for (saw, do), names in missing.items():
             retry_seconds = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE_SECONDS
-            yield _with_names(replace(self.warns("", f"{saw}: {some(names)}", do), retry_seconds=retry_seconds), names)
+            yield _with_names(
+                replace(self.warns("", f"{saw}: {list_briefly(names)}", do), retry_seconds=retry_seconds), names
+            )
         moved = {}
         for item in (item for item in cluster.items if item.outdated):
-            live = cluster.lasting(item.id)
+            live = cluster.find_lasting(item.id)
             if not (live and live.get("status.observedGeneration")):
                 continue
-            outdated_now = outdated(item.id.kind, live.body)
+            outdated_now = count_outdated(item.id.kind, live.body)
             if outdated_now < item.outdated:
                 moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
-            saw = f"these rollouts have gone on, and fewer pods have a former version: {some(moved.values())}"
+            saw = f"these rollouts have gone on, and fewer pods have a former version: {list_briefly(moved.values())}"
             yield _with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
-def _is_working(item: Item, live: Live) -> bool:
+def _is_working(item: ParcelItem, live: LiveObject) -> bool:
     if item.volume:
         return (live.get("status.phase"), live.get("spec.volumeName")) == ("Bound", item.volume)
     if item.id.kind == POD:
-        return bool(available(POD, live.body)) or live.get("status.phase") == "Succeeded"
+        return bool(count_available(POD, live.body)) or live.get("status.phase") == "Succeeded"
     if item.id.kind == JOB:
-        return bool(available(JOB, live.body) or live.get("status.succeeded"))
+        return bool(count_available(JOB, live.body) or live.get("status.succeeded"))
     if not live.get("status.observedGeneration"):
         return False
     wanted = live.get("spec.replicas") or live.get("status.desiredNumberScheduled") or 0
-    return bool(available(item.id.kind, live.body) >= min(item.available, wanted))
+    return bool(count_available(item.id.kind, live.body) >= min(item.available, wanted))

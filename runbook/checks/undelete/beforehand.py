@@ -25,30 +25,40 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.undelete import account, parcel, sight, volumes, work
-from runbook.undelete.item import ACCOUNT, JOB, NAMESPACE, POD, SERVICE, Id, Item, addresses, some
+from runbook.undelete import cluster_objects, parcel, source_comparison, volumes, work
+from runbook.undelete.cluster_objects import ClusterObjects
+from runbook.undelete.item import (
+    JOB,
+    NAMESPACE,
+    POD,
+    SERVICE,
+    SERVICE_ACCOUNT,
+    ObjectId,
+    ParcelItem,
+    addresses_of,
+    list_briefly,
+)
 from runbook.undelete.scopes import WEBHOOKS
-from runbook.undelete.sight import Sight
-from runbook.undelete.volumes import Fate
+from runbook.undelete.volumes import VolumeFate
 
-VOLUMES = {
-    Fate.DELETED: (
+ADVICE_BY_VOLUME_FATE = {
+    VolumeFate.DELETED: (
         "these volumes were deleted with their data, so their claims get new, empty ones",
         "restore the data from a backup of the volumes",
     ),
-    Fate.FORGOTTEN: (
+    VolumeFate.FORGOTTEN: (
         "these volumes are gone, so their claims stay Pending",
         "if their data still exists, name them too: the saved copy has them",
     ),
-    Fate.DYING: (
+    VolumeFate.DYING: (
         "these volumes are being deleted too, so their claims do not get their data back",
         "undelete them together with the claims",
     ),
-    Fate.TAKEN: (
+    VolumeFate.TAKEN: (
         "other claims have these volumes, so the old claims stay Pending",
         "find out whose data they have now",
     ),
-    Fate.PASSED_OVER: (
+    VolumeFate.PASSED_OVER: (
         "these volumes stay unused, because their claims exist again with other ones",
         "stop their pods, delete the new claims, and type this undelete again: it takes the saved ones",
     ),
@@ -56,10 +66,10 @@ VOLUMES = {
 NOTHING_TO_UNDELETE = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
 EXISTING = "existing"
-OLD_ONE = (
+GET_THE_OLD_OBJECT = (
     "for an old one, delete the new one and undelete it, or read it from the saved copy with `runbook snapshot extract`"
 )
-JOURNALLED = 20_000
+MAX_JOURNALLED_NAMES = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _MAX_NAMES_PER_NOTE = 2000
 """Of each note, in the journal."""
@@ -75,16 +85,18 @@ class LiveObjects:
 
 
 def _is_asked(target: Target) -> bool:
-    return target.name == sight.host_of(target.plan, target.inputs).name
+    return target.name == cluster_objects.host_of(target.plan, target.inputs).name
 
 
 def _list_live_objects(visit: Visit) -> Collecting[LiveObjects]:
     target = visit.target
-    listing = (yield {"listing": sight.look_first(target, parcel.items(target.plan.deleted_objects))})["listing"]
+    listing = (yield {"listing": cluster_objects.look_first(target, parcel.read_items(target.plan.deleted_objects))})[
+        "listing"
+    ]
     services: list[str] = []
     if listing.ok:
         with contextlib.suppress(ParseError):  # the check reports that
-            services = list(_group_webhooks(sight.parsed(listing.out)))
+            services = list(_group_webhooks(cluster_objects.parse_objects(listing.out)))
     if not services:
         return LiveObjects(listing, {})
     return LiveObjects(listing, (yield {service: _ready_pods_question(target, service) for service in services}))
@@ -101,7 +113,9 @@ LIVE_OBJECTS = Fact(
 )
 
 
-class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None], id=check_ids.UNDELETABLE):
+class Undeletable(
+    Surveyed, ExaminingCheck[source_comparison.SourceComparison | ParseError | None], id=check_ids.UNDELETABLE
+):
     """The API server can take the deleted objects. What cannot come back is named."""
 
     needs_download = True
@@ -122,14 +136,14 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
 
     def examine(
         self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts
-    ) -> account.Account | ParseError | None:
+    ) -> source_comparison.SourceComparison | ParseError | None:
         """Compare the objects that exist with the deleted ones."""
-        target = sight.host_of(plan, inputs)
+        target = cluster_objects.host_of(plan, inputs)
         for live in LIVE_OBJECTS.of(answers).values():
             try:
-                cluster = sight.parsed(sight.answer(live.listing))
-                existing = (item for item in parcel.items(plan.deleted_objects) if cluster.lasting(item.id))
-                return account.compared(cluster, existing, sight.through(hosts, target), target)
+                cluster = cluster_objects.parse_objects(cluster_objects.require_output(live.listing))
+                existing = (item for item in parcel.read_items(plan.deleted_objects) if cluster.find_lasting(item.id))
+                return source_comparison.compare(cluster, existing, cluster_objects.asker_for(hosts, target), target)
             except ParseError as error:
                 return error
         return None
@@ -142,7 +156,10 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
                 yield self.blocks(node.name, f"{'awk' if programs.out else 'gzip'} is missing", "install it")
                 return
             try:
-                cluster = replace(sight.parsed(sight.answer(live.listing)), items=parcel.items(plan.deleted_objects))
+                cluster = replace(
+                    cluster_objects.parse_objects(cluster_objects.require_output(live.listing)),
+                    items=parcel.read_items(plan.deleted_objects),
+                )
             except ParseError as error:
                 do = "use a host whose API server works; `runbook triage` shows why this one does not"
                 yield self.blocks(node.name, f"cannot list the objects: {error}", do)
@@ -152,9 +169,13 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
             if compared := self.examine_result(answers):
                 yield from self._judge_existing(cluster, compared)
             for saw, do in _find_impossible(cluster, to_create, versions.out.split()):
-                yield self.warns("", saw, do) if sight.is_partial(plan) else self.predicts("", saw, f"{do}; {_PARTIAL}")
-            rolling = some(item.id for item in to_create if item.outdated or item.current_revision)
-            if rolling and sight.is_partial(plan):
+                yield (
+                    self.warns("", saw, do)
+                    if cluster_objects.is_partial(plan)
+                    else self.predicts("", saw, f"{do}; {_PARTIAL}")
+                )
+            rolling = list_briefly(item.id for item in to_create if item.outdated or item.current_revision)
+            if rolling and cluster_objects.is_partial(plan):
                 saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
                 yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
             kubeconfig = node.paths.kubeconfig
@@ -165,23 +186,23 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
             )
             yield from (self.warns("", saw, do, {"about": topic}) for topic, saw, do in warnings)
 
-    def _summarize(self, plan: Plan, cluster: Sight, to_create: Sequence[Item]) -> Iterator[Finding]:
+    def _summarize(self, plan: Plan, cluster: ClusterObjects, to_create: Sequence[ParcelItem]) -> Iterator[Finding]:
         counts = Counter(item.id.kind.partition(".")[0] for item in to_create)
         if to_create:
-            kinds = some((f"{kind} {count}" for kind, count in counts.items()), 30)
+            kinds = list_briefly((f"{kind} {count}" for kind, count in counts.items()), 30)
             yield self.ok(
                 "", f"{plural(len(to_create), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
             )
         else:
             patches = [
-                *work.retaining(cluster),
-                *work.freeing(cluster),
-                *work.completing(cluster),
-                *work.linking(cluster),
+                *work.retain_changes(cluster),
+                *work.free_changes(cluster),
+                *work.service_account_changes(cluster),
+                *work.owner_changes(cluster),
             ]
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
-        for note in parcel.notes(plan.deleted_objects):
+        for note in parcel.read_notes(plan.deleted_objects):
             data: dict[str, object] = {"about": note.id, "names": note.names[:_MAX_NAMES_PER_NOTE]}
             if note.copies:
                 data["copies"] = note.copies
@@ -191,21 +212,26 @@ class Undeletable(Surveyed, ExaminingCheck[account.Account | ParseError | None],
                 do += f": {note.command}"
             yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
 
-    def _judge_existing(self, cluster: Sight, comparison: account.Account | ParseError) -> Iterator[Finding]:
+    def _judge_existing(
+        self, cluster: ClusterObjects, comparison: source_comparison.SourceComparison | ParseError
+    ) -> Iterator[Finding]:
         if isinstance(comparison, ParseError):
             saw = f"the objects that exist cannot be compared with the deleted ones: {comparison}"
             yield self.warns("", saw, "check the API server; they are not overwritten")
             return
-        if comparison.back:
-            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is Fate.FINE]
-            data = {"about": EXISTING, "names": [*disks, *comparison.back][:JOURNALLED]}
-            yield self.ok("", f"these exist as they were: {some(comparison.back)}", data)
+        if comparison.restored:
+            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is VolumeFate.FINE]
+            data = {"about": EXISTING, "names": [*disks, *comparison.restored][:MAX_JOURNALLED_NAMES]}
+            yield self.ok("", f"these exist as they were: {list_briefly(comparison.restored)}", data)
         for item in (item for item in cluster.items if item.additions):  # the run completes it
             comparison.differing.pop(str(item.id), None)
         if comparison.differing:
             saw = f"these exist, differ from the deleted ones, and are not overwritten: {comparison.differences()}"
             yield self.warns(
-                "", saw, OLD_ONE, {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]}
+                "",
+                saw,
+                GET_THE_OLD_OBJECT,
+                {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]},
             )
 
 
@@ -213,12 +239,14 @@ Warnings = Iterator[tuple[str, str, str]]
 """What each is about, what was seen, and what to do."""
 
 
-def _find_impossible(cluster: Sight, to_create: Sequence[Item], versions: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _find_impossible(
+    cluster: ClusterObjects, to_create: Sequence[ParcelItem], versions: Sequence[str]
+) -> Iterator[tuple[str, str]]:
     coming = {item.id for item in to_create}
     defined = {item.defines for item in to_create}
-    namespaces = (Id(NAMESPACE, "", item.id.namespace) for item in to_create if item.id.namespace)
-    if gone := some(
-        namespace for namespace in namespaces if namespace not in coming and not cluster.lasting(namespace)
+    namespaces = (ObjectId(NAMESPACE, "", item.id.namespace) for item in to_create if item.id.namespace)
+    if gone := list_briefly(
+        namespace for namespace in namespaces if namespace not in coming and not cluster.find_lasting(namespace)
     ):
         yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
     unknown = []
@@ -231,70 +259,76 @@ def _find_impossible(cluster: Sight, to_create: Sequence[Item], versions: Sequen
             retired.append(kind)
     if unknown:
         yield (
-            f"the API server does not serve {some(unknown)}",
+            f"the API server does not serve {list_briefly(unknown)}",
             "undelete the definition too, as crd/NAME, or install it",
         )
     if retired:
         do = "serve that version again (`served: true` in its definition), or convert the output of `snapshot extract`"
-        yield f"the API server no longer serves {some(retired)}, and could not convert the deleted objects", do
+        yield f"the API server no longer serves {list_briefly(retired)}, and could not convert the deleted objects", do
 
 
-def _find_orphans(cluster: Sight, to_create: Sequence[Item]) -> Iterator[Id]:
+def _find_orphans(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) -> Iterator[ObjectId]:
     """Yield an object for each of its owners that neither exists nor comes back."""
     coming = {item.id for item in to_create}
     for item in to_create:
         for owner in item.owners:
-            if not any(owner_id in coming or cluster.lasting(owner_id) for owner_id in work.owner_ids(item, owner)):
+            if not any(
+                owner_id in coming or cluster.find_lasting(owner_id) for owner_id in work.owner_ids(item, owner)
+            ):
                 yield item.id
 
 
-def _warn_of_losses(cluster: Sight, to_create: Sequence[Item]) -> Warnings:
+def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) -> Warnings:
     accounts = [f"all ServiceAccounts in {item.id}" for item in to_create if item.id.kind == NAMESPACE]
-    accounts = accounts or [str(item.id) for item in to_create if item.id.kind == ACCOUNT]
+    accounts = accounts or [str(item.id) for item in to_create if item.id.kind == SERVICE_ACCOUNT]
     if accounts:
         yield (
             "tokens",
-            f"the old tokens of {some(accounts)} stay invalid",
+            f"the old tokens of {list_briefly(accounts)} stay invalid",
             "give new ones to clients outside the cluster",
         )
-    services = (service for service in cluster.of_kind(SERVICE) if cluster.lasting(service.id))
-    taken = {address for service in services for address in addresses(service.body)}
-    if moved := some(f"{address} of {item.id}" for item in to_create for address in item.addresses if address in taken):
+    services = (service for service in cluster.of_kind(SERVICE) if cluster.find_lasting(service.id))
+    taken = {address for service in services for address in addresses_of(service.body)}
+    if moved := list_briefly(
+        f"{address} of {item.id}" for item in to_create for address in item.addresses if address in taken
+    ):
         yield "addresses", f"other Services have taken {moved}", "give the new address to clients that do not use DNS"
-    if balancers := some(item.id for item in to_create if item.balanced):
+    if balancers := list_briefly(item.id for item in to_create if item.balanced):
         yield "balancers", f"a load balancer may give {balancers} another address", "check the DNS records afterwards"
-    if orphans := some(_find_orphans(cluster, to_create)):
+    if orphans := list_briefly(_find_orphans(cluster, to_create)):
         yield (
             "owners",
             f"an owner of these does not come back: {orphans}",
             "undelete it too, or remove them yourself in time",
         )
-    if jobs := some((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
+    if jobs := list_briefly((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
         do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
         yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
     anew = (
-        item for item in cluster.items if item.outdated and (live := cluster.lasting(item.id)) and live.uid != item.uid
+        item
+        for item in cluster.items
+        if item.outdated and (live := cluster.find_lasting(item.id)) and live.uid != item.uid
     )
-    if lost := some(item.id for item in anew):
+    if lost := list_briefly(item.id for item in anew):
         yield (
             "rollouts-lost",
             f"these were in a rollout and exist anew, so the run brings no former version back: {lost}",
-            OLD_ONE,
+            GET_THE_OLD_OBJECT,
         )
-    if rolling := some(item.id for item in to_create if item.outdated):
+    if rolling := list_briefly(item.id for item in to_create if item.outdated):
         saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
 def _warn_of_hindrances(
-    cluster: Sight, to_create: Sequence[Item], webhook_pods: Mapping[str, Result], kubeconfig: str
+    cluster: ClusterObjects, to_create: Sequence[ParcelItem], webhook_pods: Mapping[str, Result], kubeconfig: str
 ) -> Warnings:
-    if saw := work.still_deleting(cluster):
+    if saw := work.describe_pending_deletions(cluster):
         do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
-        yield "finalizers", saw, work.setting_aside(cluster, kubeconfig) or do
+        yield "finalizers", saw, work.describe_setting_aside(cluster, kubeconfig) or do
     groups = [item.api_version.partition("/")[0] for item in to_create if item.wave == Wave.CUSTOM]
     if groups:
-        saw = f"the operators of {some(groups)} see their resources for a moment without status and owners"
+        saw = f"the operators of {list_briefly(groups)} see their resources for a moment without status and owners"
         yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
     patterns = _list_resource_patterns(cluster, to_create)
     for service, hooks in _group_webhooks(cluster).items():
@@ -307,7 +341,7 @@ def _warn_of_hindrances(
                 yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
 
 
-def _list_resource_patterns(cluster: Sight, to_create: Sequence[Item]) -> set[str]:
+def _list_resource_patterns(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) -> set[str]:
     """Return each way in which a webhook's rule can name a resource that the run or a controller creates."""
     resources = {cluster.served[item.id.kind].name for item in to_create if item.id.kind in cluster.served}
     resources |= {item.id.name for item in to_create if item.defines}
@@ -320,28 +354,32 @@ def _list_resource_patterns(cluster: Sight, to_create: Sequence[Item]) -> set[st
     return patterns
 
 
-def _warn_of_volumes(cluster: Sight, kubeconfig: str) -> Warnings:
-    for wanted, (saw, do) in VOLUMES.items():
-        if names := some(f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(cluster) if fate is wanted):
+def _warn_of_volumes(cluster: ClusterObjects, kubeconfig: str) -> Warnings:
+    for wanted, (saw, do) in ADVICE_BY_VOLUME_FATE.items():
+        if names := list_briefly(
+            f"pv/{item.volume} of {item.id}" for item, fate in volumes.fates(cluster) if fate is wanted
+        ):
             yield f"volumes-{wanted.name.lower().replace('_', '-')}", f"{saw}: {names}", do
-    if emptied := some(volumes.emptied(cluster)):
+    if emptied := list_briefly(volumes.find_emptied(cluster)):
         saw = f"these had the policy Delete, so they may come back without their data: {emptied}"
         yield "volumes-emptied", saw, "check your storage; if the data is gone, undelete only the claims"
-    if doomed := [volume.id.name for volume in volumes.endangered(cluster)]:
+    if doomed := [volume.id.name for volume in volumes.find_endangered(cluster)]:
         patch = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
         command = shlex.join(
             ("kubectl", "patch", "pv", *doomed, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig)
         )
-        saw = f"Kubernetes may delete the data of the volumes {some(doomed)} at any moment, if it has not begun"
+        saw = f"Kubernetes may delete the data of the volumes {list_briefly(doomed)} at any moment, if it has not begun"
         yield "retain", saw, f"the run first sets them to Retain, and leaves them so; to do that at once: {command}"
 
 
-def _group_webhooks(cluster: Sight) -> dict[str, list[admission.Webhook]]:
+def _group_webhooks(cluster: ClusterObjects) -> dict[str, list[admission.Webhook]]:
     """Return the webhooks that refuse requests while they do not answer, by their Service."""
     hooks_by_service = defaultdict(list)
     for configuration in cluster.of_kind(*WEBHOOKS):
         for hook in (
-            hook for hook in admission.fail_closed(Untrusted(configuration.body, str(configuration.id))) if hook.service
+            hook
+            for hook in admission.find_fail_closed(Untrusted(configuration.body, str(configuration.id)))
+            if hook.service
         ):
             hooks_by_service[hook.service].append(hook)
     return hooks_by_service

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.checks.facts.host import API_URLS
 from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts
-from runbook.checks.verify.workloads import GRACE, QUICK
+from runbook.checks.verify.workloads import GRACE_SECONDS, REQUEST_SECONDS
 from runbook.cluster import clients
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
@@ -18,8 +18,8 @@ from runbook.survey.requests import error_of
 
 
 def _readyz_question(target: Target, server: str) -> Command:
-    words = clients.with_kubeconfig(target.node.paths.kubeconfig, QUICK, "--server", server)
-    return Command((*words, "get", "--raw", "/readyz"), QUICK, changes=False)
+    words = clients.with_kubeconfig(target.node.paths.kubeconfig, REQUEST_SECONDS, "--server", server)
+    return Command((*words, "get", "--raw", "/readyz"), REQUEST_SECONDS, changes=False)
 
 
 def _ask_endpoints(visit: Visit) -> Collecting[Mapping[str, Result]]:
@@ -52,7 +52,7 @@ class EndpointAnswers(Surveyed, id="EndpointAnswers"):
 
     def retry_seconds(self, plan: Plan) -> float:
         """A load balancer needs a few health checks before it uses an API server again."""
-        return GRACE
+        return GRACE_SECONDS
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: some load balancers do not lead back to the hosts behind them."""
@@ -63,4 +63,4 @@ class EndpointAnswers(Surveyed, id="EndpointAnswers"):
                 else:
                     saw = f"the API does not answer at its endpoint {server}: {error_of(answer)}"
                     do = "check the load balancer or virtual IP; `runbook triage` names the cause"
-                    yield replace(self.warns(node.name, saw, do), retry_seconds=GRACE)
+                    yield replace(self.warns(node.name, saw, do), retry_seconds=GRACE_SECONDS)

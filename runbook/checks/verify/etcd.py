@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import plural
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_view
-from runbook.cluster.clients import HASHES, etcdctl, hashing
-from runbook.cluster.member_view import total
+from runbook.cluster.clients import HASHES, etcdctl, hashing_timeout
+from runbook.cluster.member_view import bind_judge
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
@@ -67,12 +67,12 @@ class EtcdHealthy(Surveyed, id="EtcdHealthy"):
         for node, (members, statuses, alarms) in hosts_that_answered(answers, plan.members):
             target = Target(plan, inputs, node)
             verdicts = [
-                total(member_view.members, target)(members),
-                total(member_view.endpoints, target)(statuses),
-                total(member_view.alarms, target)(alarms),
+                bind_judge(member_view.judge_members, target)(members),
+                bind_judge(member_view.judge_endpoints, target)(statuses),
+                bind_judge(member_view.judge_alarms, target)(alarms),
             ]
             if hashes := ALL_HASHES.of(answers).get(node):
-                verdicts.append(total(_compare_hashes, target)(hashes))
+                verdicts.append(bind_judge(_compare_hashes, target)(hashes))
             if faults := [text for text in map(str, verdicts) if text]:
                 do = f"check etcd's log: {ssh_command(node, *supervisor(target).show_log(ETCD))}"
                 yield self.blocks(node.name, "; ".join(faults), do)
@@ -92,19 +92,21 @@ class _StillNoAlarm(Check, id="EtcdHealthy"):
         asked = [(node, result) for node, (result,) in hosts_that_answered(answers, plan.members)]
         succeeded = [(node, result) for node, result in asked if result.ok]
         for node, result in succeeded or asked:
-            if saw := str(total(member_view.alarms, Target(plan, inputs, node))(result)):
+            if saw := str(bind_judge(member_view.judge_alarms, Target(plan, inputs, node))(result)):
                 yield self.blocks(node.name, saw, "type `runbook triage`")
 
 
 def _all_hashes_question(target: Target) -> Command:
     """Return the command for the hashes of all members; with absent nodes, the others are listed by name."""
-    argv = etcdctl(target, timeout=hashing(target), everyone=True).unmasked_argv()
+    argv = etcdctl(target, timeout=hashing_timeout(target), everyone=True).unmasked_argv()
     words = [word for word in argv if word != "--cluster"]
-    return read_only_script(HASHES, "--cluster" if "--cluster" in argv else "", *words, timeout=hashing(target) + 20)
+    return read_only_script(
+        HASHES, "--cluster" if "--cluster" in argv else "", *words, timeout=hashing_timeout(target) + 20
+    )
 
 
 def _compare_hashes(target: Target, result: Result) -> str:
-    hashes = member_view.told_hashes(target, result, result.out)
+    hashes = member_view.parse_hashes(target, result, result.out)
     if hashes is None:
         return f"cannot compare the members' data: {result.tail(1)}"
-    return member_view.hashes(target, hashes, "their current revision")
+    return member_view.judge_hashes(target, hashes, "their current revision")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
-from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, QUICK
+from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, REQUEST_SECONDS
 from runbook.cluster import clients, etcd
 from runbook.hosts.commands import is_member, read_only_command
 from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
@@ -35,7 +35,9 @@ class ServedRevision:
 
 
 def _ask_api_server(visit: Visit) -> Collecting[ServedRevision]:
-    answer = (yield {"list": clients.kubectl(visit.target, "get", "--raw", SHORT_LIST, timeout=QUICK)})["list"]
+    answer = (yield {"list": clients.kubectl(visit.target, "get", "--raw", SHORT_LIST, timeout=REQUEST_SECONDS)})[
+        "list"
+    ]
     if not answer.ok:
         return ServedRevision(error=answer.tail(1))
     try:
@@ -49,7 +51,7 @@ def _read_snapshot_revision(visit: Visit) -> Collecting[int | None]:
     path = f"{visit.target.generation_dir}/snapshot.json"
     answer = (yield {"figures": read_only_command("cat", "--", path)})["figures"]
     with suppress(ParseError):
-        return etcd.snapshot_status(answer.out).revision
+        return etcd.parse_snapshot_status(answer.out).revision
     return None
 
 
@@ -71,7 +73,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
 
     def retry_seconds(self, plan: Plan) -> float:
         """An API server may be busy for a moment. One that uses another etcd stays with it."""
-        return GRACE
+        return GRACE_SECONDS
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Read from each member, now that the API servers have answered."""
@@ -81,12 +83,12 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         """A read goes through Raft, so its revision is the cluster's newest."""
         return [clients.etcdctl(target, "get", "runbook", "--keys-only", "-w", "json")] if is_member(target) else ()
 
-    def unknown(self, plan: Plan, host: Node | Worker, why: str) -> None:
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
         """:meth:`judge` reports a question that has failed."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without a bump, nothing can show it, so that only warns."""
-        bump = plan.restore.cluster.bump_revision
+        bump = plan.as_restore.cluster.bump_revision
         snapshot_revision = max(filter(None, STAGED_REVISION.of(answers).values()), default=None)
         if not (bump and snapshot_revision):
             why = "no host has the snapshot's revision" if bump else "the plan has no revision bump"

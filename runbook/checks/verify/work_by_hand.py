@@ -9,9 +9,9 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.node_names import api_places
+from runbook.checks.preflight.node_names import api_server_addresses
 from runbook.checks.surveyed import Fact, Surveyed, on_members
-from runbook.checks.verify.workloads import LISTING
+from runbook.checks.verify.workloads import LISTING_SECONDS
 from runbook.cluster import add_ons, api_leases
 from runbook.cluster.api_leases import list_addresses
 from runbook.cluster.clients import kubectl
@@ -52,21 +52,23 @@ class WorkByHand(Surveyed, id=check_ids.WORK_BY_HAND):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The DaemonSets, and the Deployments of GitOps tools."""
         paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS) if is_api_host(target) else ()
-        return [replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True) for path in paths]
+        return [
+            replace(kubectl(target, "get", "--raw", path, timeout=LISTING_SECONDS), large_output=True) for path in paths
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
         apis = (config.api for node, config in CONFIG.of(answers).items() if node.is_api_host)
-        planned = api_places(plan, apis)
+        planned = api_server_addresses(plan, apis)
         names_by_topic: dict[str, list[str]] = {}
         for _, (daemon_sets, deployments) in hosts_that_answered(answers, plan.api_hosts):
             with contextlib.suppress(ParseError):
-                names_by_topic[KUBE_PROXY], names_by_topic[CNI] = add_ons.network(daemon_sets.out)
+                names_by_topic[KUBE_PROXY], names_by_topic[CNI] = add_ons.find_network_add_ons(daemon_sets.out)
             with contextlib.suppress(ParseError):
-                names_by_topic[GITOPS] = add_ons.gitops(deployments.out)
+                names_by_topic[GITOPS] = add_ons.find_gitops_tools(deployments.out)
         for leases in API_SERVER_LEASES.of(answers).values():
             if leases.ok:
-                addresses = api_leases.addresses(leases.out.split())
+                addresses = api_leases.addresses_in_keys(leases.out.split())
                 names_by_topic[OLD_ADDRESSES] = [
                     address for address in addresses if normalize_host(address) not in planned
                 ]

@@ -11,8 +11,8 @@ from urllib.parse import quote
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.local_scripts import directory_of_check
-from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, workers_of
-from runbook.checks.preflight.snapshot_content import names as some
+from runbook.checks.preflight.node_names import find_node_name, has_any_address, match_workers, parse_node_name
+from runbook.checks.preflight.snapshot_content import format_names as some
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import etcd, kubernetes, node_listing
@@ -36,13 +36,13 @@ from runbook.runs.local_checks import WITHHELD, approval_digest
 from runbook.supervisors.static_pods import crictl
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-QUICK = 10.0
-RBAC_LOADS = 5.0
+REQUEST_SECONDS = 10.0
+RBAC_LOAD_SECONDS = 5.0
 """Seconds during which an API server may answer 403 after it becomes ready; observed: two, on a busy machine."""
 CHECK_API_SERVERS = "check the API servers' containers and logs on the control-plane hosts"
 
 
-class OnCluster(Surveyed):
+class ClusterCheck(Surveyed):
     """A check of the serving cluster."""
 
     def retry_seconds(self, plan: Plan) -> float:
@@ -50,20 +50,20 @@ class OnCluster(Surveyed):
         return plan.timeouts.nodes_ready
 
 
-LISTING = 30.0
+LISTING_SECONDS = 30.0
 """Seconds for one page of a list."""
 
 
-OUTSIDE = "outside"
+OUTSIDE_PLAN_KEY = "outside"
 """In a finding's data: the address of each control plane that the restore has left out, by the name of its Node."""
-GRACE = 20.0
+GRACE_SECONDS = 20.0
 """Seconds to wait for a Node that need not come back: two heartbeats."""
 NODES_PER_SECOND = 50
 """Sets the pause between two listings, so that waiting loads neither a large cluster nor a slow line."""
 
 
 def _read_snapshot_status(visit: Visit) -> Collecting[Result]:
-    question = Command(("cat", "--", f"{visit.target.generation_dir}/snapshot.json"), QUICK, changes=False)
+    question = Command(("cat", "--", f"{visit.target.generation_dir}/snapshot.json"), REQUEST_SECONDS, changes=False)
     return (yield {"status": question})["status"]
 
 
@@ -73,7 +73,7 @@ RESTORED_SNAPSHOT = Fact(
 """What `etcdutl snapshot status` has said of it."""
 
 
-class NodesReady(OnCluster, id="NodesReady"):
+class NodesReady(ClusterCheck, id="NodesReady"):
     """All nodes are Ready, with a heartbeat since the restore.
 
     The snapshot records a node as Ready if it was ready when the snapshot was taken. A heartbeat since the restore is a
@@ -93,7 +93,10 @@ class NodesReady(OnCluster, id="NodesReady"):
         """The API's nodes and their Leases."""
         if not is_api_host(target):
             return ()
-        return [node_listing.ask(target, LISTING), node_listing.ask_heartbeats(target, LISTING)]
+        return [
+            node_listing.nodes_question(target, LISTING_SECONDS),
+            node_listing.heartbeats_question(target, LISTING_SECONDS),
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
@@ -111,15 +114,15 @@ class NodesReady(OnCluster, id="NodesReady"):
             yield self.blocks("", "the restored cluster has no nodes", do)
             return
         kube_nodes = tuple(reasons)
-        absent = {kube_name(node, kube_nodes) for node in plan.nodes if node.name in inputs.absent}
+        absent = {find_node_name(node, kube_nodes) for node in plan.nodes if node.name in inputs.absent}
         outside = _find_unplanned_control_planes(plan, kube_nodes)
-        planned = {kube_name(node, kube_nodes) for node in plan.nodes}
+        planned = {find_node_name(node, kube_nodes) for node in plan.nodes}
         late = [node for node in kube_nodes if reasons[node] and node.name not in absent | outside]
         expected = planned | _find_expected_nodes(plan, inputs, late)
         awaited = {node.name: reasons[node] for node in late if node.name in expected}
-        pause = min(GRACE, len(kube_nodes) / NODES_PER_SECOND)
+        pause = min(GRACE_SECONDS, len(kube_nodes) / NODES_PER_SECOND)
         if awaited:
-            host = next((node for node in plan.api_hosts if kube_name(node, kube_nodes) in awaited), None)
+            host = next((node for node in plan.api_hosts if find_node_name(node, kube_nodes) in awaited), None)
             command = f": {ssh_command(host, 'journalctl', '-u', 'kubelet', '-n', '50')}" if host else ""
             saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in awaited.items()])}"
             yield replace(self.blocks("", saw, f"check their kubelets' logs{command}"), retry_pause=pause)
@@ -134,7 +137,7 @@ class NodesReady(OnCluster, id="NodesReady"):
                 f"look after the nodes that are not Ready: {excused}; restart the kubelet of one that comes back, and "
                 "delete one that is gone for good with `kubectl delete node NAME`"
             )
-            yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE, retry_pause=pause)
+            yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS, retry_pause=pause)
 
     def _warn_of_gone_control_planes(
         self, plan: Plan, gone: Sequence[str], nodes: Sequence[kubernetes.KubeNode]
@@ -147,20 +150,20 @@ class NodesReady(OnCluster, id="NodesReady"):
         addresses = {
             node.name: node.internal for node in nodes if node.name in gone and parse_ip_address(node.internal)
         }
-        return self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE: addresses})
+        return self.warns("", saw, do, {**ADVICE_FOR_LATER, OUTSIDE_PLAN_KEY: addresses})
 
 
 def _explain_nodes(plan: Plan, answers: Answers) -> dict[kubernetes.KubeNode, str]:
     """Return why each node is not ready, "" if it is. Raises ParseError if no host has a usable list."""
     statuses = [status for status in RESTORED_SNAPSHOT.of(answers).values() if status.ok]
-    restored_revision = max((etcd.snapshot_status(status.out).revision for status in statuses), default=None)
+    restored_revision = max((etcd.parse_snapshot_status(status.out).revision for status in statuses), default=None)
     errors = []
     for host, (listing, leases) in hosts_that_answered(answers, plan.api_hosts):
         if listing.ok and leases.ok:
-            lease_revisions = node_listing.heartbeats(leases.out)
+            lease_revisions = node_listing.parse_heartbeats(leases.out)
             return {
                 node: _why_not_ready(node, lease_revisions.get(node.name, 0), restored_revision)
-                for node in node_listing.nodes(listing.out)
+                for node in node_listing.parse_nodes(listing.out)
             }
         failure = leases if listing.ok else listing
         errors.append(f"{host.name}: {failure.tail(1)}")
@@ -178,7 +181,7 @@ def _why_not_ready(node: kubernetes.KubeNode, lease_revision: int, restored_revi
 def _find_expected_nodes(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the names of the control planes, and of the workers that worked before the run."""
     before = inputs.workers
-    workers = workers_of(plan, nodes)
+    workers = match_workers(plan, nodes)
     unfit = set(before.unfit)
     not_ready = set(before.not_ready)
     working = set(before.working)
@@ -194,7 +197,7 @@ def _find_expected_nodes(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernet
 
 def _find_unplanned_control_planes(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the control planes that are not in the plan; none if a planned node cannot be told from them."""
-    planned = {kube_name(node, nodes) for node in plan.api_hosts}
+    planned = {find_node_name(node, nodes) for node in plan.api_hosts}
     control_planes = {node.name for node in nodes if node.control_plane}
     return control_planes - planned if planned <= control_planes else set()
 
@@ -213,7 +216,7 @@ def _has_static_pods(visit: Visit) -> bool:
 
 
 def _probe_question(*urls: str) -> Command:
-    return read_only_script(PROBES, *urls, timeout=LISTING)
+    return read_only_script(PROBES_SCRIPT, *urls, timeout=LISTING_SECONDS)
 
 
 def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
@@ -221,8 +224,8 @@ def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
     target = visit.target
     crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))
     containers = (yield {"containers": crictl_ps})["containers"]
-    node_name = told_by_runtime(containers, COMPONENTS)
-    selector = f"{OF_NODE}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
+    node_name = parse_node_name(containers, COMPONENTS)
+    selector = f"{NODE_SELECTOR}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
     listing = (yield {"listing": _system_pods_question(target, selector)})["listing"]
     urls = [url for pod in _find_unprobed_pods(target.node, containers, listing) for url in pod.probes]
     if not urls:
@@ -237,12 +240,12 @@ CONTROL_PLANE_PODS = Fact(
     Cost.REQUEST,
     _look_at_pods,
     _has_static_pods,
-    lambda target: [_system_pods_question(target, f"{OF_NODE}$NODE"), _probe_question("$URLS")],
+    lambda target: [_system_pods_question(target, f"{NODE_SELECTOR}$NODE"), _probe_question("$URLS")],
     keeps_failures=True,
 )
 
 
-class Pods(OnCluster, id="Pods"):
+class Pods(ClusterCheck, id="Pods"):
     """The control-plane pods of every node are ready.
 
     A kubelet that has just started takes up to 20 s to probe them. So a running pod also counts as ready if it passes
@@ -266,7 +269,7 @@ class Pods(OnCluster, id="Pods"):
         """Each host's own API server must list its pods as ready."""
         for node, state in CONTROL_PLANE_PODS.of(answers).items():
             try:
-                pods = kubernetes.pods(state.listing.out)
+                pods = kubernetes.parse_pods(state.listing.out)
             except untrusted.ParseError as error:
                 why = str(error) if state.listing.ok else state.listing.tail(1)
                 yield self.blocks(node.name, f"cannot list the pods: {why}", CHECK_API_SERVERS)
@@ -289,16 +292,16 @@ class Pods(OnCluster, id="Pods"):
                 yield self.ok(node.name, "the control-plane pods on this host are ready")
 
 
-OF_NODE = "fieldSelector=spec.nodeName="
-UNWELL = shell("unwell_pods", "verify.UNWELL")
-PROBES = shell("own_probes", "verify.PROBES")
+NODE_SELECTOR = "fieldSelector=spec.nodeName="
+UNHEALTHY_PODS_SCRIPT = shell("unwell_pods", "verify.UNWELL")
+PROBES_SCRIPT = shell("own_probes", "verify.PROBES")
 
 
 def _find_unprobed_pods(node: Node, runtime: Result, listing: Result) -> list[kubernetes.KubePod]:
     """Return the control-plane pods that are not reported as ready, have never exited, and have probes on this host."""
     try:
-        pods = kubernetes.pods(listing.out)
-        containers = crictl.containers(runtime.out)
+        pods = kubernetes.parse_pods(listing.out)
+        containers = crictl.parse_containers(runtime.out)
     except untrusted.ParseError:
         return []
     control_plane = [
@@ -310,7 +313,7 @@ def _find_unprobed_pods(node: Node, runtime: Result, listing: Result) -> list[ku
 
     def is_on_host(url: str) -> bool:
         host, _ = host_and_port(url, 0) or ("", 0)
-        return host in ("127.0.0.1", "::1") or is_at(node, [host])
+        return host in ("127.0.0.1", "::1") or has_any_address(node, [host])
 
     waiting = (pod for pod in pods if not pod.ready and not pod.waiting and pod.name in steady)
     return [pod for pod in waiting if pod.probes and all(map(is_on_host, pod.probes))]
@@ -318,7 +321,7 @@ def _find_unprobed_pods(node: Node, runtime: Result, listing: Result) -> list[ku
 
 def _system_pods_question(target: Target, selector: str) -> Command:
     path = f"/api/v1/namespaces/{KUBE_SYSTEM}/pods?{selector}"
-    return replace(kubectl(target, "get", "--raw", path, timeout=LISTING), large_output=True)
+    return replace(kubectl(target, "get", "--raw", path, timeout=LISTING_SECONDS), large_output=True)
 
 
 class _OtherPods(Check, id="Pods"):
@@ -331,8 +334,8 @@ class _OtherPods(Check, id="Pods"):
         first = next((node.name for node in target.plan.api_hosts if node.name not in target.inputs.absent), "")
         if target.name != first:
             return ()
-        all_pages = max(LISTING, target.plan.timeouts.nodes_ready)
-        return [read_only_script(UNWELL, *kubectl_words(target, LISTING), timeout=all_pages)]
+        all_pages = max(LISTING_SECONDS, target.plan.timeouts.nodes_ready)
+        return [read_only_script(UNHEALTHY_PODS_SCRIPT, *kubectl_words(target, LISTING_SECONDS), timeout=all_pages)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Name the first unhealthy pods."""
@@ -352,35 +355,40 @@ class _OtherPods(Check, id="Pods"):
 
 def _find_node_name_in_pods(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
     """Return the node's name in its static pods: from the runtime, else by address, else the member's name."""
-    if runtime and (name := told_by_runtime(runtime, COMPONENTS)):
+    if runtime and (name := parse_node_name(runtime, COMPONENTS)):
         return name
-    return next((pod.node for pod in pods if pod.node and is_at(node, pod.host_ips)), node.name)
+    return next((pod.node for pod in pods if pod.node and has_any_address(node, pod.host_ips)), node.name)
 
 
-THERE = shell("object_exists", "verify.THERE")
+OBJECT_EXISTS_SCRIPT = shell("object_exists", "verify.THERE")
 
 
-class _ReadableObjects(OnCluster):
+class _ReadableObjects(ClusterCheck):
     """Objects that must be readable through every host's own API server."""
 
     @abstractmethod
-    def named(self, plan: Plan) -> Mapping[str, str]:
+    def object_paths(self, plan: Plan) -> Mapping[str, str]:
         """Return the plan's name for each object, and its path in the API."""
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan names objects."""
-        return bool(self.named(plan))
+        return bool(self.object_paths(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """One request per object. The host reports only whether the object could be read."""
         if not is_api_host(target) or target.name in repair_order.fenced_nodes(target.plan.repair):
             return ()
-        gets = (kubectl(target, "get", "--raw", path, timeout=QUICK) for path in self.named(target.plan).values())
-        return [read_only_script(THERE, *get.unmasked_argv(), timeout=QUICK + 2) for get in gets]
+        gets = (
+            kubectl(target, "get", "--raw", path, timeout=REQUEST_SECONDS)
+            for path in self.object_paths(target.plan).values()
+        )
+        return [
+            read_only_script(OBJECT_EXISTS_SCRIPT, *get.unmasked_argv(), timeout=REQUEST_SECONDS + 2) for get in gets
+        ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately: its API server may use other keys than the next one."""
-        names = list(self.named(plan))
+        names = list(self.object_paths(plan))
         for node, results in hosts_that_answered(answers, plan.api_hosts):
             errors = [
                 f"{name}: {_describe_error(result)}"
@@ -410,7 +418,7 @@ class Secrets(_ReadableObjects, id="Secrets"):
     guards = UNVERIFIED_RESULT
     proves = "the plan's Secrets can be read"
 
-    def named(self, plan: Plan) -> Mapping[str, str]:
+    def object_paths(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
         paths = {}
         for secret in plan.verify.secrets:
@@ -429,7 +437,7 @@ class Rbac(_ReadableObjects, id="Rbac"):
     guards = UNVERIFIED_RESULT
     proves = "the expected RBAC roles exist"
 
-    def named(self, plan: Plan) -> Mapping[str, str]:
+    def object_paths(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
         return {text: api_path(text) for text in plan.verify.rbac}
 
@@ -444,7 +452,7 @@ def api_path(text: str) -> str:
     return f"{_RBAC}/namespaces/{namespace}/{plural}/{quote(name, safe=':')}"
 
 
-class OwnChecks(OnCluster, id="OwnChecks"):
+class OwnChecks(ClusterCheck, id="OwnChecks"):
     """The plan's own checks pass."""
 
     advice = "Run the check manually; it is in `spec.verify.checks` of the plan."
@@ -460,7 +468,7 @@ class OwnChecks(OnCluster, id="OwnChecks"):
 
         At least a few seconds: an API server that has just become ready answers 403 until its RBAC caches are loaded.
         """
-        return max(RBAC_LOADS, *(check.within for check in plan.verify.checks))
+        return max(RBAC_LOAD_SECONDS, *(check.within for check in plan.verify.checks))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
@@ -498,7 +506,7 @@ class OwnChecks(OnCluster, id="OwnChecks"):
                 yield self.blocks(host, saw, do)
 
 
-class HeldBack(OnCluster, id="HeldBack"):
+class HeldBack(ClusterCheck, id="HeldBack"):
     """No local check is waiting for approval."""
 
     advice = "Read the check, then approve it with the command in the message."

@@ -10,7 +10,7 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import pick_one_host, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import show
-from runbook.discovery.init import login
+from runbook.discovery.init import parse_login
 from runbook.drill import fetching
 from runbook.drill.programs import cached_apiserver
 from runbook.hosts.host_argument import parse_targets
@@ -27,7 +27,7 @@ def fetch_apiserver(hosts: tuple[str, ...], login_options: LoginOptions, out: Pa
 
     Later drills run this program, so fetch it only from a host that you trust, with this machine's architecture.
     """
-    (target,) = parse_targets([pick_one_host(hosts)], login(login_options))
+    (target,) = parse_targets([pick_one_host(hosts)], parse_login(login_options))
     out = out or cached_apiserver()
     fetching.fetch_apiserver(target, out)
     show({"file": str(out)}, f"{out}: copied from {target.name}", output)

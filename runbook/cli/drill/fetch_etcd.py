@@ -10,7 +10,7 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import pick_one_host, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import show
-from runbook.discovery.init import login
+from runbook.discovery.init import parse_login
 from runbook.drill import fetching
 from runbook.hosts.host_argument import parse_targets
 from runbook.model.login_options import LoginOptions
@@ -28,6 +28,6 @@ def fetch_etcd(hosts: tuple[str, ...], login_options: LoginOptions, out: Path | 
 
     Later drills run these programs, so fetch them only from a host that you trust, with this machine's architecture.
     """
-    (target,) = parse_targets([pick_one_host(hosts)], login(login_options))
+    (target,) = parse_targets([pick_one_host(hosts)], parse_login(login_options))
     directory, version = fetching.fetch_etcd(target, out)
     show({"directory": str(directory), "version": version}, f"{directory}: etcd {version} from {target.name}", output)

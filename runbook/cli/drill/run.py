@@ -19,7 +19,7 @@ from runbook.cli.snapshot.output import print_notice
 from runbook.drill import run as drills
 from runbook.drill.evidence import pages
 from runbook.drill.game_day import game, score
-from runbook.drill.plan import drill_of, store_of
+from runbook.drill.plan import drill_for_argument, store_url_of
 from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
 
@@ -56,8 +56,8 @@ def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: 
     game_day = settings.pop("game_day")
     seed = settings.pop("seed")
     _require_compatible_options(game_day, seed, settings)
-    settings["evidence"] = settings["evidence"] and store_of(settings["evidence"])
-    drill = drill_of(source, print_notice)
+    settings["evidence"] = settings["evidence"] and store_url_of(settings["evidence"])
+    drill = drill_for_argument(source, print_notice)
     store = replace(drill.store, endpoint=endpoint or drill.store.endpoint, region=region or drill.store.region)
     drill = replace(drill, store=store, **{name: value for name, value in settings.items() if value})
 
@@ -78,7 +78,7 @@ def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: 
     error = outcome.error
     if error:
         add_advice(error, shlex.join(["runbook", *ctx.meta["words"]]), "after fixing the cause")
-        error.told = True
+        error.is_reported = True
     if output == "json":
         exit_fields = error.document() if error else {"exit_code": 0, "error": None}
         emit(
@@ -110,18 +110,21 @@ def _show_score(score_sheet: Json, argv: list[str], emit: Callable[[Json], None]
         error = Unverified(score.title(score_sheet), reference="game-day-not-recovered")
         seed_option = [] if any(word.startswith("--seed") for word in argv) else [f"--seed={score_sheet['seed']}"]
         add_advice(error, shlex.join(["runbook", *argv, *seed_option]), "plays the same fault again")
-        error.told = True
+        error.is_reported = True
     if output == "json":
         exit_fields = error.document() if error else {"exit_code": 0, "error": None}
         emit({"event": "result", "message": score.title(score_sheet), "game_day": score_sheet, **exit_fields})
     else:
-        click.echo(visible(score.text(score_sheet)))
+        click.echo(visible(score.format_sheet(score_sheet)))
     if error:
         raise error
 
 
 def _format_summary(result: dict[str, Any], evidence: str) -> str:
-    rows = {"Data age:": pages.seconds(result["rpo_seconds"]), "Recovery time:": pages.seconds(result["rto_seconds"])}
+    rows = {
+        "Data age:": pages.format_seconds(result["rpo_seconds"]),
+        "Recovery time:": pages.format_seconds(result["rto_seconds"]),
+    }
     if result["failure"]:
         rows.clear()
     rows["Evidence:"] = evidence or "not stored"

@@ -30,7 +30,7 @@ def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
     for warning in warnings:
         print_notice(str(warning))
     if systemd:
-        units.refuse_others(plan, [f"etcd-drill-{drill.name}.service"])
+        units.require_no_other_plan(plan, [f"etcd-drill-{drill.name}.service"])
     if systemd and not drill.metrics:
         print_notice("warning: without spec.metrics, no alert can watch this timer")
     kind = "systemd" if systemd else only or "kubernetes"

@@ -6,8 +6,8 @@ import click
 
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS
 from runbook.cli.snapshot.output import show
-from runbook.drill.evidence.audit import Policy, in_store, table
-from runbook.drill.plan import store_of
+from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
+from runbook.drill.plan import store_url_of
 from runbook.model.plan import StoreLocation
 
 
@@ -22,5 +22,5 @@ def list_(store: str, allowed_signers: bytes | None, endpoint: str, region: str,
 
     STORE is a URL or a directory. Without --allowed-signers, no signature is checked.
     """
-    statements = in_store(StoreLocation(store_of(store), endpoint, region), Policy(allowed_signers))
-    show({"evidence": [statement.document() for statement in statements]}, table(statements), output)
+    statements = audit_store(StoreLocation(store_url_of(store), endpoint, region), AuditPolicy(allowed_signers))
+    show({"evidence": [statement.document() for statement in statements]}, format_table(statements), output)

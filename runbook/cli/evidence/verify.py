@@ -7,8 +7,8 @@ import click
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS, parse_age_option
 from runbook.cli.snapshot.output import show
-from runbook.drill.evidence.audit import Policy, in_store, table
-from runbook.drill.plan import store_of
+from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
+from runbook.drill.plan import store_url_of
 from runbook.model.drill_plan import LEVELS
 from runbook.model.plan import StoreLocation
 
@@ -43,16 +43,20 @@ def verify(
 
     The signature is FILE.sig. A statement under another name than its own is refused as a replay.
     """
-    policy = Policy(allowed_signers, cluster, max_age, level)
+    policy = AuditPolicy(allowed_signers, cluster, max_age, level)
     statements = []
     for file in files:
         folder, slash, name = file.rstrip("/").rpartition("/")
-        statements += in_store(StoreLocation(store_of(folder + slash), endpoint, region), policy, name or ".")
+        statements += audit_store(StoreLocation(store_url_of(folder + slash), endpoint, region), policy, name or ".")
     error = next((statement.refusal for statement in statements if statement.refusal), None)
     if error:
         add_advice(error, "runbook evidence verify --help")
-        error.told = True
+        error.is_reported = True
     exit_fields = error.document() if error else {"exit_code": 0}
-    show({"evidence": [statement.document() for statement in statements], **exit_fields}, table(statements), output)
+    show(
+        {"evidence": [statement.document() for statement in statements], **exit_fields},
+        format_table(statements),
+        output,
+    )
     if error:
         raise error

@@ -13,7 +13,7 @@ from runbook.cli.error_advice import add_advice
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.drill.record import Json
 from runbook.fleet import pages, pool
-from runbook.fleet.pool import selected
+from runbook.fleet.pool import select_clusters
 from runbook.model.fleet_plan import Inventory
 from runbook.planfile.load import load_fleet
 
@@ -33,7 +33,7 @@ def load_inventory(file: Path, selector: Sequence[str] = (), index: int | None =
     inventory, warnings = load_fleet(file)
     for warning in warnings:
         print_notice(str(warning))
-    return selected(inventory, selector, index)
+    return select_clusters(inventory, selector, index)
 
 
 def run_and_show(
@@ -44,11 +44,11 @@ def run_and_show(
         raise click.UsageError("--index names one cluster, so it cannot be used with --jobs or --selector")
     fleet = load_inventory(inventory, selector, index)
     results = pool.run(fleet, verb, jobs or 1, print_notice)
-    if error := pool.failure(results):
+    if error := pool.worst_failure(results):
         first_failure = next(result for result in results if result["exit_code"] == error.code)
         retry_command = shlex.join(["runbook", "fleet", verb, str(inventory), "--index", str(first_failure["index"])])
         add_advice(error, retry_command, f"repeats {first_failure['cluster']}")
-    show_page({"fleet": fleet.name, "clusters": results}, pages.of_results(fleet.name, verb, results), output, error)
+    show_page({"fleet": fleet.name, "clusters": results}, pages.results_page(fleet.name, verb, results), output, error)
 
 
 def show_page(document: Json, page: pages.Page, output: str, error: RunbookError | None) -> None:
@@ -56,5 +56,5 @@ def show_page(document: Json, page: pages.Page, output: str, error: RunbookError
     exit_fields = error.document() if error else {"exit_code": 0}
     show({**document, **exit_fields}, page.html() if output == "html" else page.text(), output)
     if error:
-        error.told = True
+        error.is_reported = True
         raise error

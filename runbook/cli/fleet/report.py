@@ -10,9 +10,9 @@ from runbook.base.errors import Refused, command
 from runbook.cli.error_advice import add_advice
 from runbook.cli.fleet.options import PAGE_OUTPUT, SELECTOR, load_inventory, show_page
 from runbook.cli.options import ENDPOINT, REGION, SIGNERS, parse_age_option
-from runbook.drill.plan import store_of
+from runbook.drill.plan import store_url_of
 from runbook.fleet import pages
-from runbook.fleet.report import report as build_report
+from runbook.fleet.report import make_report as build_report
 from runbook.model.fleet_plan import FleetSchedule
 from runbook.model.plan import StoreLocation
 
@@ -48,11 +48,11 @@ def report(
     inventory = None if "://" in where or Path(where).is_dir() else load_inventory(Path(where), selector)
     if selector and not inventory:
         raise click.UsageError("--selector needs the labels of an inventory; give the inventory instead of the store")
-    store = inventory.evidence if inventory else StoreLocation(store_of(where))
+    store = inventory.evidence if inventory else StoreLocation(store_url_of(where))
     store = StoreLocation(store.url, endpoint or store.endpoint, region or store.region)
     schedule = inventory.schedule if inventory else FleetSchedule()
     document = build_report(store, inventory, allowed_signers, max_age or schedule.overdue)
-    page = pages.of_report(document)
+    page = pages.report_page(document)
     error = None
     if exit_code and not page.good:
         error = Refused(page.title, reference="fleet-not-proven")

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from runbook.base.process import USUAL, interrupt_on_signals
+from runbook.base.process import INTERRUPT_SIGNALS, interrupt_on_signals
 from runbook.cli.lazy_group import LazyGroup
 
 
@@ -15,7 +15,7 @@ class _InterruptibleGroup(LazyGroup):
     """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs."""
 
     def invoke(self, ctx: click.Context) -> Any:
-        with interrupt_on_signals((*USUAL, signal.SIGHUP)):
+        with interrupt_on_signals((*INTERRUPT_SIGNALS, signal.SIGHUP)):
             return super().invoke(ctx)
 
 

@@ -8,8 +8,8 @@ import click
 
 from runbook.cli.log_options import with_log_options
 from runbook.cli.snapshot.object_options import ObjectRequest, shared_options
-from runbook.etcd_files.objects.comparison import Comparison
-from runbook.view.objects import differences, differences_as_json
+from runbook.etcd_files.objects.comparison import DatabaseComparison
+from runbook.view.objects import differences_as_json, format_differences
 
 
 @click.command(epilog="Example: runbook snapshot diff etcd.db plan.yaml --namespace shop")
@@ -27,11 +27,11 @@ def diff(a: str, b: str, everything: bool, **options: Any) -> None:
     """
     request = ObjectRequest(**options)
     with request.open_sources(a, b) as (before, after):
-        comparison = Comparison(before, after, everything=everything, show_secrets=request.reveals_secrets)
+        comparison = DatabaseComparison(before, after, everything=everything, show_secrets=request.reveals_secrets)
         sides = {
             "a": {"source": before.name, "revision": before.revision},
             "b": {"source": after.name, "revision": after.revision},
         }
         request.write_result(
-            differences_as_json(sides, comparison) if request.output == "json" else differences(comparison)
+            differences_as_json(sides, comparison) if request.output == "json" else format_differences(comparison)
         )

@@ -37,5 +37,5 @@ def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> No
         )
         document = view.as_list(extracted) | {"source": index.name, "revision": index.revision}
         request.write_result([f"{as_json(document, 2)}\n" if request.output == "json" else view.as_yaml(extracted)])
-    for note in view.notes(extracted):
+    for note in view.list_notes(extracted):
         print_notice(note)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from runbook.backup.arguments import plan_of, typed
+from runbook.backup.arguments import load_plan_argument, snapshot_command
 from runbook.backup.follow import service
 from runbook.base.errors import Interrupted, RunbookError
 from runbook.cli.error_advice import add_advice
@@ -34,19 +34,19 @@ def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
     STORE?until=MOMENT. During a restore it waits, and then takes a new snapshot. A changed plan applies at once.
     Exit code 8: the store or the cluster did not answer.
     """
-    backup = plan_of(plan, "follow", print_notice)
-    retry_command = typed("follow", plan)
+    backup = load_plan_argument(plan, "follow", print_notice)
+    retry_command = snapshot_command("follow", plan)
     try:
         chain = service.follow(backup, print_notice, once=once, new_base=new_base)
     except KeyboardInterrupt:
-        means = "new writes are not shipped until the command runs again"
+        meaning = "new writes are not shipped until the command runs again"
         raise Interrupted(
-            "interrupted", reference="interrupted", true=UNCHANGED, means=means, next=(retry_command,)
+            "interrupted", reference="interrupted", facts=UNCHANGED, meaning=meaning, next=(retry_command,)
         ) from None
     except RunbookError as error:
-        if not error.true:
+        if not error.facts:
             add_advice(error, retry_command, "after fixing the problem")
-            error.true = UNCHANGED
+            error.facts = UNCHANGED
         raise
     url = chain.store.url
     base = chain.base.name

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import click
 
-from runbook.backup.listing import listed
+from runbook.backup.listing import list_store
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, STORE
 from runbook.cli.snapshot.output import print_notice, resolve_store, show
@@ -20,7 +20,7 @@ from runbook.cli.snapshot.output import print_notice, resolve_store, show
 @with_log_options
 def list_(plan_or_url: str, endpoint: str, region: str, output: str) -> None:
     """List the snapshots in a store. The newest good one comes first, and + marks intact and verified ones."""
-    document, text, warnings = listed(resolve_store(plan_or_url, endpoint, region), datetime.now(UTC))
+    document, text, warnings = list_store(resolve_store(plan_or_url, endpoint, region), datetime.now(UTC))
     show(document | {"warnings": warnings}, text, output)
     if output != "text":
         return

@@ -13,16 +13,16 @@ from pathlib import Path
 
 import click
 
-from runbook.backup.arguments import Source
+from runbook.backup.arguments import SnapshotRequest
 from runbook.backup.fetch import require_free, write_private
-from runbook.backup.objects import index_of, indexed, is_plan
+from runbook.backup.objects import build_index, is_plan, open_index
 from runbook.base.errors import RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION, namespace_option
 from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
-from runbook.etcd_files.objects.index import Index, Wanted
-from runbook.etcd_files.objects.lookup import resolved
+from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.etcd_files.objects.lookup import resolve_names
 from runbook.model.object_name import parse_objects
 from runbook.model.plan import RestorePlan, StoreLocation
 from runbook.model.recovery_url import FRESHEST, needs_log, with_absolute_times
@@ -77,9 +77,13 @@ class ObjectRequest:
         if str(self.file) in ("yaml", "json", "wide", "name", "-"):  # a habit from kubectl would leave Secrets there
             raise click.UsageError(f"-o {self.file}: -o names a file; omit it to print, or use --output json")
 
-    def _parse_selection(self) -> Wanted:
+    def _parse_selection(self) -> WantedKeys:
         try:
-            return Wanted(parse_objects(self.names, self.namespace)) if self.names else Wanted(namespace=self.namespace)
+            return (
+                WantedKeys(parse_objects(self.names, self.namespace))
+                if self.names
+                else WantedKeys(namespace=self.namespace)
+            )
         except ValueError as error:
             raise click.UsageError(str(error)) from None
 
@@ -100,27 +104,27 @@ class ObjectRequest:
             with contextlib.ExitStack() as stack:
                 plan = self.plan or next((Path(argument) for argument in arguments if is_plan(argument)), None)
                 sources = (with_absolute_times(argument, now) for argument in arguments)
-                yield resolved([self._open_index(source, selection, plan, keys, stack) for source in sources])
+                yield resolve_names([self._open_index(source, selection, plan, keys, stack) for source in sources])
         except RunbookError as error:
-            if not error.true:
+            if not error.facts:
                 add_advice(error, f"runbook snapshot {click.get_current_context().info_name} --help")
             raise
 
     def _open_index(
         self,
         argument: str,
-        selection: Wanted,
+        selection: WantedKeys,
         plan: Path | None,
         keys: Sequence[EncryptionKey],
         stack: contextlib.ExitStack,
     ) -> Index:
         """Open one source. ``plan`` has the hosts, if it must be built from their data."""
-        if saved_copy := KeptCopy.named_by(argument):
-            return deleted_objects.open_saved_copy(saved_copy, plan, keys).of(selection)
+        if saved_copy := KeptCopy.from_source(argument):
+            return deleted_objects.open_saved_copy(saved_copy, plan, keys).with_wanted(selection)
         location = argument if Path(argument).is_file() else route_through_store(argument, Path.cwd())
         source = self._resolve_source(location)
         if not needs_log(location):
-            return stack.enter_context(indexed(source, selection, keys))
+            return stack.enter_context(open_index(source, selection, keys))
         path, _, query = location.partition("?")
         if is_plan(path):
             url = f"member://{FRESHEST}?{query}"
@@ -132,13 +136,13 @@ class ObjectRequest:
             url = f"{Path(path).expanduser().resolve().as_uri()}{trailing_slash}?{query}"
         hosts = planfile.load_hosts(plan) if plan else None
         copy = stack.enter_context(
-            readable_copy.readable_snapshot(url, hosts, source.place, self._find_identity_file(), sys.stderr, keys)
+            readable_copy.readable_snapshot(url, hosts, source.location, self._find_identity_file(), sys.stderr, keys)
         )
         for warning in copy.warnings:
             print_notice(f"warning: {warning}")
-        return index_of(source.word, stack.enter_context(copy.path.open("rb")), source, selection, keys)
+        return build_index(source.argument, stack.enter_context(copy.path.open("rb")), source, selection, keys)
 
-    def _resolve_source(self, argument: str) -> Source:
+    def _resolve_source(self, argument: str) -> SnapshotRequest:
         """Return a source with the store's settings. Options override those of either kind of plan."""
         if not (restore_plan := self._restore_plan):
             return resolve_snapshot(argument, self.plan, self.identity_file, self.endpoint, self.region)
@@ -156,7 +160,7 @@ class ObjectRequest:
 
     @cached_property
     def _restore_plan(self) -> RestorePlan | None:
-        return planfile.load(self.plan).restore if self.plan and not planfile.is_backup(self.plan) else None
+        return planfile.load(self.plan).as_restore if self.plan and not planfile.is_backup(self.plan) else None
 
     def write_result(self, pieces: Iterable[str]) -> None:
         """Print the result as it comes, or write it to the file and print the file's name."""

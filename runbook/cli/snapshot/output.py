@@ -9,9 +9,9 @@ from typing import Any
 import click
 
 from runbook.backup import arguments
-from runbook.backup.arguments import Source, Where
+from runbook.backup.arguments import SnapshotRequest, StoreArgument
 from runbook.base.text import as_json, plural, visible
-from runbook.cluster.identity import described
+from runbook.cluster.identity import describe_mismatch
 from runbook.model.recovery_url import with_absolute_times
 from runbook.stores.sidecar import Sidecar
 
@@ -26,16 +26,18 @@ def show(document: dict[str, Any], text: str, output: str) -> None:
     click.echo(as_json(document, 2) if output == "json" else visible(text))
 
 
-def resolve_snapshot(url: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str) -> Source:
+def resolve_snapshot(
+    url: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str
+) -> SnapshotRequest:
     """Return the snapshot named on the command line."""
-    return arguments.source(
+    return arguments.resolve_snapshot_argument(
         with_absolute_times(url, datetime.now(UTC)), plan, identity_file, endpoint, region, print_notice
     )
 
 
-def resolve_store(plan_or_url: str, endpoint: str = "", region: str = "") -> Where:
+def resolve_store(plan_or_url: str, endpoint: str = "", region: str = "") -> StoreArgument:
     """Return the store, named by a plan or by a URL."""
-    return arguments.where(plan_or_url, print_notice, endpoint, region)
+    return arguments.open_store_argument(plan_or_url, print_notice, endpoint, region)
 
 
 def describe_encryption(sidecar: Sidecar) -> str:
@@ -48,4 +50,4 @@ def describe_suspicion(sidecar: Sidecar) -> str:
     """Return a last line for the result if the snapshot is suspect."""
     if not sidecar.suspect:
         return ""
-    return f"\nSUSPECT: this is a snapshot of {described(sidecar.suspect)}; ?latest ignores it"
+    return f"\nSUSPECT: this is a snapshot of {describe_mismatch(sidecar.suspect)}; ?latest ignores it"

@@ -24,6 +24,6 @@ def prune(plan: str, dry_run: bool, yes: bool, output: str) -> None:
     """
     location = resolve_store(plan)
     document, text = prune_store(
-        location, dry_run=dry_run, confirm=build_confirmer(yes, location.typed("prune")), tell=print_notice
+        location, dry_run=dry_run, confirm=build_confirmer(yes, location.command_line("prune")), tell=print_notice
     )
     show(document, text, output)

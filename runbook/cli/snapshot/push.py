@@ -9,8 +9,8 @@ from typing import Any
 
 import click
 
-from runbook.backup.arguments import Where
-from runbook.backup.origin import origin
+from runbook.backup.arguments import StoreArgument
+from runbook.backup.origin import read_origin
 from runbook.backup.push import push as push_snapshot
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import size
@@ -63,7 +63,7 @@ def push(
 
     A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
     """
-    provenance = origin(member, etcd, pki, print_notice)
+    provenance = read_origin(member, etcd, pki, print_notice)
     location = resolve_store(plan_or_url, endpoint, region)
     _require_name_or_plan(location, cluster, recipients)
     pushed = push_snapshot(file, location, cluster, recipients, provenance, print_notice, new_cluster=new_cluster)
@@ -79,38 +79,38 @@ def push(
         raise Refused(
             f"{location.store.url}/{sidecar.name} is suspect",
             reference="snapshot-suspect",
-            true="the snapshot is stored, and ?latest ignores it",
-            means="the cluster may have lost its data",
-            next=(location.typed("list"),),
+            facts="the snapshot is stored, and ?latest ignores it",
+            meaning="the cluster may have lost its data",
+            next=(location.command_line("list"),),
         )
     # A file that is pushed late looks like frozen data. A job that names the member pushes what it has just saved.
     if pushed.is_stale and fail_if_suspect and member:
         raise Refused(
             f"{location.store.url}/{sidecar.name} has no write after {sidecar.at}",
             reference="snapshot-stale",
-            true="the snapshot is stored with that date, so it hides no newer one",
-            means="the cluster's later writes may be in no backup",
-            next=(location.typed("list"),),
+            facts="the snapshot is stored with that date, so it hides no newer one",
+            meaning="the cluster's later writes may be in no backup",
+            next=(location.command_line("list"),),
         )
     text = (
         f"{location.store.url}/{sidecar.name}\nrevision {sidecar.revision}, {size(sidecar.size)}, "
         f"stored {size(sidecar.stored.size)}"
     )
-    document = json.loads(sidecar.json()) | {"store": location.store.url, "warnings": pushed.warnings}
+    document = json.loads(sidecar.to_json()) | {"store": location.store.url, "warnings": pushed.warnings}
     show(document, text + describe_encryption(sidecar) + describe_suspicion(sidecar), output)
 
 
-def _require_name_or_plan(location: Where, cluster: str, recipients: tuple[str, ...]) -> None:
+def _require_name_or_plan(location: StoreArgument, cluster: str, recipients: tuple[str, ...]) -> None:
     """Raise UsageError if an option repeats the plan, or if a URL is given without a valid name."""
-    error_fields: dict[str, Any] = {"true": "nothing was changed", "next": ("runbook snapshot push --help",)}
+    error_fields: dict[str, Any] = {"facts": "nothing was changed", "next": ("runbook snapshot push --help",)}
     if location.backup and (cluster or recipients):
         raise UsageError(
             "--name and --recipient are only for a URL: a plan has its own name and recipients",
             reference="options-exclude-each-other",
-            means="use either the plan or these options",
+            meaning="use either the plan or these options",
             **error_fields,
         )
     if location.backup is None and (fault := check_plan_name(cluster)):
-        means = "--name is the cluster's name: the snapshot's name begins with it, and prune selects by it"
+        meaning = "--name is the cluster's name: the snapshot's name begins with it, and prune selects by it"
         message = f"--name {shlex.quote(cluster)} {fault}" if cluster else "--name is missing"
-        raise UsageError(message, reference="cluster-name-needed", means=means, **error_fields)
+        raise UsageError(message, reference="cluster-name-needed", meaning=meaning, **error_fields)

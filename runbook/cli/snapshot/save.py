@@ -7,7 +7,7 @@ import sys
 
 import click
 
-from runbook.backup.arguments import plan_of, translate_errors, typed
+from runbook.backup.arguments import load_plan_argument, snapshot_command, translate_errors
 from runbook.backup.save import save as save_snapshot
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
@@ -27,16 +27,19 @@ def save(plan: str, new_cluster: bool, output: str) -> None:
     Nothing is changed on any host, and no copy stays there. A second `save` at the same time ends with exit code 6.
     A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
     """
-    backup = plan_of(plan, "save", print_notice)
+    backup = load_plan_argument(plan, "save", print_notice)
     with (
-        translate_errors([typed("list", plan), typed("save", plan)], "the previous snapshot is still the newest"),
-        waiting.notices(sys.stderr),
+        translate_errors(
+            [snapshot_command("list", plan), snapshot_command("save", plan)],
+            "the previous snapshot is still the newest",
+        ),
+        waiting.printing_notices(sys.stderr),
     ):
         saved = save_snapshot(backup, print_notice, new_cluster=new_cluster)
     for warning in saved.warnings:
         print_notice(f"warning: {warning}")
     sidecar = saved.sidecar
-    document = json.loads(sidecar.json()) | {
+    document = json.loads(sidecar.to_json()) | {
         "store": backup.store.url,
         "seconds": round(saved.seconds, 1),
         "pruned": list(saved.pruned),

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
-from runbook.backup.arguments import backup_of
+from runbook.backup.arguments import load_backup_plan
 from runbook.backup.schedule import unit_files
-from runbook.backup.schedule.render import Kind, render
-from runbook.base.errors import NextStep, UsageError, closing, command
+from runbook.backup.schedule.render import ScheduleKind, render
+from runbook.base.errors import NextStep, UsageError, command, format_closing
 from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
@@ -55,7 +55,7 @@ def schedule(
     if check:
         if out or only:
             raise click.UsageError("--check writes and prints nothing, so it takes neither -o nor --only")
-        unit_files.refuse_others(backup_of(Path(plan), print_notice))
+        unit_files.require_no_other_plan(load_backup_plan(Path(plan), print_notice))
         show({"kind": "systemd"}, "no other plan has units of this name", output)
         return
     systemd = systemd or out is not None
@@ -63,18 +63,18 @@ def schedule(
         raise UsageError(
             "--systemd and --only cannot be used together",
             reference="options-exclude-each-other",
-            true="nothing was changed",
-            means="--only selects one of the Kubernetes objects, and --systemd prints none",
+            facts="nothing was changed",
+            meaning="--only selects one of the Kubernetes objects, and --systemd prints none",
             next=(f"runbook snapshot schedule {shlex.quote(plan)} --systemd",),
         )
     kind = _choose_kind(systemd, only)
     program = find_service_executable(Path(plan), warn=systemd and not out)
-    backup = backup_of(Path(plan), print_notice)
+    backup = load_backup_plan(Path(plan), print_notice)
     if out:
         _write_units(backup, program, out, output)
         return
     if systemd:
-        unit_files.refuse_others(backup, with_drill=False)
+        unit_files.require_no_other_plan(backup, with_drill=False)
     text = render(backup, kind, etcd_image, program)
     if backup.bundle and kind in ("cronjob", "kubernetes"):
         print_notice(NO_BUNDLE_WARNING.format(f"runbook snapshot save {shlex.quote(plan)}"))
@@ -86,7 +86,7 @@ def schedule(
         click.echo(text, nl=not text.endswith("\n"))
 
 
-def _choose_kind(systemd: bool, only: str | None) -> Kind:
+def _choose_kind(systemd: bool, only: str | None) -> ScheduleKind:
     if systemd:
         return "systemd"
     if only == "cronjob":
@@ -97,18 +97,18 @@ def _choose_kind(systemd: bool, only: str | None) -> Kind:
 def _write_units(backup: Backup, program: Path, directory: Path, output: str) -> None:
     files = unit_files.write(backup, program, directory)
     steps = [_fetch_etcd_step(backup)] if backup.drill else []
-    steps += unit_files.steps(backup, files, os.environ)
+    steps += unit_files.install_steps(backup, files, os.environ)
     warnings = list(unit_files.warnings(backup, program, os.environ))
     if backup.store.url.partition("://")[0] in OBJECT_STORE_SCHEMES:
         print_notice(SHARED_CREDENTIALS_WARNING)
     for warning in warnings:
         print_notice(f"warning: {warning}")
-    means = f"do not move {program}, the plan or {directory.absolute()}, because the services use them"
+    meaning = f"do not move {program}, the plan or {directory.absolute()}, because the services use them"
     if backup.recipients:
-        means += "; keep a copy of the private key elsewhere"
+        meaning += "; keep a copy of the private key elsewhere"
     document = {"kind": "systemd", "files": list(map(str, files)), "warnings": warnings}
     document |= {"next": [step.command for step in steps], "next_notes": [step.note for step in steps]}
-    show(document, "\n".join([*map(str, files), *closing("nothing runs yet", means, steps)]), output)
+    show(document, "\n".join([*map(str, files), *format_closing("nothing runs yet", meaning, steps)]), output)
 
 
 def _fetch_etcd_step(backup: Backup) -> NextStep:

@@ -46,7 +46,7 @@ def verify(
     try:
         proof = verify_snapshot(source, print_notice, server_token.read(token_file) if token_file else None)
     except RunbookError as error:
-        if not error.true and not error.next:
+        if not error.facts and not error.next:
             add_advice(error, "runbook snapshot verify --help")
         raise
     for warning in proof.warnings:

@@ -12,26 +12,26 @@ from runbook.drill.record import Json
 from runbook.model.drill_plan import Drill
 from runbook.runs.directory import state_dir
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.registry import open_store
 
 
-def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
+def render_files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
     """Return the content by name. The statement comes last, so a visible statement always has its signature."""
     result = statement["predicate"]
     name = result["file"]
     data = json.dumps(statement, indent=2).encode() + b"\n"
     stem = name.removesuffix(".json")
     return {
-        f"{stem}.html": pages.html(result).encode("ascii", "xmlcharrefreplace"),
-        f"{stem}.md": pages.markdown(result).encode(errors="replace"),
-        f"{stem}.dsse": signatures.dsse(data, key),
+        f"{stem}.html": pages.render_html(result).encode("ascii", "xmlcharrefreplace"),
+        f"{stem}.md": pages.render_markdown(result).encode(errors="replace"),
+        f"{stem}.dsse": signatures.dsse_envelope(data, key),
         f"{name}.sig": sshsig.sign(data, key, signatures.NAMESPACE),
         name: data,
     }
 
 
-def keep(drill: Drill, contents: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
+def store_files(drill: Drill, contents: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
     """Write the files to the store, or else to this machine. Return the statement's URL, and what went wrong."""
     location = drill.evidence_store or replace(drill.store, url=drill.evidence or drill.store.url)
     try:
@@ -45,7 +45,7 @@ def keep(drill: Drill, contents: Mapping[str, bytes], tell: Callable[[str], None
     try:
         folder = state_dir() / "evidence"
         folder.mkdir(exist_ok=True)
-        return _write(Files(folder), contents), trouble
+        return _write(LocalStore(folder), contents), trouble
     except (StoreTrouble, OSError) as error:
         return "", f"{trouble}; and not on this machine: {error}"
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from runbook.base.text import duration, printable
 from runbook.drill.record import PHASES, Json
-from runbook.view.report.html import environment
+from runbook.view.report.html import make_environment
 
 RESULTS = {"PASSED": "passed", "WARNED": "passed with warnings", "FAILED": "failed"}
 
@@ -21,7 +21,7 @@ class Table(NamedTuple):
     rows: list[tuple[str, ...]]
 
 
-def seconds(value: float | None) -> str:
+def format_seconds(value: float | None) -> str:
     """Format a figure that may not have been measured."""
     return "unknown" if value is None else duration(value)
 
@@ -39,8 +39,8 @@ def _tables(result: Json) -> list[Table]:
     facts = {
         "Failure": failure and f"{failure['error']} [{failure['reference']}]",
         "Finished": result["finished"],
-        "Age of the data (RPO)": seconds(result["rpo_seconds"]),
-        "Recovery time (RTO)": seconds(result["rto_seconds"]),
+        "Age of the data (RPO)": format_seconds(result["rpo_seconds"]),
+        "Recovery time (RTO)": format_seconds(result["rto_seconds"]),
         "Store": result["store"],
         "Snapshot": snapshot.get("name"),
         "Taken": snapshot.get("taken"),
@@ -64,7 +64,7 @@ def _tables(result: Json) -> list[Table]:
     return [table for table in tables if table.rows]
 
 
-def markdown(result: Json) -> str:
+def render_markdown(result: Json) -> str:
     """Return the page as Markdown. Text from a snapshot or a store stays text."""
     lines = [f"# {title(result)}"]
     for heading, head, rows in _tables(result):
@@ -75,8 +75,8 @@ def markdown(result: Json) -> str:
     return "\n".join([*lines, ""])
 
 
-def html(result: Json) -> str:
+def render_html(result: Json) -> str:
     """Return a page that needs no other file."""
     templates = resources.files("runbook.drill") / "templates"
-    page = environment(lambda name: (templates / name).read_text("utf-8")).get_template("evidence.html")
+    page = make_environment(lambda name: (templates / name).read_text("utf-8")).get_template("evidence.html")
     return page.render(title=title(result), result=result["result"], tables=_tables(result))

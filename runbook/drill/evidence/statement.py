@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import RunbookError, Unverified
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 from runbook.model.drill_plan import Drill
 from runbook.runs.directory import user_at_machine
 from runbook.stores.upload import rfc3339
@@ -20,20 +20,20 @@ PREDICATE = "https://in-toto.io/attestation/test-result/v0.1"
 SUFFIX = ".drill.json"
 
 
-def statement(drill: Drill, record: Record, error: RunbookError | None) -> Json:
+def build_statement(drill: Drill, record: DrillRecord, error: RunbookError | None) -> Json:
     """Return the statement. It names its own file, so that old evidence cannot pass as new under another name."""
     cluster = record.cluster or "unnamed"
     now = datetime.now(UTC)
     failure = None if isinstance(error, Unverified) else error
-    warned = record.named("warned")
+    warned = record.checks_with("warned")
     operator, _, host = user_at_machine().rpartition("@")
     predicate = {
         formats.KEY: str(formats.EVIDENCE),
         "result": _overall_result(failure, warned),
         "configuration": [_resource(drill.file.name, drill.text)] if drill.file else [],
-        "passedTests": record.named("passed"),
+        "passedTests": record.checks_with("passed"),
         "warnedTests": warned,
-        "failedTests": record.named("failed") or ([failure.reference] if failure else []),
+        "failedTests": record.checks_with("failed") or ([failure.reference] if failure else []),
         "file": f"{cluster}-{now:%Y%m%dt%H%M%Sz}-{secrets.token_hex(2)}{SUFFIX}",
         "cluster": cluster,
         "level": drill.level,

@@ -10,16 +10,16 @@ from collections.abc import Iterator
 from runbook.drill.level_data import REGISTRY
 from runbook.drill.record import Json
 from runbook.lab import Lab
-from runbook.lab.fill import etcd_of
-from runbook.lab.guest.etcdkv import b64, end_of
+from runbook.lab.fill import connect_etcd
+from runbook.lab.guest.etcdkv import b64, range_end
 from runbook.lab.health import api_client
 from runbook.lab.layout import Host
 
 NAMESPACE = "game-day"
 TIMEOUT = 3.0
 """Seconds for one request."""
-PAGE = 5000
-MIRRORS = b"/registry/pods/kube-system/"
+PAGE_SIZE = 5000
+MIRROR_PODS_PREFIX = b"/registry/pods/kube-system/"
 """Kubelets delete and create the static pods' mirrors here."""
 
 
@@ -36,7 +36,7 @@ class Customer:
             for key, key_value in self._list_keys(lab.nodes[0])
             if int(key_value["create_revision"]) <= revision
             and not key_value.get("lease")
-            and not key.startswith(MIRRORS)
+            and not key.startswith(MIRROR_PODS_PREFIX)
         }
         self._accepts(lab.nodes[0], "PUT", f"/api/v1/namespaces/{NAMESPACE}")
 
@@ -49,7 +49,7 @@ class Customer:
         self.written.add(f"/registry/configmaps/{NAMESPACE}/{name}".encode())
         return all(self._accepts(host, "GET", path) for host in self.lab.nodes)
 
-    def losses(self) -> Json:
+    def count_losses(self) -> Json:
         """Count the keys that are gone. The counts of lost keys are None if no member has a quorum."""
         totals = {"objects": len(self.objects), "writes": len(self.written)}
         for host in self.lab.nodes:
@@ -66,8 +66,8 @@ class Customer:
 
     def _list_keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
         key = REGISTRY
-        page = {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
-        with contextlib.closing(etcd_of(self.lab, host, TIMEOUT)) as etcd:
+        page = {"range_end": b64(range_end(REGISTRY)), "limit": PAGE_SIZE, "keys_only": True}
+        with contextlib.closing(connect_etcd(self.lab, host, TIMEOUT)) as etcd:
             while key_values := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
                 for key_value in key_values:
                     key = base64.b64decode(key_value["key"])

@@ -19,9 +19,9 @@ import yaml
 import runbook
 from runbook.base.errors import Refused
 from runbook.base.shell import load
-from runbook.drill.level_cluster import configure, disk_for, install, restore_plan
-from runbook.drill.level_data import RESTORE
-from runbook.drill.record import Record
+from runbook.drill.level_cluster import configure, disk_size_for, install, restore_plan
+from runbook.drill.level_data import RESTORE_TIMEOUT
+from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import environment
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
@@ -30,12 +30,12 @@ from runbook.lab.layout import SHARED
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Cluster
 from runbook.planfile.schema import DRILL, path_of
-from runbook.sources.opening.opener import Opened
+from runbook.sources.opening.opener import OpenedSnapshot
 
 DESK = "desk"
 HOME = Path("/root")
-RUN = ("runbook", "run", f"{HOME}/plan.yaml", "--yes", "--output=json")
-REPORTS = "/var/log/game-day"
+RUN_COMMAND = ("runbook", "run", f"{HOME}/plan.yaml", "--yes", "--output=json")
+REPORT_LOG = "/var/log/game-day"
 PROFILE = load(__file__, "profile", "game_day.PROFILE")
 LAUNCHER = load(__file__, "launcher", "game_day.LAUNCHER")
 _LABEL = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
@@ -50,7 +50,7 @@ def node_names(members: Sequence[str], count: int) -> list[str]:
     return list(dict.fromkeys([*usable, *stand_ins]))[:count]
 
 
-def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> Lab:
+def boot(name: str, drill: Drill, programs: Path, snapshot: OpenedSnapshot, record: DrillRecord) -> Lab:
     """Boot a lab with the cluster's names, and furnish the desk. Raises LabError."""
     members = [member.name for member in snapshot.content.members]
     names = node_names(members, drill.nodes or len(members) or 1)
@@ -63,7 +63,7 @@ def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Reco
         names=[*names, DESK],
         shared=_shared_directories(),
         etcd=str(programs),
-        disk=disk_for(snapshot),
+        disk=disk_size_for(snapshot),
         wait=180,
     )
     configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
@@ -74,7 +74,7 @@ def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Reco
         "/etc/game-day/nodes": "\n".join(names),
         f"{HOME}/.bash_profile": PROFILE,
         f"{HOME}/.hushlogin": "",
-        REPORTS: "",
+        REPORT_LOG: "",
     }
     for host in lab.hosts:
         for path, content in files.items():
@@ -114,8 +114,8 @@ def _furnish(lab: Lab, snapshot: Path) -> None:
 def load_data(lab: Lab) -> None:
     """Restore the snapshot from the desk, which also shows that the player can. Raises Refused and LabError."""
     _write_plan(lab, Cluster().bump_revision)
-    for argv in (RUN, ("runbook", "finish", "--yes", "--output=json")):
-        result = lab.exec(DESK, argv, timeout=RESTORE)
+    for argv in (RUN_COMMAND, ("runbook", "finish", "--yes", "--output=json")):
+        result = lab.exec(DESK, argv, timeout=RESTORE_TIMEOUT)
         if result.returncode:
             lines = result.stdout.splitlines()
             error = json.loads(lines[-1]).get("error") if lines else None
@@ -136,10 +136,10 @@ def _write_plan(lab: Lab, bump: int) -> None:
 def start_clocks(lab: Lab) -> None:
     """Set the clock in each host's prompt to zero. Raises LabError."""
     for host in lab.hosts:
-        lab.exec(host.name, ["cp", "/proc/uptime", f"{REPORTS}-began"], check=True)
+        lab.exec(host.name, ["cp", "/proc/uptime", f"{REPORT_LOG}-began"], check=True)
 
 
-def shell(lab: Lab) -> None:
+def open_shell(lab: Lab) -> None:
     """Connect standard input and standard error to a shell on the desk, until that shell ends.
 
     Through SSH, the shell inherits no variable, agent or open file of this machine.

@@ -12,38 +12,38 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from runbook.base.shell import load
-from runbook.drill.game_day.desk import DESK, RUN
+from runbook.drill.game_day.desk import DESK, RUN_COMMAND
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.model.events import Event
 from runbook.model.step import Effect
 from runbook.procedures.registry import RESTORE
 
 DAMAGE = load(__file__, "damage", "game_day.DAMAGE")
-CALM = (10.0, 40.0)
+CALM_SECONDS = (10.0, 40.0)
 """The least and the most seconds before the fault."""
 
 
 @dataclass(frozen=True)
 class Fault:
-    """``cause`` gets the nodes to hit: a ``majority``, or else all. It runs in the lab's network."""
+    """``cause`` gets the nodes to hit: a ``hits_majority``, or else all. It runs in the lab's network."""
 
     id: str
     what: str
     remedy: str
     cause: Callable[[Lab, Sequence[str]], None]
-    majority: bool = False
+    hits_majority: bool = False
 
 
 @dataclass(frozen=True)
 class Scenario:
-    """All that a seed decides. ``calm`` is in seconds."""
+    """All that a seed decides. ``calm_seconds`` is in seconds."""
 
     seed: int
     fault: Fault
     nodes: tuple[str, ...]
-    calm: float
+    calm_seconds: float
 
 
 def _damage(*steps: str) -> Callable[[Lab, Sequence[str]], None]:
@@ -67,7 +67,7 @@ def _cut_links(lab: Lab, nodes: Sequence[str]) -> None:
 
 def _raise_alarm(lab: Lab, nodes: Sequence[str]) -> None:
     for node in nodes:
-        with contextlib.closing(etcd_of(lab, lab.host(node))) as etcd:
+        with contextlib.closing(connect_etcd(lab, lab.host(node))) as etcd:
             member = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
             etcd.call("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"})
 
@@ -75,7 +75,7 @@ def _raise_alarm(lab: Lab, nodes: Sequence[str]) -> None:
 def _kill_a_restore(lab: Lab, _: Sequence[str]) -> None:
     swapped = {"event": Event.END, "step": RESTORE.effects[Effect.REPLACES_DATA]}.items()
     null = subprocess.DEVNULL
-    with lab.popen(DESK, RUN, stdin=null, stdout=subprocess.PIPE, stderr=null) as process:
+    with lab.popen(DESK, RUN_COMMAND, stdin=null, stdout=subprocess.PIPE, stderr=null) as process:
         if not any(swapped <= json.loads(line).items() for line in process.stdout or ()):
             raise LabError("the restore ended before the swap")
         os.killpg(process.pid, signal.SIGKILL)
@@ -85,8 +85,14 @@ _RESTORE_REMEDY = "Restore the snapshot: `runbook run plan.yaml`. The writes sin
 FAULTS = (
     Fault("data-missing", "etcd's data was deleted", _RESTORE_REMEDY, _damage("stop", "remove", "start")),
     Fault("data-damaged", "etcd's files were overwritten", _RESTORE_REMEDY, _damage("stop", "overwrite", "start")),
-    Fault("power-cut", "the power failed", "`game boot NODE`. No restore is needed.", _cut_power, majority=True),
-    Fault("link-down", "the network link failed", "`game plug NODE`. No restore is needed.", _cut_links, majority=True),
+    Fault("power-cut", "the power failed", "`game boot NODE`. No restore is needed.", _cut_power, hits_majority=True),
+    Fault(
+        "link-down",
+        "the network link failed",
+        "`game plug NODE`. No restore is needed.",
+        _cut_links,
+        hits_majority=True,
+    ),
     Fault("alarm", "etcd raised a NOSPACE alarm", "`etcdctl alarm disarm`. No restore is needed.", _raise_alarm),
     Fault(
         "static-pod",
@@ -103,10 +109,10 @@ FAULTS = (
 )
 
 
-def scenario(seed: int, nodes: Sequence[str]) -> Scenario:
+def choose_scenario(seed: int, nodes: Sequence[str]) -> Scenario:
     """Return the same scenario for the same seed and nodes."""
     dice = random.Random(seed)  # noqa: S311 - must be repeatable
     fault = dice.choice(FAULTS)
-    calm = dice.uniform(*CALM)
-    hit = dice.sample(nodes, len(nodes) // 2 + 1) if fault.majority else nodes
+    calm = dice.uniform(*CALM_SECONDS)
+    hit = dice.sample(nodes, len(nodes) // 2 + 1) if fault.hits_majority else nodes
     return Scenario(seed, fault, tuple(sorted(hit)), calm)

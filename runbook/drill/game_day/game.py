@@ -12,7 +12,7 @@ from runbook.drill import level_api, programs, snapshot
 from runbook.drill.game_day import desk, faults, score
 from runbook.drill.game_day.customer import Customer
 from runbook.drill.game_day.referee import Referee
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import sandbox
 from runbook.lab.errors import LabError
 from runbook.lab.programs import on_path
@@ -30,23 +30,23 @@ def play(drill: Drill, seed: int | None, emit: Callable[[Json], None], tell: Cal
     if drill.encryption_config:
         level_api.kms_sockets(drill.encryption_config)  # refuses a file that is no EncryptionConfiguration
     try:
-        return _play(drill, secrets.randbelow(1_000_000) if seed is None else seed, Record(emit, drill.name), tell)
+        return _play(drill, secrets.randbelow(1_000_000) if seed is None else seed, DrillRecord(emit, drill.name), tell)
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
     except (LabError, OSError, subprocess.TimeoutExpired) as error:
         raise Unavailable(str(error), reference="drill-machine-failed") from error
 
 
-def _play(drill: Drill, seed: int, record: Record, tell: Callable[[str], None]) -> Json:
-    identities = snapshot.identities(drill)
+def _play(drill: Drill, seed: int, record: DrillRecord, tell: Callable[[str], None]) -> Json:
+    identities = snapshot.load_identities(drill)
     with sandbox() as box:
         verified = snapshot.obtain(drill, open_store(drill.store, None, tell), identities, box.directory, record)
-        etcd = programs.etcd(drill.etcd, programs.series_of(verified.content.cluster_version))
+        etcd = programs.find_etcd(drill.etcd, programs.series_of(verified.content.cluster_version))
         with record.phase("lab"):
             lab = desk.boot(box.lab_name(), drill, etcd.path.parent, verified, record)
         with record.phase("load"):
             desk.load_data(lab)
             customer = lab.in_operator(lambda: Customer(lab, verified.revision))
-        scenario = faults.scenario(seed, [host.name for host in lab.nodes])
+        scenario = faults.choose_scenario(seed, [host.name for host in lab.nodes])
         with record.phase("play"):
-            return score.sheet(record, scenario, Referee(lab, scenario, customer).run(tell))
+            return score.build_sheet(record, scenario, Referee(lab, scenario, customer).run(tell))

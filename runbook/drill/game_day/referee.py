@@ -12,15 +12,15 @@ from runbook.base.redaction import redact
 from runbook.drill.game_day import desk
 from runbook.drill.game_day.customer import Customer
 from runbook.drill.game_day.faults import Scenario
-from runbook.drill.game_day.score import Entry, Timeline
+from runbook.drill.game_day.score import ShellReport, Timeline
 from runbook.lab import Lab
 from runbook.lab.errors import LabUsageError
 
-PROBE = 1.0
+PROBE_INTERVAL = 1.0
 """Seconds between two writes of the customer."""
-LISTEN = 0.1
+LISTEN_INTERVAL = 0.1
 """Seconds between two looks at the shells' reports."""
-FAILURES = 2
+MAX_FAILED_WRITES = 2
 """So many failed writes in a row undo a recovery. One slow answer does not."""
 
 
@@ -48,7 +48,7 @@ class Referee:
             tasks = [pool.submit(task) for task in (self._cause_fault, self._watch, self._listen)]
             for task in tasks:
                 task.add_done_callback(warn)
-            desk.shell(self.lab)
+            desk.open_shell(self.lab)
         finally:
             self._game_over.set()
             pool.shutdown(wait=False)
@@ -61,29 +61,29 @@ class Referee:
         return round(time.monotonic() - self._began, 1)
 
     def _cause_fault(self) -> None:
-        if not self._game_over.wait(self.scenario.calm):
-            self.timeline.striking = self._now()
+        if not self._game_over.wait(self.scenario.calm_seconds):
+            self.timeline.fault_began = self._now()
             self.scenario.fault.cause(self.lab, self.scenario.nodes)
-            self.timeline.struck = self._now()
+            self.timeline.fault_completed = self._now()
 
     def _watch(self) -> None:
         failures = 0
-        while not self._game_over.wait(PROBE):
+        while not self._game_over.wait(PROBE_INTERVAL):
             failures = 0 if self._probe() else failures + 1
-            if failures >= FAILURES:
+            if failures >= MAX_FAILED_WRITES:
                 self.timeline.recovered = None
 
     def _probe(self) -> bool:
-        is_broken = self.timeline.struck is not None and self.timeline.recovered is None
+        is_broken = self.timeline.fault_completed is not None and self.timeline.recovered is None
         is_served = self.customer.is_served()
         # An empty cluster answers too.
-        if is_broken and is_served and self.customer.losses()["objects_lost"] == 0:
+        if is_broken and is_served and self.customer.count_losses()["objects_lost"] == 0:
             self.timeline.recovered = self._now()
         return is_served
 
     def _check_at_end(self) -> None:
-        is_served = any(self._probe() for _ in range(FAILURES))
-        self.timeline.losses = self.customer.losses()
+        is_served = any(self._probe() for _ in range(MAX_FAILED_WRITES))
+        self.timeline.losses = self.customer.count_losses()
         if not is_served or self.timeline.losses["objects_lost"] != 0:
             self.timeline.recovered = None
 
@@ -95,12 +95,12 @@ class Referee:
                 for lab_host in self.lab.hosts
             }
             files = {
-                host: stack.enter_context(open(f"{disk}/upper{desk.REPORTS}", "rb")) for host, disk in disks.items()
+                host: stack.enter_context(open(f"{disk}/upper{desk.REPORT_LOG}", "rb")) for host, disk in disks.items()
             }
             rest = dict.fromkeys(files, b"")
             is_over = False
             while not is_over:
-                is_over = self._game_over.wait(LISTEN)
+                is_over = self._game_over.wait(LISTEN_INTERVAL)
                 for host, file in files.items():
                     *reports, rest[host] = (rest[host] + file.read()).split(b"\0")
                     for report in reports:
@@ -108,7 +108,7 @@ class Referee:
 
     def _record_report(self, host: str, report: str) -> None:
         kind, _, text = report.partition(" ")
-        self.timeline.entries.append(Entry(self._now(), host, kind, redact(text)))
+        self.timeline.entries.append(ShellReport(self._now(), host, kind, redact(text)))
         actions = {"boot": self.lab.boot, "plug": self.lab.plug}
         if action := actions.get(kind):
             with contextlib.suppress(LabUsageError):  # the host is already running

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import duration
 from runbook.drill.game_day.faults import Scenario
-from runbook.drill.record import Json, Record
+from runbook.drill.record import DrillRecord, Json
 
 
 @dataclass(frozen=True)
-class Entry:
+class ShellReport:
     """A report of a shell. ``kind`` is "typed", or a command of `game`."""
 
     at: float
@@ -21,41 +21,44 @@ class Entry:
 
 @dataclass
 class Timeline:
-    """Moments are seconds on the game's clock; None means never. A fault takes from ``striking`` to ``struck``."""
+    """Moments are seconds on the game's clock; None means never.
 
-    striking: float | None = None
-    struck: float | None = None
+    A fault takes from ``fault_began`` to ``fault_completed``.
+    """
+
+    fault_began: float | None = None
+    fault_completed: float | None = None
     recovered: float | None = None
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[ShellReport] = field(default_factory=list)
     losses: Json = field(default_factory=dict)
 
     def since_fault(self, at: float | None) -> float | None:
         """Return the seconds from the fault to a moment."""
-        if at is None or self.struck is None:
+        if at is None or self.fault_completed is None:
             return None
-        return round(max(0.0, at - self.struck), 1)
+        return round(max(0.0, at - self.fault_completed), 1)
 
-    def said(self, kind: str) -> list[float]:
+    def times_of(self, kind: str) -> list[float]:
         """Return when the player said this, once there was something to see."""
-        if self.striking is None:
+        if self.fault_began is None:
             return []
-        return [entry.at for entry in self.entries if entry.kind == kind and entry.at >= self.striking]
+        return [entry.at for entry in self.entries if entry.kind == kind and entry.at >= self.fault_began]
 
 
-def sheet(record: Record, scenario: Scenario, timeline: Timeline) -> Json:
+def build_sheet(record: DrillRecord, scenario: Scenario, timeline: Timeline) -> Json:
     """Return the score sheet. A fault that has not happened stays untold."""
     fault = scenario.fault
-    noticed = timeline.said("noticed")
+    noticed = timeline.times_of("noticed")
     revealed = {"id": fault.id, "what": fault.what, "remedy": fault.remedy, "nodes": list(scenario.nodes)}
     return {
         "cluster": record.cluster,
         "snapshot": record.snapshot["name"],
         "snapshot_taken": record.snapshot.get("taken"),
         "seed": scenario.seed,
-        "fault": None if timeline.struck is None else {**revealed, "at": timeline.struck},
+        "fault": None if timeline.fault_completed is None else {**revealed, "at": timeline.fault_completed},
         "recovered": timeline.recovered is not None,
         "notice_seconds": timeline.since_fault(min(noticed, default=None)),
-        "decide_seconds": timeline.since_fault(max(timeline.said("decided"), default=None)),
+        "decide_seconds": timeline.since_fault(max(timeline.times_of("decided"), default=None)),
         "restore_seconds": timeline.since_fault(timeline.recovered),
         "false_alarms": sum(entry.kind == "noticed" for entry in timeline.entries) - len(noticed),
         **timeline.losses,
@@ -74,7 +77,7 @@ def title(score: Json) -> str:
     return "the cluster recovered" if score["recovered"] else "the cluster did not recover"
 
 
-def text(score: Json) -> str:
+def format_sheet(score: Json) -> str:
     """Return the score sheet for people."""
     rows = {"Snapshot": score["snapshot"], "Seed": score["seed"]}
     if fault := score["fault"]:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from runbook.base.text import plural
 from runbook.etcd_files.format.bolt import HEADER, MAGIC, META_PAGE, Database, NotBolt
-from runbook.etcd_files.format.file_kind import Kind, is_text
+from runbook.etcd_files.format.file_kind import FileKind, is_text
 
 ALTERED = "altered"
 _CHECKSUM_BYTES = hashlib.sha256().digest_size
@@ -23,7 +23,7 @@ _ENOUGH_LINES = 4
 """A database that has this many LF bytes does not have a CR before each of them by chance."""
 
 
-def alteration(fd: int, size: int, path: str) -> Kind | None:
+def find_alteration(fd: int, size: int, path: str) -> FileKind | None:
     """Return how a file that failed its checks was altered, with the command that undoes it. Raises OSError.
 
     None if there is no evidence of an alteration. ``path`` is the file's name in the command.
@@ -45,11 +45,11 @@ def alteration(fd: int, size: int, path: str) -> Kind | None:
     return None
 
 
-def _repairable(saw: str, filter_: str, path: str) -> Kind:
+def _repairable(saw: str, filter_: str, path: str) -> FileKind:
     command = f"(umask 077; set -C; {filter_} < {shlex.quote(path)} > repaired.db)"
     command += " && runbook snapshot verify repaired.db"
     cause = "A terminal or a script altered the file; copy snapshots with scp, or with `kubectl exec` without -t."
-    return Kind(ALTERED, saw, f"{cause} To repair a copy of this file: {command}")
+    return FileKind(ALTERED, saw, f"{cause} To repair a copy of this file: {command}")
 
 
 def _read_blocks(fd: int, size: int) -> Iterator[bytes]:

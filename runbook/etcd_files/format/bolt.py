@@ -123,13 +123,13 @@ class Database:
 
     def offset_of(self, bucket: bytes) -> int:
         """Return where a bucket's top page begins, which may be damaged. Raises NotBolt."""
-        location = self._find(self._page(self.meta.root), bucket)
+        location = self._find(self._read_page(self.meta.root), bucket)
         if location is None or not location[2] & BUCKET_LEAF:
             raise NotBolt(f"has no database bucket `{bucket.decode()}`")
         root: int = BUCKET.unpack(self._read(location[0], BUCKET.size))[0]
         return root * self.meta.page_size if root else location[0] + BUCKET.size
 
-    def asks_for_a_login(self) -> bool:
+    def has_auth_enabled(self) -> bool:
         """Return True if etcd's own authentication is enabled (etcd's ``schema/auth.go``). Raises NotBolt."""
         auth = self._find_bucket(b"auth")
         location = self._find(auth, b"authEnabled") if auth else None
@@ -156,20 +156,20 @@ class Database:
         Raises:
             NotBolt: the tree is damaged or contains a cycle.
         """
-        root = self._find_bucket(bucket) if bucket else self._page(self.meta.root)
+        root = self._find_bucket(bucket) if bucket else self._read_page(self.meta.root)
         stack: list[tuple[_Page | int, int, _Bounds]] = [(root, 0, (b"", None))] if root else []
         used = bytearray(min(self.meta.pages, self._size // self.meta.page_size + 1))
         named = bytearray(len(used))
         while stack:
             number, depth, bounds = stack.pop()
-            page, data = self._whole(number) if isinstance(number, int) else (number, b"")
+            page, data = self._read_whole_page(number) if isinstance(number, int) else (number, b"")
             if depth > _MAX_DEPTH:
                 raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep, or has a cycle")
             self._mark_used(used, page)
             if page.flags == LEAF_PAGE:
                 if depth and not page.count:
                     raise NotBolt(f"has an empty page at byte {page.offset}")
-                yield from self._leaf(page, data, head, bounds)
+                yield from self._read_leaf(page, data, head, bounds)
             else:
                 for child, within in self._read_children(page, bounds):
                     if child >= len(named) or named[child]:
@@ -204,11 +204,11 @@ class Database:
             raise NotBolt(f"has a damaged tree: page {first} is used twice")
         used[first:last] = b"\1" * (min(last, len(used)) - first)
 
-    def _whole(self, number: int) -> tuple[_Page, bytes]:
+    def _read_whole_page(self, number: int) -> tuple[_Page, bytes]:
         """Return a page and its content, read in one go. The content is b"" unless the page is a short leaf."""
         page_size = self.meta.page_size
         if not 2 <= number < self.meta.pages:
-            return self._page(number), b""
+            return self._read_page(number), b""
         data = self._read(number * page_size, page_size)
         claimed_number, flags, count, overflow = HEADER.unpack_from(data)
         if (
@@ -217,7 +217,7 @@ class Database:
             or number + overflow >= self.meta.pages
             or flags != LEAF_PAGE
         ):
-            return self._page(number), b""
+            return self._read_page(number), b""
         if overflow:
             data += self._read((number + 1) * page_size, overflow * page_size)
         return _Page(number * page_size, flags, count, number * page_size + len(data)), data
@@ -230,7 +230,9 @@ class Database:
         start = HEADER.size
         return data[start : start + length] if data else self._read(page.offset + start, length)
 
-    def _leaf(self, page: _Page, data: bytes, head: int, bounds: _Bounds) -> Iterator[tuple[bytes, bytes, int, int]]:
+    def _read_leaf(
+        self, page: _Page, data: bytes, head: int, bounds: _Bounds
+    ) -> Iterator[tuple[bytes, bytes, int, int]]:
         """Yield one leaf backwards. This is the inner loop: reading a snapshot spends most of its time here."""
         length = page.end - page.offset
         if not data and length <= _MAX_WHOLE_LEAF_PAGES * self.meta.page_size:
@@ -301,7 +303,7 @@ class Database:
             raise NotBolt(f"has invalid meta pages (page size {page_size}, root {root} of {pages})")
         return Meta(page_size, root, pages, txid)
 
-    def _page(self, number: int) -> _Page:
+    def _read_page(self, number: int) -> _Page:
         if not 2 <= number < self.meta.pages:
             raise NotBolt(f"refers to the invalid page {number}: it has {self.meta.pages} pages")
         offset = number * self.meta.page_size
@@ -349,12 +351,12 @@ class Database:
             if page.flags == LEAF_PAGE:
                 key, offset, size, flags = self._key_at(page, low - 1) if low else (b"", 0, 0, 0)
                 return (offset, size, flags) if key == name and low else None
-            page = self._page(self._key_at(page, max(low - 1, 0))[1])
+            page = self._read_page(self._key_at(page, max(low - 1, 0))[1])
         raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep")
 
     def _find_bucket(self, name: bytes) -> _Page | None:
         """Return the root page of the bucket, or None if it does not exist."""
-        location = self._find(self._page(self.meta.root), name)
+        location = self._find(self._read_page(self.meta.root), name)
         if location is None or not location[2] & BUCKET_LEAF:
             return None
         offset, size, _ = location
@@ -362,7 +364,7 @@ class Database:
             raise NotBolt(f"has a truncated database bucket `{name.decode()}`")
         root, _ = BUCKET.unpack(self._read(offset, BUCKET.size))
         if root:
-            return self._page(root)
+            return self._read_page(root)
         start = offset + BUCKET.size  # the only page of a small bucket is inline, in its value
         if size < BUCKET.size + HEADER.size:
             raise NotBolt(f"has a truncated database bucket `{name.decode()}`")
@@ -379,7 +381,7 @@ class Database:
             key, child, _, _ = self._key_at(page, page.count - 1)
             if page.flags == LEAF_PAGE:
                 return key
-            page = self._page(child)
+            page = self._read_page(child)
         raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep, or has a cycle")
 
 

@@ -25,15 +25,16 @@ from runbook.etcd_files.format import lease_clock
 from runbook.etcd_files.format.auth_users import roles_by_user
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, join_authorities_of, prefix_of
-from runbook.etcd_files.format.tally import Tally, count_live, place_of, plain
+from runbook.etcd_files.format.tally import Tally, as_text, count_live, place_of
 
-WRITTEN = 4
-"""How many leading fields of :func:`touched` concern the content. The last one also changes with owner and mode."""
+CONTENT_ATTRIBUTES = 4
+"""How many leading fields of :func:`file_attributes` concern the content. The last one also changes with owner and
+mode."""
 _RENAMED_KINDS = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
 """Kinds that have a different name in etcd."""
 
 
-class Changed(ValueError):
+class FileChanged(ValueError):
     """The file was written to while it was read."""
 
 
@@ -48,7 +49,7 @@ class Encrypted:
 
 
 @dataclass(frozen=True)
-class Member:
+class SnapshotMember:
     """A member of the cluster at the time of the snapshot; ``id`` is the member ID in hex."""
 
     id: str
@@ -79,7 +80,7 @@ class Content:
     near: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     encrypted: tuple[Encrypted, ...] = ()
     renewed: float = 0.0
-    members: tuple[Member, ...] = ()
+    members: tuple[SnapshotMember, ...] = ()
     voters: tuple[str, ...] = ()
     cluster_version: str = ""
     storage_version: str = ""
@@ -129,7 +130,9 @@ class Content:
         value: dict[str, Any] = json.loads(text)
         value["encrypted"] = tuple(Encrypted(**group) for group in value["encrypted"])
         value["members"] = tuple(
-            Member(member["id"], member["name"], tuple(member["peer_urls"]), tuple(member.get("client_urls", ())))
+            SnapshotMember(
+                member["id"], member["name"], tuple(member["peer_urls"]), tuple(member.get("client_urls", ()))
+            )
             for member in value["members"]
         )
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
@@ -149,7 +152,7 @@ class Content:
         return self.keys - self.kinds.get("other", 0)
 
 
-def named(place: str) -> str:
+def kind_of_place(place: str) -> str:
     """Return the kind for a path below ``/registry``: ``pods``, or ``GROUP/certificates``."""
     if place in _RENAMED_KINDS:
         return _RENAMED_KINDS[place]
@@ -174,29 +177,29 @@ def read(path: Path, wanted: Collection[str] = ()) -> Content:
 
 def read_open(fd: int, wanted: Collection[str] = ()) -> Content:
     """Like :func:`read`, for a file that is already open."""
-    before = touched(os.fstat(fd))
+    before = file_attributes(os.fstat(fd))
     content = _content(Database(fd, before[2] - before[2] % 512), frozenset(key.encode() for key in wanted), before)
-    if touched(os.fstat(fd))[:WRITTEN] != before[:WRITTEN]:
-        raise Changed("was changed while it was being read")
+    if file_attributes(os.fstat(fd))[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
+        raise FileChanged("was changed while it was being read")
     return content
 
 
-def touched(status: os.stat_result) -> tuple[int, ...]:
+def file_attributes(status: os.stat_result) -> tuple[int, ...]:
     """Return the attributes that change when a file is written to or replaced."""
     return (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
 
 
 def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ...]) -> Content:
-    compacted = _number(database, b"finishedCompactRev")
+    compacted = _read_meta_number(database, b"finishedCompactRev")
     tally = count_live(database, compacted, wanted)
     identity, prefix = identity_of(tally.identifying), prefix_of(tally.identifying)
     if prefix != ETCD_PREFIX:
         tally = count_live(database, compacted, wanted, prefix=f"{prefix}/".encode())
     kinds: Counter[str] = Counter()
     for place, count in tally.places.items():
-        kinds[named(plain(place))] += count
+        kinds[kind_of_place(as_text(place))] += count
     encrypted = sorted(
-        (provider, key_name, named(plain(place)), count)
+        (provider, key_name, kind_of_place(as_text(place)), count)
         for (provider, key_name, place), count in tally.encrypted.items()
     )
     try:
@@ -218,13 +221,13 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         present=tuple(sorted(tally.present)),
         near=_find_similar_keys(wanted, tally),
         encrypted=tuple(Encrypted(*group) for group in encrypted),
-        renewed=lease_clock.since_restore(tally.renewals, restored_at),
+        renewed=lease_clock.agreed_time_since_restore(tally.renewals, restored_at),
         members=tuple(sorted(_read_members(database), key=lambda member: member.name)),
         voters=voters,
-        cluster_version=plain(database.value(b"cluster", b"clusterVersion")),
-        storage_version=plain(database.value(b"meta", b"storageVersion")),
-        asks_for_a_login=database.asks_for_a_login(),
-        users=roles_by_user(database) if database.asks_for_a_login() else {},
+        cluster_version=as_text(database.value(b"cluster", b"clusterVersion")),
+        storage_version=as_text(database.value(b"meta", b"storageVersion")),
+        asks_for_a_login=database.has_auth_enabled(),
+        users=roles_by_user(database) if database.has_auth_enabled() else {},
         alarms=_read_alarms(database),
         live_size=tally.live_size,
         identity=identity,
@@ -238,12 +241,12 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         deleted=tuple(tally.deleted),
         compacting=database.compacted(),
         controllers=tally.controllers,
-        kept=tally.kept(database),
+        kept=tally.read_kept_values(database),
         created=tuple(tally.created),
         bumped_to=tally.bumped_to,
         index=index,
         term=database.term(),
-        removed=tuple(plain(key) for key, *_ in database.newest_first(b"members_removed")),
+        removed=tuple(as_text(key) for key, *_ in database.newest_first(b"members_removed")),
     )
 
 
@@ -256,27 +259,27 @@ def _read_alarms(database: Database) -> tuple[str, ...]:
 def _find_similar_keys(wanted: frozenset[bytes], tally: Tally) -> dict[str, tuple[str, ...]]:
     """Map each wanted key that is not live to the most similar live keys of its kind."""
     near = {}
-    for key in sorted({plain(key) for key in wanted} - set(tally.present)):
+    for key in sorted({as_text(key) for key in wanted} - set(tally.present)):
         names = [name for name in tally.alike if _place_of_text(name) == _place_of_text(key)]
         near[key] = tuple(get_close_matches(key, names, 3))
     return near
 
 
 def _place_of_text(key: str) -> str:
-    return plain(place_of(key.encode()))
+    return as_text(place_of(key.encode()))
 
 
-def _number(database: Database, name: bytes) -> int:
+def _read_meta_number(database: Database, name: bytes) -> int:
     """Return a number from the bucket ``meta``, 0 if it is missing. Of a revision, only the main part is returned."""
     return int.from_bytes((database.value(b"meta", name) or b"")[:8], "big")
 
 
-def _read_members(database: Database) -> Iterator[Member]:
+def _read_members(database: Database) -> Iterator[SnapshotMember]:
     """Yield the current members from the bucket ``members``. Unreadable entries are skipped."""
     for key, head, _, _ in database.newest_first(b"members"):
         try:
             value = load(head)
             peers, clients = (tuple(map(str, urls)) for urls in (value["peerURLs"], value.get("clientURLs") or ()))
-            yield Member(key.decode("ascii"), str(value.get("name", "")), peers, clients)
+            yield SnapshotMember(key.decode("ascii"), str(value.get("name", "")), peers, clients)
         except (ValueError, KeyError, TypeError, AttributeError):
             continue

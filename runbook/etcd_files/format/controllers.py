@@ -22,13 +22,13 @@ _Workload = tuple[dict[str, str], int, list[str]]
 """Labels, replicas and images."""
 
 
-def tool_of(name: str, value: bytes) -> str:
+def recognize_tool(name: str, value: bytes) -> str:
     """Return the tool that this workload runs; "" for any other, one without replicas, or one that is unreadable."""
-    if not any(sign in value for sign in add_ons.SIGNS):
+    if not any(sign in value for sign in add_ons.CONTROLLER_WORDS):
         return ""
     try:
         labels, replicas, images = _parse_protobuf(value) if value.startswith(_PROTOBUF) else _parse_json(value)
-        return add_ons.controller(name, labels, images) if replicas else ""
+        return add_ons.identify_controller(name, labels, images) if replicas else ""
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         return ""
 

@@ -10,11 +10,11 @@ import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from runbook.base.packing import TAR, packing
+from runbook.base.packing import TAR_MAGIC, detect_format
 from runbook.base.shell import load
 from runbook.etcd_files.format.bolt import MAGIC
 
-TO_OUTPUT = {
+UNPACK_COMMANDS = {
     "gzip": "gzip -dc",
     "zstd": "zstd -dc",
     "bzip2": "bzip2 -dc",
@@ -29,27 +29,27 @@ LOOK = load(__file__, "identify_file", "file_kind.LOOK")
 
 
 @dataclass(frozen=True)
-class Kind:
+class FileKind:
     """The kind of a file that is not a snapshot.
 
     ``reason`` is as in :class:`~runbook.etcd_files.format.integrity.SnapshotDamaged`.
     """
 
     reason: str
-    found: str
+    saw: str
     do: str
     packed: str = ""
     """The name of the format if the file is packed."""
 
 
-NOT_BOLT = Kind(
+NOT_BOLT = FileKind(
     "not-bolt",
     "not an etcd snapshot: bbolt's magic number is missing",
     "Another program wrote the file, or it is damaged. Use an etcd snapshot.",
 )
 
 
-def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | None:
+def identify(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> FileKind | None:
     """Return the kind of a file, or None for a bbolt database.
 
     Args:
@@ -58,13 +58,13 @@ def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | 
         tar: five bytes from offset 257.
         text: the beginning of the text, "" if it must not be shown; None if the file is not text.
     """
-    if magic == MAGIC.to_bytes(4, "little") and not packing(first):
+    if magic == MAGIC.to_bytes(4, "little") and not detect_format(first):
         return None
-    if name := packing(first) or ("tar" if tar == TAR else ""):
-        return Kind("packed", f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
+    if name := detect_format(first) or ("tar" if tar == TAR_MAGIC else ""):
+        return FileKind("packed", f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
     if text is not None:
         start = f" that begins with {text!r}" if text else ""
-        return Kind("text", f"this is a text file{start}", "Use the path of the snapshot file itself.")
+        return FileKind("text", f"this is a text file{start}", "Use the path of the snapshot file itself.")
     return NOT_BOLT
 
 
@@ -75,7 +75,7 @@ def is_text(head: bytes) -> bool:
     )
 
 
-def parse(facts: Mapping[str, str]) -> Kind | None:
+def parse(facts: Mapping[str, str]) -> FileKind | None:
     """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
 
     def parse_hex(word: str) -> bytes:
@@ -87,10 +87,10 @@ def parse(facts: Mapping[str, str]) -> Kind | None:
     if not facts.get("magic"):
         return None  # shorter than any database, which its size shows
     text = "" if facts.get("binary") == "0" else None
-    return kind(parse_hex("magic"), parse_hex("first"), parse_hex("tar"), text=text)
+    return identify(parse_hex("magic"), parse_hex("first"), parse_hex("tar"), text=text)
 
 
-def unpacking(path: str, packed: str) -> tuple[tuple[str, ...], str]:
+def unpack_command(path: str, packed: str) -> tuple[tuple[str, ...], str]:
     """Return the command that unpacks a file into its directory, readable only by root, and the new file's path.
 
     The command never overwrites a file, because another snapshot may already have the name. There is no command for a
@@ -100,9 +100,9 @@ def unpacking(path: str, packed: str) -> tuple[tuple[str, ...], str]:
     base, ending = posixpath.splitext(name)
     if packed == "tar" or ending in (".tgz", ".tbz", ".tbz2", ".txz") or base.endswith(".tar"):
         return ("sh", "-c", 'umask 077; tar --keep-old-files --no-same-permissions -C "$0" -xvf "$1"', folder, path), ""
-    if packed not in TO_OUTPUT:
+    if packed not in UNPACK_COMMANDS:
         return (), ""
     unpacked = posixpath.join(folder, base if "." in base else f"{base}.db")
     if unpacked == path:
         unpacked = posixpath.join(folder, f"{base}-unpacked.db")
-    return ("sh", "-c", f'umask 077; set -C; {TO_OUTPUT[packed]} < "$0" > "$1"', path, unpacked), unpacked
+    return ("sh", "-c", f'umask 077; set -C; {UNPACK_COMMANDS[packed]} < "$0" > "$1"', path, unpacked), unpacked

@@ -9,8 +9,15 @@ from collections.abc import Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED, Identity, is_kubeadm_config
-from runbook.etcd_files.format.protobuf import origin
+from runbook.cluster.identity import (
+    CLUSTER_INFO,
+    KUBE_SYSTEM,
+    KUBEADM_CONFIG,
+    PUBLISHED_CAS_KEY,
+    Identity,
+    is_kubeadm_config,
+)
+from runbook.etcd_files.format.protobuf import parse_uid_and_creation
 from runbook.model.step import Result
 
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
@@ -27,7 +34,7 @@ def identity_of(values: Mapping[bytes, bytes]) -> Identity:
     keys = [key for key in values if key.endswith(KUBE_SYSTEM.encode())]
     if not keys:
         return Identity(False, configured)
-    return Identity(True, configured, *origin(values[min(keys, key=len)]))
+    return Identity(True, configured, *parse_uid_and_creation(values[min(keys, key=len)]))
 
 
 def prefix_of(values: Mapping[bytes, object]) -> str:
@@ -38,7 +45,7 @@ def prefix_of(values: Mapping[bytes, object]) -> str:
 
 def authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
     """Return the CAs that the API servers have published, in PEM. Their ConfigMap may be protobuf or JSON."""
-    texts = (value.replace(b"\\n", b"\n") for key, value in values.items() if key.endswith(PUBLISHED.encode()))
+    texts = (value.replace(b"\\n", b"\n") for key, value in values.items() if key.endswith(PUBLISHED_CAS_KEY.encode()))
     return tuple(pem.decode() for text in texts for pem in _CERTIFICATE.findall(text))
 
 
@@ -52,14 +59,17 @@ def join_authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
     return ()
 
 
-def questions(prefix: str, revision: int = 0) -> list[tuple[str, ...]]:
-    """Return the arguments of the etcdctl commands for :func:`answered`. They need no quorum. Revision 0 is now."""
+def etcdctl_arguments(prefix: str, revision: int = 0) -> list[tuple[str, ...]]:
+    """Return the arguments of the etcdctl commands for :func:`parse_identity`.
+
+    They need no quorum. Revision 0 is now.
+    """
     options = (f"--rev={revision}", "--consistency=s", "-w", "json")
     return [("get", prefix + KUBE_SYSTEM, *options), ("get", prefix + KUBEADM_CONFIG, "--keys-only", *options)]
 
 
-def answered(results: Sequence[Result]) -> Identity | None:
-    """Return the identity of a running etcd; None unless it has answered all :func:`questions`."""
+def parse_identity(results: Sequence[Result]) -> Identity | None:
+    """Return the identity of a running etcd; None unless it has answered all :func:`etcdctl_arguments`."""
     values = {}
     try:
         for result, line in ((reply, text) for reply in results for text in reply.out.splitlines() or [""]):

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format import file_kind
-from runbook.etcd_files.format.alterations import alteration
+from runbook.etcd_files.format.alterations import find_alteration
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 
@@ -41,7 +41,7 @@ class SnapshotDamaged(Refused):
 
     def __init__(self, path: Path | str, reason: str, saw: str, do: str) -> None:
         """``path`` is a local path, or the URL of a snapshot in a store."""
-        self.reason, self.found, self.do = reason, saw, do
+        self.reason, self.saw, self.do = reason, saw, do
         super().__init__(f"{path}: {saw}. {do}", reference="snapshot-invalid")
 
 
@@ -65,14 +65,14 @@ def inspect_file(
     Raises:
         SnapshotDamaged: the file is missing, unreadable, not a snapshot, not intact, or not the intended one.
     """
-    refuse_part(path)
+    require_no_part_file(path)
     try:
         # Without O_NONBLOCK, opening a pipe would wait for its writer.
         fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
     except (OSError, ValueError) as error:
         raise _open_error(path, error) from None
     try:
-        return _Inspection(path, fd, shown=shown).facts(allow_missing_trailer, sha256, progress)
+        return _Inspection(path, fd, shown=shown).inspect(allow_missing_trailer, sha256, progress)
     except OSError as error:
         do = "This disk may be failing. Use another copy of the snapshot, from a healthy disk."
         raise SnapshotDamaged(shown or path, "unreadable", f"read error: {error.strerror}", do) from None
@@ -89,10 +89,10 @@ def inspect_open(
         SnapshotDamaged: as in ``inspect_file``.
         OSError: the copy cannot be read, which says nothing about the original.
     """
-    return _Inspection(Path(path), fd, named=False, shown=str(path)).facts(allow_missing_trailer, sha256, None)
+    return _Inspection(Path(path), fd, named=False, shown=str(path)).inspect(allow_missing_trailer, sha256, None)
 
 
-def refuse_part(path: Path) -> None:
+def require_no_part_file(path: Path) -> None:
     """Raise SnapshotDamaged if the name is that of a snapshot still being written."""
     if path.name.lower().endswith(".part"):
         do = "Wait until the backup is complete, or use another snapshot."
@@ -156,7 +156,7 @@ class _Inspection:
         self.before = os.fstat(fd)
         self.size = self.before.st_size
 
-    def facts(
+    def inspect(
         self, allow_missing_trailer: bool, sha256: str | None, progress: Callable[[int], None] | None
     ) -> SnapshotFacts:
         self._require_snapshot_file()
@@ -178,7 +178,7 @@ class _Inspection:
         if sha256 is not None and sha256.lower() != file_sha256:
             do = "This is another file, or it was changed. Use the right one. In a plan, check spec.snapshot.sha256."
             raise self._damage_error("sha256", f"the SHA-256 is {file_sha256}, but {sha256.lower()} was expected", do)
-        page_size, revision, has_auth, has_alarms = self._content(body, exact=has_trailer)
+        page_size, revision, has_auth, has_alarms = self._read_database_facts(body, exact=has_trailer)
         return SnapshotFacts(
             path=self.shown,
             size=self.size,
@@ -195,8 +195,8 @@ class _Inspection:
         """Return the error. An alteration on the way would explain some of the reasons, and has its own remedy."""
         if reason in ("text", "not-bolt", "truncated", "no-trailer", "trailer"):
             path = "FILE" if "://" in str(self.shown) else str(self.shown)
-            if altered := alteration(self.fd, self.size, path):
-                reason, saw, do = altered.reason, altered.found, altered.do
+            if altered := find_alteration(self.fd, self.size, path):
+                reason, saw, do = altered.reason, altered.saw, altered.do
         return SnapshotDamaged(self.shown, reason, saw, do)
 
     def _require_snapshot_file(self) -> None:
@@ -210,11 +210,11 @@ class _Inspection:
         start = None
         if file_kind.is_text(head):
             start = "" if _SECRET_HINT.search(head) else head[:40].decode("utf-8", "replace").split("\n")[0]
-        if other_kind := file_kind.kind(head[16:20], head, head[257:262], text=start):
-            raise self._damage_error(other_kind.reason, other_kind.found, other_kind.do)
-        self._whole()
+        if other_kind := file_kind.identify(head[16:20], head, head[257:262], text=start):
+            raise self._damage_error(other_kind.reason, other_kind.saw, other_kind.do)
+        self._require_valid_size()
 
-    def _whole(self) -> None:
+    def _require_valid_size(self) -> None:
         if self.size % 512 not in (0, TRAILER) and 0 < self._database_size() < self.size - TRAILER:
             saw = f"it has {self.size} bytes: more than its database needs, but not a multiple of 512, or 32 more"
             raise self._damage_error("truncated", f"truncated, or something was appended: {saw}", INTERRUPTED)
@@ -278,7 +278,7 @@ class _Inspection:
         do = "A backup may still be writing the file. Wait until it is complete, or use another snapshot."
         return self._damage_error("changed", f"{how} while it was being read", do)
 
-    def _content(self, body: int, exact: bool) -> tuple[int, int, bool, bool]:
+    def _read_database_facts(self, body: int, exact: bool) -> tuple[int, int, bool, bool]:
         """Return page size, last revision, whether authentication is enabled, and whether there are alarms.
 
         ``exact``: etcd wrote the file in one go, so it has exactly the pages in use.
@@ -294,7 +294,7 @@ class _Inspection:
         return (
             database.meta.page_size,
             revision,
-            _answer_or_false(database.asks_for_a_login),
+            _answer_or_false(database.has_auth_enabled),
             _answer_or_false(database.has_alarms),
         )
 

@@ -13,7 +13,7 @@ CHUNK = 20_000
 """Keys that are packed together."""
 
 
-def creation(entry: bytes, key_end: int, revision: bytes) -> bytes:
+def creation_revision(entry: bytes, key_end: int, revision: bytes) -> bytes:
     """Return the revision that has created a ``mvccpb.KeyValue``, in eight bytes; b"" if that is its ``revision``."""
     try:
         first = varint(entry, key_end + 1)[0].to_bytes(8) if entry[key_end] == _CREATE_REVISION else b""

@@ -17,7 +17,7 @@ _MAX_BYTES = 32 << 20
 """Bytes that are kept. A file that is not from a cluster may have any number of such objects."""
 
 
-def chosen(places: Mapping[bytes, bytes], read: Callable[[bytes], bytes]) -> dict[str, str]:
+def choose_values(places: Mapping[bytes, bytes], read: Callable[[bytes], bytes]) -> dict[str, str]:
     """Return the values by key, in base64. ``places`` has the kind of each candidate, and ``read`` returns a value."""
     kept: dict[bytes, bytes] = {}
     room = _MAX_BYTES

@@ -5,18 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-ASKED = 5
+COUNTED_LEASES = 5
 """How many Leases count. Even a cluster of one node renews three: the kubelet's, the scheduler's, the controllers'."""
 _TOLERANCE_SECONDS = 20
 """Seconds. A kubelet renews its Lease every ten."""
 
 
-def agreed(renewals: Sequence[float]) -> float:
+def agreed_time(renewals: Sequence[float]) -> float:
     """Return the latest time of the largest group that agrees; 0 without a Lease.
 
     ``renewals`` has one time for each Lease, in seconds since 1970, and begins with the Lease that was written last.
     """
-    times = [renewed_at for renewed_at in renewals if renewed_at][:ASKED]
+    times = [renewed_at for renewed_at in renewals if renewed_at][:COUNTED_LEASES]
     now = time.time()
 
     def weight(renewed_at: float) -> tuple[int, bool, float]:
@@ -26,10 +26,10 @@ def agreed(renewals: Sequence[float]) -> float:
     return max(times, key=weight, default=0.0)
 
 
-def since_restore(renewals: Sequence[tuple[int, float]], restored_at: int) -> float:
-    """Like :func:`agreed`, for pairs of revision and time. Leases that a restore has brought along come last.
+def agreed_time_since_restore(renewals: Sequence[tuple[int, float]], restored_at: int) -> float:
+    """Like :func:`agreed_time`, for pairs of revision and time. Leases that a restore has brought along come last.
 
     They agree with each other, and until the controllers have a leader again, they may be the majority.
     """
     renewed = [renewed_at for revision, renewed_at in renewals if revision > restored_at]
-    return agreed(renewed) or agreed([renewed_at for _, renewed_at in renewals])
+    return agreed_time(renewed) or agreed_time([renewed_at for _, renewed_at in renewals])

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from runbook.etcd_files.format.content import named
-from runbook.etcd_files.format.tally import place_of, plain
+from runbook.etcd_files.format.content import kind_of_place
+from runbook.etcd_files.format.tally import as_text, place_of
 from runbook.model import kinds
 from runbook.model.object_name import ObjectName
 
-RESTLESS = (*(f"/registry/{kind}/".encode() for kind in kinds.CONSTANTLY_WRITTEN), b"compact_rev_key")
+CONSTANTLY_WRITTEN_KEYS = (*(f"/registry/{kind}/".encode() for kind in kinds.CONSTANTLY_WRITTEN), b"compact_rev_key")
 """Keys that a cluster writes all the time."""
-ROUTINE = (*RESTLESS, b"/registry/minions/", b"/registry/pods/kube-system/", b"/registry/ranges/")
+ROUTINE_KEYS = (*CONSTANTLY_WRITTEN_KEYS, b"/registry/minions/", b"/registry/pods/kube-system/", b"/registry/ranges/")
 """What kubelets and controllers write again by themselves."""
 
 
 def kind_of(key: bytes) -> str:
     """Return the kind in the plural, with the group of a custom resource; ``other`` if the key is not an object."""
-    return named(plain(place_of(key)))
+    return kind_of_place(as_text(place_of(key)))
 
 
 def name_of(key: bytes) -> bytes:
@@ -40,7 +40,7 @@ def parts_of(key: bytes) -> tuple[str, str, str]:
     return kind, namespace, name
 
 
-def in_namespace(namespace: bytes, key: bytes) -> bool:
+def is_in_namespace(namespace: bytes, key: bytes) -> bool:
     """Return True for a Namespace itself and for its objects."""
     return namespace in key and (namespace_of(key) == namespace or key == b"/registry/namespaces/" + namespace)
 

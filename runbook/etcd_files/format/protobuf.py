@@ -54,7 +54,7 @@ def fields(data: bytes, *, fixed: bool = False, cut: bool = False) -> Iterator[t
         offset += length
 
 
-def value_at(head: bytes, offset: int) -> int:
+def find_value_offset(head: bytes, offset: int) -> int:
     """Return the offset of the value in a ``KeyValue``, given the end of its key; 0 if it has no value."""
     try:
         while head[offset] != 0x2A:
@@ -79,7 +79,7 @@ def _nested_message(data: bytes, *path: int) -> bytes:
     return data
 
 
-def terminating(value: bytes) -> bool:
+def is_terminating(value: bytes) -> bool:
     """Return True if an object has a ``deletionTimestamp``, which is field 9 of ``ObjectMeta``."""
     if value.startswith(b"k8s\0"):
         return bool(_nested_message(value[4:], 2, 1, 9))
@@ -89,7 +89,7 @@ def terminating(value: bytes) -> bool:
         return False
 
 
-def job_ended(value: bytes) -> bool:
+def has_job_ended(value: bytes) -> bool:
     """Return True if a Job has the condition Complete or Failed; False also if its value is encrypted.
 
     Fields: k8s.io/api/batch/v1 ``Job.status`` is 3, ``JobStatus.conditions`` 1, ``JobCondition.type`` 1, ``status`` 2.
@@ -109,7 +109,7 @@ def job_ended(value: bytes) -> bool:
         return False
 
 
-def origin(value: bytes) -> tuple[str, int]:
+def parse_uid_and_creation(value: bytes) -> tuple[str, int]:
     """Return an object's UID, and when it was created in seconds since 1970; "" and 0 for an encrypted object.
 
     They are the fields 5 and 8 of ``ObjectMeta``.
@@ -128,7 +128,7 @@ def origin(value: bytes) -> tuple[str, int]:
     return (uid if isinstance(uid, str) and _UID.fullmatch(uid) else ""), (created if 0 < created < 2**40 else 0)
 
 
-def renewed(head: bytes) -> float:
+def parse_renew_time(head: bytes) -> float:
     """Return when a Lease was renewed, from the beginning of its value (JSON or protobuf); 0 if unknown.
 
     Fields: k8s.io/apimachinery ``runtime.Unknown.raw`` is 2, k8s.io/api/coordination/v1 ``Lease.spec`` 2,

@@ -16,13 +16,13 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Any
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.text import duration
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import WRITTEN, Changed, Content, touched
+from runbook.etcd_files.format.content import CONTENT_ATTRIBUTES, Content, FileChanged, file_attributes
 from runbook.etcd_files.format.reading_process import DAMAGED, WRITTEN_TO
 
-LONGEST = 600.0
+TIMEOUT = 600.0
 """Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
 
 _Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
@@ -38,14 +38,14 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
     The future raises NotBolt or Changed (the message continues a sentence that begins with "it"), or OSError.
     """
     try:
-        key = (path, tuple(sorted(wanted)), touched(path.stat()))
+        key = (path, tuple(sorted(wanted)), file_attributes(path.stat()))
     except (OSError, ValueError) as error:
         failed: Future[Content] = Future()
         failed.set_exception(error if isinstance(error, OSError) else OSError(str(error)))
         return failed
     with _LOCK:
         if key not in _BEGUN:
-            _BEGUN[key] = beside(lambda: _read(*key))
+            _BEGUN[key] = run_in_thread(lambda: _read(*key))
         return _BEGUN[key]
 
 
@@ -53,10 +53,10 @@ def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Conte
     try:
         answer = _run_process({"path": str(path.absolute()), "wanted": wanted})
     except subprocess.TimeoutExpired:
-        raise TimeoutError(f"reading the snapshot took longer than {duration(LONGEST)}") from None
+        raise TimeoutError(f"reading the snapshot took longer than {duration(TIMEOUT)}") from None
     content = Content.from_json(answer)
-    if content.touched[:WRITTEN] != before[:WRITTEN]:
-        raise Changed("was changed or replaced while it was being read")
+    if content.touched[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
+        raise FileChanged("was changed or replaced while it was being read")
     return content
 
 
@@ -73,11 +73,11 @@ def _run_process(order: Mapping[str, Any]) -> str:
         env={**os.environ, "PYTHONPATH": paths},
     ) as process:
         try:
-            out, err = process.communicate(json.dumps({**order, "parent": os.getpid()}), LONGEST)
+            out, err = process.communicate(json.dumps({**order, "parent": os.getpid()}), TIMEOUT)
         finally:
             process.kill()
     last_line = err.strip().rpartition("\n")[2][:500]
-    error_type = {DAMAGED: NotBolt, WRITTEN_TO: Changed}.get(process.returncode)
+    error_type = {DAMAGED: NotBolt, WRITTEN_TO: FileChanged}.get(process.returncode)
     if error_type:
         raise error_type(last_line)
     if process.returncode:

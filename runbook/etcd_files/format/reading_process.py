@@ -12,13 +12,13 @@ from pathlib import Path
 from typing import Any
 
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import Changed, read
+from runbook.etcd_files.format.content import FileChanged, read
 
 DAMAGED, WRITTEN_TO = 3, 4
 """Exit codes of the reading process: the file is damaged or not a database; the file was written to."""
 
 
-def answer(work: Callable[[dict[str, Any]], str]) -> None:
+def serve_order(work: Callable[[dict[str, Any]], str]) -> None:
     """Run a reading process: the order arrives as JSON on standard input, the result goes to standard output.
 
     The process exits when its parent does; the order's ``parent`` is the parent's process ID.
@@ -31,10 +31,10 @@ def answer(work: Callable[[dict[str, Any]], str]) -> None:
         os._exit(1)
 
     threading.Thread(target=watch, daemon=True).start()
-    codes = {Changed: WRITTEN_TO, NotBolt: DAMAGED}
+    codes = {FileChanged: WRITTEN_TO, NotBolt: DAMAGED}
     try:
         print(work(order))
-    except (Changed, NotBolt) as error:
+    except (FileChanged, NotBolt) as error:
         print(error, file=sys.stderr)
         sys.exit(codes[type(error)])
     except OSError as error:
@@ -43,7 +43,7 @@ def answer(work: Callable[[dict[str, Any]], str]) -> None:
 
 def main() -> None:
     """Run the process that reads a local file: path and wanted keys in, contents out."""
-    answer(lambda order: read(Path(order["path"]), order["wanted"]).json())
+    serve_order(lambda order: read(Path(order["path"]), order["wanted"]).json())
 
 
 if __name__ == "__main__":

@@ -10,12 +10,12 @@ from runbook.etcd_files.format.object_names import name_of, parts_of
 from runbook.model import kinds
 from runbook.model.object_name import ObjectName
 
-MOST = 5
+MAX_NAMES = 5
 _MARGIN = 0.9
 """How far a name may score below the best one. An equal kind or namespace scores 1, an equal name 2."""
 
 
-class Similar:
+class SimilarNames:
     """The names nearest to ``wanted`` among the keys that were added."""
 
     def __init__(self, wanted: ObjectName) -> None:
@@ -31,7 +31,7 @@ class Similar:
             return
         kind, namespace, name = parts_of(key)
         score = _kind_likeness(self._kind, kind) + _likeness(self._namespace, namespace)
-        least = min(self._scores.values()) if len(self._scores) == MOST else -1.0
+        least = min(self._scores.values()) if len(self._scores) == MAX_NAMES else -1.0
         # A word that is no kind may be a name that was typed alone.
         typed_name = self._name or ("" if self._wanted.built_in_kind else self._kind)
         can_beat_least = score + 2 * bool(typed_name) > least
@@ -40,7 +40,7 @@ class Similar:
         score += 2 * _likeness(typed_name, name)
         if score > least:
             self._scores[key] = score
-            if len(self._scores) > MOST:
+            if len(self._scores) > MAX_NAMES:
                 del self._scores[min(self._scores, key=self._scores.__getitem__)]
 
     def names(self) -> list[str]:
@@ -50,9 +50,9 @@ class Similar:
         return [name_of(key).decode(errors="backslashreplace") for _, key in near]
 
 
-def similar(wanted: ObjectName, keys: Iterable[bytes]) -> list[str]:
+def find_similar(wanted: ObjectName, keys: Iterable[bytes]) -> list[str]:
     """Return the names of the keys that are nearest to the wanted name."""
-    nearest = Similar(wanted)
+    nearest = SimilarNames(wanted)
     for key in keys:
         nearest.add(key)
     return nearest.names()

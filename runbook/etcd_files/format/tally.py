@@ -12,12 +12,12 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
-from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
+from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED_CAS_KEY
 from runbook.etcd_files.format import controllers, inventory, kept_values, lease_clock
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.defragmented_size import DefragmentedSize
-from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
-from runbook.etcd_files.format.verification import Revisions
+from runbook.etcd_files.format.protobuf import find_value_offset, has_job_ended, parse_renew_time, varint
+from runbook.etcd_files.format.verification import RevisionGaps
 
 _MAX_HASHES = 1_200_000
 """Hashes remembered in one pass: about 80 MB."""
@@ -26,7 +26,7 @@ _MAX_KINDS = 2000
 _MAX_NAMES = 100_000
 _MAX_ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
-_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode(), CLUSTER_INFO.encode())
+_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED_CAS_KEY.encode(), CLUSTER_INFO.encode())
 _NAMESPACE_BYTES = 1 << 15
 _SPECIAL_PLACES = frozenset(
     [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES, *controllers.PLACES]
@@ -46,7 +46,7 @@ def place_of(key: bytes) -> bytes:
     return first
 
 
-def plain(value: bytes | None) -> str:
+def as_text(value: bytes | None) -> str:
     """Return bytes from the file as text; "" for None."""
     return (value or b"").decode("ascii", "replace").strip()
 
@@ -96,15 +96,15 @@ class Tally:
         self.lacks = other.lacks
         self.live_size += other.live_size
 
-    def kept(self, database: Database) -> dict[str, str]:
+    def read_kept_values(self, database: Database) -> dict[str, str]:
         """Read the values that the checks need."""
         places = {key: place_of(key) for key in self.candidates}
-        return kept_values.chosen(places, lambda key: _value_of_entry(database.read(*self.candidates[key]), 0))
+        return kept_values.choose_values(places, lambda key: _value_of_entry(database.read(*self.candidates[key]), 0))
 
 
 def _value_of_entry(entry: bytes, end: int) -> bytes:
     """Return the value of a ``KeyValue`` whose key ends at ``end``. Only a lease could follow it."""
-    start = value_at(entry, end)
+    start = find_value_offset(entry, end)
     return entry[start:] if start else b""
 
 
@@ -146,7 +146,7 @@ class _Pass:
         seen: set[int] = set()
         place_by_directory: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
         places, floor, max_hashes, wanted = self.tally.places, self.floor, self.most, self.wanted
-        kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
+        kinds, alike, revisions = self.kinds, self.tally.alike, RevisionGaps(self.database.compacted())
         objects: list[bytes] = []
         created: list[bytes] = []
         deleted: list[bytes] = []
@@ -160,7 +160,7 @@ class _Pass:
                 end = head[1] + 2
                 key = head[2:end]
             else:
-                key, end, head = self._odd(head, offset, size)
+                key, end, head = self._parse_long_key(head, offset, size)
             key_hash = hash(key)
             if key_hash in seen or (passes > 1 and key_hash % passes != number):
                 continue
@@ -185,7 +185,7 @@ class _Pass:
             live.add(size)
             if place:
                 objects.append(revision[:8] + key)
-                if creation := inventory.creation(head, end, revision):
+                if creation := inventory.creation_revision(head, end, revision):
                     created.append(creation + key)
                 if len(objects) == inventory.CHUNK:
                     self.tally.created.append(inventory.pack(created))
@@ -201,9 +201,9 @@ class _Pass:
                 self.tally.identifying[key] = _value_of_entry(entry, end)
             if place in kinds:
                 if key in wanted:
-                    self.tally.present.append(plain(key))
+                    self.tally.present.append(as_text(key))
                 elif len(alike) < _MAX_ALIKE:
-                    alike.append(plain(key))
+                    alike.append(as_text(key))
         revisions.end()
         self.tally.live_size = live.total()
         self.tally.lacks = revisions.first_gap
@@ -224,25 +224,27 @@ class _Pass:
                 self.tally.candidates[key] = location
             return
         if place in controllers.PLACES:
-            workload = plain(key).split("/", 3)[-1]
-            tool = controllers.tool_of(workload.rpartition("/")[2], _value_of_entry(self.database.read(*location), 0))
+            workload = as_text(key).split("/", 3)[-1]
+            tool = controllers.recognize_tool(
+                workload.rpartition("/")[2], _value_of_entry(self.database.read(*location), 0)
+            )
             if tool and len(self.tally.controllers) < _MAX_KINDS:
                 self.tally.controllers[workload] = tool
             return
         if place == b"jobs":
             rest = self.database.read(*location)
-            if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _MAX_NAMES:
-                self.tally.unfinished_jobs.append(plain(key))
+            if not has_job_ended(rest[find_value_offset(rest, 0) :]) and len(self.tally.unfinished_jobs) < _MAX_NAMES:
+                self.tally.unfinished_jobs.append(as_text(key))
             return
         if place == b"leases":
-            if len(self.tally.renewals) < lease_clock.ASKED and (renewed_at := renewed(rest)):
+            if len(self.tally.renewals) < lease_clock.COUNTED_LEASES and (renewed_at := parse_renew_time(rest)):
                 self.tally.renewals.append((int.from_bytes(revision[:8]), renewed_at))
             return
         names = self.tally.volumes if place == b"persistentvolumes" else self.tally.namespaces
         if len(names) < _MAX_NAMES:
-            names.append(plain(key.rpartition(b"/")[2]))
+            names.append(as_text(key.rpartition(b"/")[2]))
 
-    def _odd(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
+    def _parse_long_key(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
         """Return a key of more than 127 bytes, its end, and enough of the entry. Raises NotBolt for other data."""
         try:
             if head[0] != 0x0A:
@@ -259,7 +261,7 @@ class _Pass:
 
     def _count_encrypted(self, place: bytes, head: bytes, end: int) -> None:
         """Count a value that begins with the encryption prefix. Elsewhere in a value, the prefix means nothing."""
-        start = value_at(head, end)
+        start = find_value_offset(head, end)
         match = ENCRYPTED.match(head, start) if start else None
         if match:
             provider, version, key = (part.decode("utf-8", "replace") for part in match.groups())

@@ -17,7 +17,7 @@ class NotASnapshot(ValueError):
     """The data is not an intact snapshot. The message says why."""
 
 
-class Proven:
+class VerifyingStream:
     """Pass on the pieces of a snapshot, but hold back its last 32 bytes until it is verified.
 
     So a reader that receives everything has a snapshot with a correct trailing SHA-256. Otherwise NotASnapshot is

@@ -38,7 +38,7 @@ def verified_changes(
     compacted = database.compacted()
     finished = database.finished_compaction()
     _verify_compaction(database, finished)
-    sequence = Revisions(compacted)
+    sequence = RevisionGaps(compacted)
     awaited: dict[bytes, tuple[int, int] | None] = {}
     """The creation and the version that a key's next older entry must have; None after a deletion: any version."""
     compacted_keys: set[bytes] = set()
@@ -48,7 +48,7 @@ def verified_changes(
             raise NotBolt(f"lacks {sequence.first_gap}")
         if not stored and revision <= compacted:  # the entry of --bump-revision
             continue
-        key, created, version, lease = _parsed(stored, revision, deletes)
+        key, created, version, lease = _parse_entry(stored, revision, deletes)
         if key in awaited and (awaited.pop(key) not in (None, (created, version)) or deletes):
             raise NotBolt(f"has an entry at revision {revision} that does not fit the next version of its key")
         if revision > compacted and version != 1:
@@ -67,7 +67,7 @@ def verified_changes(
         raise NotBolt(f"lacks the earlier version of {len(awaited)} of its keys")
 
 
-class Revisions:
+class RevisionGaps:
     """Count the revisions above the last compaction that are missing, or are not whole."""
 
     def __init__(self, compacted: int) -> None:
@@ -102,7 +102,7 @@ class Revisions:
             self.first_gap = self.first_gap or (f"revision {low}" if low == high else f"the revisions {low} to {high}")
 
 
-def _parsed(stored: bytes, revision: int, deletes: bool) -> tuple[bytes, int, int, int]:
+def _parse_entry(stored: bytes, revision: int, deletes: bool) -> tuple[bytes, int, int, int]:
     """Return key, revision of creation, version and lease. Only etcd's exact form is valid."""
     if len(stored) > 2 and stored[0] == 0x0A and stored[1]:
         length, start = (stored[1], 2) if stored[1] < 0x80 else _varint_or_rest(stored, 1)

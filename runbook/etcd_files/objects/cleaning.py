@@ -9,7 +9,7 @@ from typing import Any
 from runbook.etcd_files.format.object_names import kind_of
 from runbook.etcd_files.objects.decoding import Json
 
-Field = tuple[str, ...]
+FieldPath = tuple[str, ...]
 MASK = "<masked>"
 """Not base64, so an API server refuses a masked Secret instead of overwriting the real one."""
 ANNOTATIONS = ("metadata", "annotations")
@@ -22,7 +22,7 @@ BOOKKEEPING = (
 )
 _LIFECYCLE_FIELDS = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
 """The garbage collector deletes an object whose owner has a new uid."""
-_BY_KIND: dict[str, tuple[Field, ...]] = {
+_BY_KIND: dict[str, tuple[FieldPath, ...]] = {
     "pods": (("spec", "ephemeralContainers"),),
     "secrets": ((*ANNOTATIONS, "kubernetes.io/service-account.uid"),),
     "persistentvolumes": (("spec", "claimRef", "uid"), ("spec", "claimRef", "resourceVersion")),
@@ -33,43 +33,43 @@ _BY_KIND: dict[str, tuple[Field, ...]] = {
 }
 
 
-def at(body: Any, path: Field) -> Any:
+def field_at(body: Any, path: FieldPath) -> Any:
     """Return a field; None if it does not exist."""
     for name in path:
         body = body.get(name) if isinstance(body, dict) else None
     return body
 
 
-def step(name: str) -> str:
+def path_step(name: str) -> str:
     """Return a field's name as a part of a path, in the notation of jq."""
     return f".{name}" if name.isidentifier() else f"[{json.dumps(name)}]"
 
 
-def strip(body: Json, paths: Iterable[Field]) -> list[str]:
+def strip(body: Json, paths: Iterable[FieldPath]) -> list[str]:
     """Remove fields, and return the paths of those that existed."""
     stripped = []
     for path in paths:
-        if isinstance(parent := at(body, path[:-1]), dict) and path[-1] in parent:
+        if isinstance(parent := field_at(body, path[:-1]), dict) and path[-1] in parent:
             del parent[path[-1]]
-            stripped.append("".join(map(step, path)).removeprefix("."))
-    if at(body, ANNOTATIONS) == {}:
+            stripped.append("".join(map(path_step, path)).removeprefix("."))
+    if field_at(body, ANNOTATIONS) == {}:
         del body["metadata"]["annotations"]
     return stripped
 
 
-def assigned(kind: str, body: Json) -> Iterator[Field]:
+def find_assigned_fields(kind: str, body: Json) -> Iterator[FieldPath]:
     """Yield the fields that the cluster assigned to an object, and assigns again."""
     yield from (*(("metadata", name) for name in _LIFECYCLE_FIELDS), *BOOKKEEPING, *_BY_KIND.get(kind, ()))
     # The status of a custom resource may be ordinary data.
     if kind.partition(".")[2] in ("", "apiextensions.k8s.io", "apiregistration.k8s.io"):
         yield ("status",)
-    if kind == "services" and at(body, ("spec", "clusterIP")) != "None":
+    if kind == "services" and field_at(body, ("spec", "clusterIP")) != "None":
         yield from (("spec", name) for name in ("clusterIP", "clusterIPs") if not _is_pinned(body, name))
     if kind == "pods" and not _is_pinned(body, "nodeName"):
         yield ("spec", "nodeName")
     if kind == "secrets" and body.get("type") == "kubernetes.io/service-account-token":
         yield ("data", "token")  # it names the old uid, and the controller fills in only a missing one
-    if kind == "jobs" and not at(body, ("spec", "manualSelector")):
+    if kind == "jobs" and not field_at(body, ("spec", "manualSelector")):
         yield ("spec", "selector")
         for name in ("controller-uid", "batch.kubernetes.io/controller-uid"):
             yield from (("metadata", "labels", name), ("spec", "template", "metadata", "labels", name))
@@ -77,15 +77,17 @@ def assigned(kind: str, body: Json) -> Iterator[Field]:
 
 def _is_pinned(body: Json, name: str) -> bool:
     """Return True if a client has set this field. An allocated address and a scheduled node have no field manager."""
-    managers = at(body, ("metadata", "managedFields"))
+    managers = field_at(body, ("metadata", "managedFields"))
     owned = (
-        [at(manager, ("fieldsV1", "f:spec", f"f:{name}")) for manager in managers] if isinstance(managers, list) else []
+        [field_at(manager, ("fieldsV1", "f:spec", f"f:{name}")) for manager in managers]
+        if isinstance(managers, list)
+        else []
     )
     try:
-        applied = json.loads(at(body, LAST_APPLIED))
+        applied = json.loads(field_at(body, LAST_APPLIED))
     except (ValueError, TypeError, RecursionError):
         applied = None
-    return any(ownership is not None for ownership in owned) or bool(at(applied, ("spec", name)))
+    return any(ownership is not None for ownership in owned) or bool(field_at(applied, ("spec", name)))
 
 
 def is_secret(key: bytes, body: Json) -> bool:
@@ -93,16 +95,16 @@ def is_secret(key: bytes, body: Json) -> bool:
     return kind_of(key) == "secrets" or (body.get("apiVersion"), body.get("kind")) == ("v1", "Secret")
 
 
-def masked(value: object) -> object:
+def mask_of(value: object) -> object:
     """Return a value's mask. The names in a map stay."""
     return dict.fromkeys(value, MASK) if isinstance(value, dict) else MASK
 
 
 def mask(secret: Json) -> bool:
     """Mask a Secret in place. Return False if it has no values."""
-    paths = [path for path in SENSITIVE if at(secret, path)]
+    paths = [path for path in SENSITIVE if field_at(secret, path)]
     for path in paths:
-        at(secret, path[:-1])[path[-1]] = masked(at(secret, path))
+        field_at(secret, path[:-1])[path[-1]] = mask_of(field_at(secret, path))
     if paths and not secret.get("data"):
         secret["data"] = MASK  # or else the masked annotations could be applied
     return bool(paths)

@@ -8,21 +8,21 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import RESTLESS, kind_of
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of
 from runbook.etcd_files.objects import cleaning
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
-from runbook.etcd_files.objects.key_table import EntryLocation, paired
+from runbook.etcd_files.objects.key_table import EntryLocation, pair_keys
 
 VERBS = ("removed", "added", "changed")
 _UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
 _ABSENT = object()
 _SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
-_NOISE = (*RESTLESS, b"/registry/ranges/")
+_NOISE = (*CONSTANTLY_WRITTEN_KEYS, b"/registry/ranges/")
 
 
 @dataclass
-class Change:
+class ObjectChange:
     """An object in both databases. Each of ``fields`` has ``path``, and ``before`` or ``after`` or both.
 
     ``unreadable`` is an error's reference if stored bytes differ that could not be decoded.
@@ -33,7 +33,7 @@ class Change:
     unreadable: str = ""
 
 
-class Comparison:
+class DatabaseComparison:
     """The differences, which are yielded and never kept. ``everything`` adds Leases, events, status and bookkeeping.
 
     Every value is read at once, so that a damaged entry raises Refused before anything is printed. The counts are
@@ -43,12 +43,12 @@ class Comparison:
 
     def __init__(self, before: Index, after: Index, *, everything: bool, show_secrets: bool) -> None:
         self._before, self._after, self._everything, self._show_secrets = before, after, everything, show_secrets
-        self._verdicts = bytes(self._judge(*places) for places in paired(before.live, after.live))
+        self._verdicts = bytes(self._judge(*places) for places in pair_keys(before.live, after.live))
         self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
         self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
 
     def _judge(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
-        if old and new and self._before.stored(key, old)[1] == self._after.stored(key, new)[1]:
+        if old and new and self._before.read_stored(key, old)[1] == self._after.read_stored(key, new)[1]:
             return _UNCHANGED
         if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
             return _IGNORED
@@ -56,9 +56,9 @@ class Comparison:
             return _DIFFERENT
         return _REMOVED if old else _ADDED
 
-    def _keys(self, verdict: int) -> Iterator[bytes]:
+    def _keys_with(self, verdict: int) -> Iterator[bytes]:
         upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]
-        rows = zip(upto, paired(self._before.live, self._after.live), strict=False)
+        rows = zip(upto, pair_keys(self._before.live, self._after.live), strict=False)
         return (key for key_verdict, (key, _, _) in rows if key_verdict == verdict)
 
     def _count(self, key: bytes, verb: str) -> str:
@@ -67,15 +67,15 @@ class Comparison:
 
     def removed(self) -> Iterator[str]:
         """Yield the objects that only the first database has."""
-        return (self._count(key, "removed") for key in self._keys(_REMOVED))
+        return (self._count(key, "removed") for key in self._keys_with(_REMOVED))
 
     def added(self) -> Iterator[str]:
         """Yield the objects that only the second database has."""
-        return (self._count(key, "added") for key in self._keys(_ADDED))
+        return (self._count(key, "added") for key in self._keys_with(_ADDED))
 
-    def changed(self) -> Iterator[Change]:
+    def changed(self) -> Iterator[ObjectChange]:
         """Yield the objects that differ."""
-        for key in self._keys(_DIFFERENT):
+        for key in self._keys_with(_DIFFERENT):
             change = _compare_object(key, self._before, self._after, self._everything, self._show_secrets)
             if change.fields or change.unreadable:
                 self._count(key, "changed")
@@ -84,11 +84,11 @@ class Comparison:
                 self.ignored += 1
 
 
-def _compare_object(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> Change:
+def _compare_object(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> ObjectChange:
     try:
         old, new = before.object(key), after.object(key)
     except Refused as error:
-        return Change(label(key), unreadable=error.reference)
+        return ObjectChange(label(key), unreadable=error.reference)
     for body in () if everything else (old.body, new.body):
         cleaning.strip(body, (*cleaning.BOOKKEEPING, ("status",)))
     differences = list(_find_differences("", old.body, new.body))
@@ -96,14 +96,14 @@ def _compare_object(key: bytes, before: Index, after: Index, everything: bool, s
         for difference in differences:
             if difference["path"].startswith(_SENSITIVE):
                 difference.update(
-                    {side: cleaning.masked(difference[side]) for side in ("before", "after") if side in difference}
+                    {side: cleaning.mask_of(difference[side]) for side in ("before", "after") if side in difference}
                 )
-    return Change(label(key), differences, "" if old.unknown == new.unknown else "object-undecodable")
+    return ObjectChange(label(key), differences, "" if old.unknown == new.unknown else "object-undecodable")
 
 
 def _find_differences(path: str, old: Any, new: Any) -> Iterator[Json]:
     if isinstance(old, dict) and isinstance(new, dict):
-        left, right = ({cleaning.step(name): value for name, value in side.items()} for side in (old, new))
+        left, right = ({cleaning.path_step(name): value for name, value in side.items()} for side in (old, new))
     elif isinstance(old, list) and isinstance(new, list):
         left, right = _pair_items(old, new)
     else:
@@ -118,7 +118,7 @@ def _find_differences(path: str, old: Any, new: Any) -> Iterator[Json]:
 def _pair_items(old: list[Any], new: list[Any]) -> tuple[Json, Json]:
     """Pair items by name, so that an insertion is one change. Without unique names in one order, pair by position."""
     left, right = (
-        {f"[name={name}]": item for item in side if (name := cleaning.at(item, ("name",)))} for side in (old, new)
+        {f"[name={name}]": item for item in side if (name := cleaning.field_at(item, ("name",)))} for side in (old, new)
     )
     same_order = [name for name in left if name in right] == [name for name in right if name in left]
     if not same_order or (len(left), len(right)) != (len(old), len(new)):

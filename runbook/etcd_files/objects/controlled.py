@@ -8,14 +8,14 @@ from collections.abc import Iterable
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import kind_of, name_of
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index
 
-TRANSIENT, CONTROLLED, FINISHED, DYING = "transient", "controlled", "finished", "terminating"
+TRANSIENT, CONTROLLED, FINISHED, TERMINATING = "transient", "controlled", "finished", "terminating"
 REASONS = {
     FINISHED: "finished, and would run again",
-    DYING: "their deletion had begun",
+    TERMINATING: "their deletion had begun",
     CONTROLLED: "a controller creates them again",
     TRANSIENT: "short-lived",
 }
@@ -29,7 +29,7 @@ def why_left_out(key: bytes, body: Json, index: Index) -> str:
         return CONTROLLED
     if is_finished(key, body):
         return FINISHED
-    return DYING if body["metadata"].get("deletionTimestamp") else ""
+    return TERMINATING if body["metadata"].get("deletionTimestamp") else ""
 
 
 def is_finished(key: bytes, body: Json) -> bool:
@@ -40,10 +40,10 @@ def is_finished(key: bytes, body: Json) -> bool:
 def has_ended(kind: str, body: Json) -> bool:
     """Like :func:`is_finished`, by the kind's name in etcd."""
     if kind == "pods":
-        return at(body, ("status", "phase")) in ("Succeeded", "Failed")
-    conditions = at(body, ("status", "conditions")) if kind == "jobs" else None
+        return field_at(body, ("status", "phase")) in ("Succeeded", "Failed")
+    conditions = field_at(body, ("status", "conditions")) if kind == "jobs" else None
     true_conditions = [
-        at(condition, ("type",)) for condition in conditions or () if at(condition, ("status",)) == "True"
+        field_at(condition, ("type",)) for condition in conditions or () if field_at(condition, ("status",)) == "True"
     ]
     return any(ending in true_conditions for ending in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
 
@@ -65,14 +65,16 @@ def _is_controlled(key: bytes, body: Json, index: Index) -> bool:
         return True
     owners = body["metadata"].get("ownerReferences")
     return is_made_by(kind, owners) and not any(
-        at(owner, ("kind",)) == "CronJob" for owner in owners
+        field_at(owner, ("kind",)) == "CronJob" for owner in owners
     )  # it repeats no Job
 
 
 def is_made_by(kind: str, owners: object) -> bool:
     """Return True if one of these owners creates an object of this kind again. A copy would conflict with its own."""
     controllers = (
-        [at(owner, ("kind",)) for owner in owners if at(owner, ("controller",))] if isinstance(owners, list) else []
+        [field_at(owner, ("kind",)) for owner in owners if field_at(owner, ("controller",))]
+        if isinstance(owners, list)
+        else []
     )
     if kind == "persistentvolumeclaims":  # Kubernetes refuses an ephemeral volume's claim to any other pod
         return "Pod" in controllers
@@ -89,5 +91,5 @@ def _is_untouched(account: Json) -> bool:
 def _has_selector(service: bytes, index: Index) -> bool:
     """Without a selector, a Service has the Endpoints that a person wrote."""
     with contextlib.suppress(Refused):
-        return service in index.live and bool(at(index.object(service).body, ("spec", "selector")))
+        return service in index.live and bool(field_at(index.object(service).body, ("spec", "selector")))
     return False

@@ -35,7 +35,7 @@ class Decoded:
 
 
 @functools.cache
-def table() -> Json:
+def load_table() -> Json:
     """Return the generated table."""
     return dict(json.loads(gzip.decompress(TABLE.read_bytes())))
 
@@ -60,7 +60,7 @@ def has_unknown_kind(value: bytes) -> bool:
         return value.startswith(CBOR)
     try:
         header = dict(fields(dict(fields(value[len(PROTOBUF) :]))[1]))
-        return f"{header[1].decode()}/{header[2].decode()}" not in table()["kinds"]
+        return f"{header[1].decode()}/{header[2].decode()}" not in load_table()["kinds"]
     except (ValueError, LookupError, TypeError, AttributeError):
         return False
 
@@ -70,19 +70,19 @@ def _decode_protobuf(value: bytes) -> Decoded:
     envelope = dict(fields(value[len(PROTOBUF) :]))
     header = dict(fields(envelope[1]))
     version, kind = header[1].decode(), header[2].decode()
-    message = table()["kinds"].get(f"{version}/{kind}")
+    message = load_table()["kinds"].get(f"{version}/{kind}")
     if message is None:
-        known = f"runbook knows the kinds up to Kubernetes {table()['kubernetes']}"
+        known = f"runbook knows the kinds up to Kubernetes {load_table()['kubernetes']}"
         raise Refused(f"{kind:.80} of {version:.80} is unknown; {known}", reference="object-undecodable")
     decoded = Decoded({"apiVersion": version, "kind": kind})
-    decoded.body |= _value(message, envelope[2], "", decoded)
+    decoded.body |= _decode_value(message, envelope[2], "", decoded)
     return decoded
 
 
-def _value(message: str, data: Any, path: str, decoded: Decoded) -> Any:
+def _decode_value(message: str, data: Any, path: str, decoded: Decoded) -> Any:
     if message in LEAVES:
         return LEAVES[message](data)
-    known_fields = table()["messages"][message]
+    known_fields = load_table()["messages"][message]
     result: Json = {}
     for number, raw in fields(data, fixed=True):
         if str(number) not in known_fields:
@@ -92,9 +92,11 @@ def _value(message: str, data: Any, path: str, decoded: Decoded) -> Any:
         field_path = f"{path}.{name}" if name else path
         if label == "map":
             pair = dict(fields(raw))
-            result.setdefault(name, {})[_decode_text(pair[1])] = _value(kind, pair.get(2, b""), field_path, decoded)
+            result.setdefault(name, {})[_decode_text(pair[1])] = _decode_value(
+                kind, pair.get(2, b""), field_path, decoded
+            )
             continue
-        value = _value(kind, raw, field_path, decoded)
+        value = _decode_value(kind, raw, field_path, decoded)
         if label == "repeated":
             result.setdefault(name, []).append(value)
         elif not name:

@@ -19,8 +19,8 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from runbook.base.errors import Refused, UsageError
-from runbook.base.files import decoded
-from runbook.etcd_files.format.tally import ENCRYPTED, plain
+from runbook.base.files import decode_text
+from runbook.etcd_files.format.tally import ENCRYPTED, as_text
 from runbook.etcd_files.objects.decoding import CBOR, PROTOBUF
 from runbook.planfile import whitespace
 
@@ -58,13 +58,13 @@ class EncryptionKey:
         return nonce[:16] + cipher.update(padding.update(value) + padding.finalize()) + cipher.finalize()
 
 
-def providers_in(config: Path | bytes) -> list[dict[str, Any]]:
+def parse_providers(config: Path | bytes) -> list[dict[str, Any]]:
     """Return the providers of an EncryptionConfiguration, for all of its resources.
 
     Raises ValueError with the cause, which never quotes the file: it holds keys.
     """
     try:
-        text = decoded(config if isinstance(config, bytes) else config.read_bytes())
+        text = decode_text(config if isinstance(config, bytes) else config.read_bytes())
         document: Any = next(filter(None, yaml.safe_load_all(text)), None)  # an API server reads only the first one
     except OSError as error:
         raise ValueError(error.strerror) from None
@@ -78,15 +78,21 @@ def providers_in(config: Path | bytes) -> list[dict[str, Any]]:
     try:
         return [dict(provider) for entry in document["resources"] for provider in entry["providers"]]
     except (KeyError, TypeError, ValueError):
-        raise ValueError(_odd(text) or "not an EncryptionConfiguration: it has no resources[].providers") from None
+        raise ValueError(
+            _describe_unusual_spaces(text) or "not an EncryptionConfiguration: it has no resources[].providers"
+        ) from None
 
 
 def _describe_syntax_error(text: str, line: int, column: int) -> str:
     tab = whitespace.find_tabs(text.splitlines(), line, column)
-    return f"line {line}: {tab.message}" if tab else _odd(text) or f"line {line}, column {column}: not valid YAML"
+    return (
+        f"line {line}: {tab.message}"
+        if tab
+        else _describe_unusual_spaces(text) or f"line {line}, column {column}: not valid YAML"
+    )
 
 
-def _odd(text: str) -> str:
+def _describe_unusual_spaces(text: str) -> str:
     spaces = whitespace.find_unusual_spaces(text.splitlines())
     return f"line {spaces.lines[0]}: {spaces.message}" if spaces else ""
 
@@ -94,14 +100,14 @@ def _odd(text: str) -> str:
 def load_keys(config: Path) -> list[EncryptionKey]:
     """Return the keys of an EncryptionConfiguration, for all of its resources. Raises UsageError."""
     try:
-        return keys_in(config)
+        return parse_keys(config)
     except ValueError as error:
         raise UsageError(f"--encryption-config {config}: {error}", reference="encryption-config-invalid") from None
 
 
-def keys_in(config: Path | bytes) -> list[EncryptionKey]:
+def parse_keys(config: Path | bytes) -> list[EncryptionKey]:
     """The same for a file or its content. Raises ValueError."""
-    return [key for provider in providers_in(config) for key in _keys_of(provider)]
+    return [key for provider in parse_providers(config) for key in _keys_of(provider)]
 
 
 def _keys_of(provider: dict[str, Any]) -> Iterator[EncryptionKey]:
@@ -118,7 +124,7 @@ def decrypt(etcd_key: bytes, value: bytes, keys: Sequence[EncryptionKey]) -> byt
     match = ENCRYPTED.match(value)
     if not match:
         return value
-    provider, _, name = map(plain, match.groups())
+    provider, _, name = map(as_text, match.groups())
     if provider == "kms":
         raise Refused(f"encrypted by the KMS plugin {name}", reference="object-needs-kms")
     why = "which --encryption-config lacks" if keys else "so --encryption-config is needed"

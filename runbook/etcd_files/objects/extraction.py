@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import RESTLESS, kind_of
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of
 from runbook.etcd_files.objects import cleaning, controlled
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Decoded, Json
-from runbook.etcd_files.objects.index import Index, Wanted, label
+from runbook.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.etcd_files.objects.order import Wave, wave_of
 
 
@@ -35,9 +35,9 @@ class Extraction:
 def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
     """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
     result, leaves_out = Extraction(), bool(index.wanted.namespace) and not raw
-    for key in sorted(_keys(index), key=_apply_order):
+    for key in sorted(_wanted_keys(index), key=_apply_order):
         name = label(key)
-        if leaves_out and key.startswith(RESTLESS):
+        if leaves_out and key.startswith(CONSTANTLY_WRITTEN_KEYS):
             result.left_out[name] = controlled.TRANSIENT
             continue
         try:
@@ -48,7 +48,7 @@ def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: boo
             result.left_out[name] = error.reference
             continue
         reason = controlled.why_left_out(key, decoded.body, index) if leaves_out else ""
-        if reason and reason != controlled.DYING:  # a snapshot from during the accident may be the only one
+        if reason and reason != controlled.TERMINATING:  # a snapshot from during the accident may be the only one
             result.left_out[name] = reason
             continue
         _add_object(result, name, key, decoded, raw=raw, show_secrets=show_secrets)
@@ -63,15 +63,17 @@ def _add_object(result: Extraction, name: str, key: bytes, decoded: Decoded, *, 
     if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and body.get("status"):
         result.with_status.append(name)
     result.objects[name] = body
-    result.stripped[name] = [] if raw else cleaning.strip(body, tuple(cleaning.assigned(kind_of(key), body)))
+    result.stripped[name] = (
+        [] if raw else cleaning.strip(body, tuple(cleaning.find_assigned_fields(kind_of(key), body)))
+    )
     if decoded.unknown:
         result.unknown_fields[name] = sorted({path[1:] for path, _ in decoded.unknown})
     if not show_secrets and cleaning.is_secret(key, body) and cleaning.mask(body):
         result.masked.append(name)
 
 
-def _keys(index: Index) -> set[bytes]:
-    return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
+def _wanted_keys(index: Index) -> set[bytes]:
+    return {key for name in index.wanted.names for key in index.find_keys(name)} or set(index.live)
 
 
 def _apply_order(key: bytes) -> tuple[int, bytes]:
@@ -98,9 +100,9 @@ def volumes_of(objects: Mapping[str, Json], index: Index) -> list[Volume]:
     """Return the volume of each bound claim among the objects, which are by name."""
     claims = {name: body for name, body in objects.items() if name.startswith("persistentvolumeclaims/")}
     volume_by_claim = {
-        name: str(volume) for name, body in claims.items() if (volume := at(body, ("spec", "volumeName")))
+        name: str(volume) for name, body in claims.items() if (volume := field_at(body, ("spec", "volumeName")))
     }
-    stored = index.of(Wanted(prefix=_VOLUMES)) if volume_by_claim else index
+    stored = index.with_wanted(WantedKeys(prefix=_VOLUMES)) if volume_by_claim else index
     return [
         Volume(volume, claim, _read_reclaim_policy(stored, volume), _freeing_command(volume))
         for claim, volume in volume_by_claim.items()
@@ -112,7 +114,7 @@ def _read_reclaim_policy(index: Index, volume: str) -> str:
     try:
         if key not in index.live:
             return ""
-        return str(at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
+        return str(field_at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
     except Refused:
         return ""
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from runbook.etcd_files.format.object_names import in_namespace, kind_of, matches, name_of
+from runbook.etcd_files.format.object_names import is_in_namespace, kind_of, matches, name_of
 from runbook.etcd_files.format.protobuf import fields, varint
 from runbook.etcd_files.objects.decoding import Decoded, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
@@ -21,7 +21,7 @@ def label(key: bytes) -> str:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class WantedKeys:
     """Objects by name, a namespace with its objects, or the keys with a prefix. Without any of these, all keys."""
 
     names: tuple[ObjectName, ...] = ()
@@ -31,7 +31,7 @@ class Wanted:
     def __call__(self, key: bytes) -> bool:
         """Return True if the key is wanted."""
         if self.namespace:
-            return in_namespace(self.namespace.encode(), key)
+            return is_in_namespace(self.namespace.encode(), key)
         return any(matches(name, key) for name in self.names) if self.names else key.startswith(self.prefix)
 
 
@@ -44,7 +44,7 @@ class Index:
     """
 
     def __init__(
-        self, name: str, database: Database, wanted: Wanted, keys: Sequence[EncryptionKey], revision: int = 0
+        self, name: str, database: Database, wanted: WantedKeys, keys: Sequence[EncryptionKey], revision: int = 0
     ) -> None:
         self.name, self.revision, self.wanted = name, revision or database.revision(), wanted
         self._database, self._keys = database, keys
@@ -55,23 +55,23 @@ class Index:
         later = (self.revision + 1).to_bytes(8, "big")
         self.live = KeyTable(
             (key, offset, size, int.from_bytes(written[:8], "big") if len(written) == 18 else 0)
-            for key, written, offset, size in entries(database, endings or (b"",))
+            for key, written, offset, size in read_entries(database, endings or (b"",))
             if written < later and wanted(key)
         )
 
-    def of(self, wanted: Wanted) -> Index:
+    def with_wanted(self, wanted: WantedKeys) -> Index:
         """Return an index of other keys of the same database."""
         return Index(self.name, self._database, wanted, self._keys, self.revision)
 
-    def at(self, revision: int) -> Index:
+    def at_revision(self, revision: int) -> Index:
         """Return an index of the same keys at another revision."""
         return Index(self.name, self._database, self.wanted, self._keys, revision)
 
     def all_keys(self) -> Iterator[bytes]:
         """Yield every key that exists, wanted or not, in constant memory."""
-        return iter(self.of(Wanted()).live)
+        return iter(self.with_wanted(WantedKeys()).live)
 
-    def named(self, name: ObjectName) -> list[bytes]:
+    def find_keys(self, name: ObjectName) -> list[bytes]:
         """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
         keys = [key for key in self.live if matches(name, key)]
         if name.key:
@@ -79,27 +79,27 @@ class Index:
         of_typed_group = [key for key in keys if kind_of(key).partition(".")[2] in name.possible_groups]
         return of_typed_group or keys
 
-    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+    def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
         try:
-            entry = dict(fields(self._database.read(*(place or self.live.place(key) or ()))))
+            entry = dict(fields(self._database.read(*(place or self.live.locate(key) or ()))))
             return int(entry.get(3, 0)), memoryview(entry.get(5, b"")).tobytes()
         except (ValueError, LookupError, TypeError, OSError):
             raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None
 
-    def plain(self, key: bytes, place: EntryLocation | None = None) -> bytes:
+    def read_plain(self, key: bytes, place: EntryLocation | None = None) -> bytes:
         """Return a live key's value, decrypted. Raises Refused."""
-        return decrypt(key, self.stored(key, place)[1], self._keys)
+        return decrypt(key, self.read_stored(key, place)[1], self._keys)
 
     def object(self, key: bytes) -> Decoded:
         """Return a live key's object. Raises Refused."""
-        revision, value = self.stored(key)
+        revision, value = self.read_stored(key)
         decoded = decode(decrypt(key, value, self._keys))
         decoded.body["metadata"]["resourceVersion"] = str(revision)
         return decoded
 
 
-def entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:
+def read_entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:
     """Yield key, revision, offset and size, newest first. This is the inner loop."""
     for revision, head, offset, size in database.newest_first(b"key", 130):
         if not size:  # written by a restore with --bump-revision

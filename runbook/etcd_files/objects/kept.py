@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import api_leases, clients, kubernetes
-from runbook.cluster.outside_members import Known, Source, url_of
+from runbook.cluster.outside_members import KnownMember, MemberSource, url_of
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.decoding import decode
 from runbook.model.plan import Node
@@ -27,13 +27,16 @@ def kept_objects(content: Content, *kinds: str) -> Iterator[Untrusted]:
 
 
 # The members that a snapshot names: etcd's own, the control planes among its Nodes, and the API servers' leases.
-def members_named_in(content: Content, like: Node) -> list[Known]:
+def members_named_in(content: Content, like: Node) -> list[KnownMember]:
     """Return each host once. A Node or a lease has only an address, so it gets the scheme and port of ``like``."""
-    members = [Known(member.name, member.peer_urls, (), "the snapshot", Source.SNAPSHOT) for member in content.members]
+    members = [
+        KnownMember(member.name, member.peer_urls, (), "the snapshot", MemberSource.SNAPSHOT)
+        for member in content.members
+    ]
     scheme = "https" if like.has_tls else "http"
     for name, address, origin in _find_control_planes(content):
         url = url_of(scheme, address, clients.peer_port(like))
-        guess = Known(name, (url,), (), origin, Source.KUBERNETES)
+        guess = KnownMember(name, (url,), (), origin, MemberSource.KUBERNETES)
         if not any(set(guess.hosts) <= set(known.hosts) for known in members):
             members.append(guess)
     return members
@@ -43,8 +46,8 @@ def _find_control_planes(content: Content) -> Iterator[tuple[str, str, str]]:
     """Yield the name and the address of each, and where the snapshot has them."""
     for item in kept_objects(content, "Node"):
         with contextlib.suppress(ParseError):
-            node = kubernetes.node(item)
+            node = kubernetes.parse_node(item)
             if node.control_plane and node.internal:
                 yield node.name, node.internal, "the snapshot's Nodes"
-    for address in api_leases.addresses(content.kept):
+    for address in api_leases.addresses_in_keys(content.kept):
         yield "", address, "the snapshot's leases"

@@ -42,7 +42,7 @@ class KeyTable:
             raise Refused(message, reference="snapshot-unreadable") from error
 
     def __contains__(self, key: bytes) -> bool:
-        return self.place(key) is not None
+        return self.locate(key) is not None
 
     def __iter__(self) -> Iterator[bytes]:
         return (key for key, _ in self.items())
@@ -50,7 +50,7 @@ class KeyTable:
     def __bool__(self) -> bool:
         return next(self.items(), None) is not None
 
-    def place(self, key: bytes) -> EntryLocation | None:
+    def locate(self, key: bytes) -> EntryLocation | None:
         """Return the place of a key, or None."""
         row = self._db.execute("SELECT offset, size FROM keys WHERE key = ? AND NOT deleted", (key,)).fetchone()
         return EntryLocation(*row) if row else None
@@ -65,7 +65,7 @@ class KeyTable:
         return iter(self._db.execute("SELECT key, deleted FROM keys WHERE deleted"))
 
 
-def paired(table: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, EntryLocation | None, EntryLocation | None]]:
+def pair_keys(table: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, EntryLocation | None, EntryLocation | None]]:
     """Yield each key of either table once, in order, with its place in each."""
     lefts, rights = table.items(), other.items()
     left, right = next(lefts, None), next(rights, None)

@@ -10,16 +10,16 @@ from dataclasses import replace
 from runbook.base.errors import NotFound, Refused
 from runbook.base.text import listed
 from runbook.etcd_files.format.object_names import matches
-from runbook.etcd_files.format.similar_names import similar
-from runbook.etcd_files.objects.cleaning import at
-from runbook.etcd_files.objects.index import Index, Wanted, label
+from runbook.etcd_files.format.similar_names import find_similar
+from runbook.etcd_files.objects.cleaning import field_at
+from runbook.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.model import kinds
 from runbook.model.object_name import ObjectName
 
-_DEFINITIONS = Wanted(prefix=b"/registry/apiextensions.k8s.io/customresourcedefinitions/")
+_DEFINITIONS = WantedKeys(prefix=b"/registry/apiextensions.k8s.io/customresourcedefinitions/")
 
 
-def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
+def resolve_names(indexes: Sequence[Index]) -> Sequence[Index]:
     """Return indexes in which each wanted name is found at least once. Raises Refused: it is probably a typo."""
     wanted = indexes[0].wanted
     missing = _find_missing(indexes)
@@ -33,7 +33,7 @@ def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
         }
         if meant:
             wanted = replace(wanted, names=tuple(meant.get(name, name) for name in wanted.names))
-            indexes = [index.of(wanted) for index in indexes]
+            indexes = [index.with_wanted(wanted) for index in indexes]
             missing = _find_missing(indexes)
     if missing:
         raise _not_found_error(missing, indexes)
@@ -57,11 +57,11 @@ def _find_missing(indexes: Sequence[Index]) -> list[ObjectName]:
 
 def _read_custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
     """Yield each other name that a CustomResourceDefinition gives its kind, with the plural and the group."""
-    definitions = index.of(_DEFINITIONS)
+    definitions = index.with_wanted(_DEFINITIONS)
     for key in definitions.live:
         plural, _, group = label(key).partition("/")[2].partition(".")
         with contextlib.suppress(Refused, TypeError, AttributeError):
-            names = at(definitions.object(key).body, ("spec", "names"))
+            names = field_at(definitions.object(key).body, ("spec", "names"))
             words = (names.get("singular"), names.get("kind"), *names.get("shortNames", ()))
             yield from ((str(word).lower(), plural, group) for word in words if word)
 
@@ -74,5 +74,5 @@ def _make_hint(name: ObjectName, indexes: Sequence[Index]) -> tuple[str, list[st
     hint = f": the name {name.fault}" if name.fault else ""
     if name.name and not name.namespace and kinds.find_built_in(name.name):
         hint += f"; for several kinds, write {name.kind},{name.name}"
-    near = similar(name, (key for index in indexes for key in index.all_keys()))
+    near = find_similar(name, (key for index in indexes for key in index.all_keys()))
     return f"{hint}; nearest: {listed(near)}" if near else hint, near

@@ -16,7 +16,7 @@ IN_MEMORY = 2 << 20
 
 
 class Entries:
-    """Consecutive entries from ``first`` to ``last``. A sink for ``reader.Reader``. Methods raise OSError."""
+    """Consecutive entries from ``first`` to ``last``. A sink for ``reader.WalReader``. Methods raise OSError."""
 
     def __init__(self) -> None:
         self.first = 1
@@ -31,15 +31,15 @@ class Entries:
         """The index of the last entry; ``first - 1`` if there is none."""
         return self.first + len(self._ends) - 2
 
-    def add(self, entry: records.Entry) -> None:
+    def add(self, entry: records.RaftEntry) -> None:
         """Append the next entry. Changes of members are kept as empty entries."""
         if len(self._ends) == 1:
             self.first = entry.index
         self._rest += entry.data if entry.kind == records.NORMAL else b""
         self._ends.append(self._written + len(self._rest))
         if len(self._rest) > IN_MEMORY:
-            self._file = self._file or scratch.room(0)
-            with scratch.own_disk(scratch.place()):
+            self._file = self._file or scratch.create_file(0)
+            with scratch.naming_local_errors(scratch.directory()):
                 self._file.seek(self._written)
                 self._file.write(self._rest)
                 self._file.flush()

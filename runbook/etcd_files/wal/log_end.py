@@ -11,16 +11,16 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.reader import Reader, Sink
-from runbook.etcd_files.wal.summary import Cut, Log, Tail
+from runbook.etcd_files.wal.reader import Sink, WalReader
+from runbook.etcd_files.wal.summary import Cut, Log, LogTail
 
-FIRST = 192 * 1024
+FIRST_READ_BYTES = 192 * 1024
 """Bytes of the first attempt."""
-MOST = 32 << 20
+MAX_READ_BYTES = 32 << 20
 _HEAD = 512
 
 
-def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], bytes], sink: Sink) -> Iterator[Log]:
+def read_longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], bytes], sink: Sink) -> Iterator[Log]:
     """Yield the log from ever earlier entries on. ``sink`` has the entries of the last one.
 
     ``lengths`` has the bytes of each file, without most of the zeros at its end. ``read`` takes a file's name, the
@@ -30,8 +30,8 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
     total = 0
     for name in sorted(lengths, reverse=True):
         start, data, head = lengths[name], b"", read(name, 0, _HEAD)
-        while start and total < MOST:
-            first = max(0, start - max(FIRST, total // 4)) // 8 * 8
+        while start and total < MAX_READ_BYTES:
+            first = max(0, start - max(FIRST_READ_BYTES, total // 4)) // 8 * 8
             start, data, total = first, read(name, first, start) + data, total + start - first
             sink.truncate(0)
             if reader := _begin_reader(name, head, start, data, sink):
@@ -50,9 +50,9 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
         later.insert(0, (name, data))
 
 
-def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> Reader | None:
+def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> WalReader | None:
     """Return a reader that has read ``data``, which is at ``start`` in its file; None if no entry begins in it."""
-    reader = Reader(sink=sink)
+    reader = WalReader(sink=sink)
     reader.begin(name)
     if not start:
         reader.feed(data)
@@ -65,7 +65,7 @@ def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -
             next_crc, following, _ = _parse_record(data, end)
             if records.extend(crc, following) == next_crc:
                 head_crc, _, head_end = _parse_record(head, _parse_record(head, 0)[2])  # the second record has the IDs
-                reader.feed(head[:head_end] + records.encoded(records.ENTRY, entry, head_crc)[0])
+                reader.feed(head[:head_end] + records.encode_record(records.ENTRY, entry, head_crc)[0])
                 reader.skip_to(Cut(0, name, start + end, crc))
                 reader.feed(data[end:])
                 return reader
@@ -75,7 +75,7 @@ def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -
 def _parse_record(data: bytes, offset: int) -> tuple[int, bytes, int]:
     """Return a record's checksum, its data, and where the next one begins. Raises IndexError and ValueError."""
     size, padding = records.frame_size(data, offset)
-    _, crc, content = records.record(data[offset + records.HEADER : offset + records.HEADER + size])
+    _, crc, content = records.parse_record(data[offset + records.HEADER : offset + records.HEADER + size])
     return crc, content, offset + records.HEADER + size + padding
 
 
@@ -85,7 +85,7 @@ def judge_holes(log: Log, blocks: Iterable[bytes], start: int = 0) -> Log:
 
     ``blocks`` are the file in which the log ends, from the offset ``start`` on.
     """
-    if log.tail is Tail.CORRUPT:
+    if log.tail is LogTail.CORRUPT:
         return log
     header, position, used = b"", start, 0
     for block in blocks:
@@ -93,10 +93,10 @@ def judge_holes(log: Log, blocks: Iterable[bytes], start: int = 0) -> Log:
         if block != bytes(len(block)):
             used = position + len(block.rstrip(b"\0"))
         position += len(block)
-    has_grown = log.tail is Tail.WHOLE and any(header)
+    has_grown = log.tail is LogTail.WHOLE and any(header)
     if has_grown or used <= end_of_next_record(log, header):
         return log
-    return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
+    return replace(log, tail=LogTail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
 
 
 def end_of_next_record(log: Log, header: bytes) -> int:

@@ -1,7 +1,7 @@
 """Read etcd's write-ahead log record by record, as it arrives; see ``summary`` for the rules.
 
-Pure: :class:`Reader` is fed with the files' bytes in name order, in pieces of any size, and keeps none of them. Every
-number is checked, because a log may be damaged in any way, or forged.
+Pure: :class:`WalReader` is fed with the files' bytes in name order, in pieces of any size, and keeps none of them.
+Every number is checked, because a log may be damaged in any way, or forged.
 """
 
 from __future__ import annotations
@@ -10,19 +10,19 @@ from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.summary import Cut, Log, Tail
-from runbook.etcd_files.wal.writes import Uncertain, Writes
+from runbook.etcd_files.wal.summary import Cut, Log, LogTail
+from runbook.etcd_files.wal.writes import UncertainEntries, UncertainWrites
 
-MOST_CHANGES = 10_000
+MAX_CHANGES = 10_000
 """Changes of members, or of terms, in one log. A log of etcd's never has more."""
-AHEAD = 64 * 1024
+ZEROS_AFTER_END = 64 * 1024
 """Bytes after the last record that must be zero, as far as the file has them."""
 
 
 class Sink(Protocol):
     """Receives the entries of a log, each after its checksum was verified."""
 
-    def add(self, entry: records.Entry) -> None:
+    def add(self, entry: records.RaftEntry) -> None:
         """Append the next entry."""
 
     def truncate(self, last: int) -> None:
@@ -32,12 +32,12 @@ class Sink(Protocol):
 class _BadRecord(Exception):
     """A record is invalid; the message says why."""
 
-    def __init__(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
+    def __init__(self, why: str, tail: LogTail = LogTail.CORRUPT) -> None:
         super().__init__(why)
         self.tail = tail
 
 
-class Reader:
+class WalReader:
     """Read one member's log. For each file in name order: ``begin``, ``feed`` while it wants more, ``finish``.
 
     ``upto``: find the position after this entry (``Log.cut``). ``known``: entries above this index are uncertain, and
@@ -48,7 +48,7 @@ class Reader:
         self, upto: int | None = None, known: int | None = None, names: int = 50, sink: Sink | None = None
     ) -> None:
         self._upto = upto
-        self._raft = _RaftState(Writes(known, names) if known is not None else None, sink)
+        self._raft = _RaftState(UncertainWrites(known, names) if known is not None else None, sink)
         self._crc = 0
         self._extend = records.crc32c()
         self._files: list[str] = []
@@ -59,11 +59,11 @@ class Reader:
         """Nothing more of this file is needed."""
         self._end = ("", 0, 0)
         self._cut: Cut | None = None
-        self._bad: tuple[str, Tail, str] | None = None
+        self._bad: tuple[str, LogTail, str] | None = None
         """File, kind and reason of the first invalid record."""
 
     @property
-    def broken(self) -> bool:
+    def is_broken(self) -> bool:
         """True if no further file can be used."""
         return self._bad is not None
 
@@ -83,7 +83,7 @@ class Reader:
             raise ValueError("files must be read in the order of their names")
         self._files.append(name)
         self._buffer, self._at, self._offset = b"", 0, 0
-        self._records_read, self._is_file_done = 0, self.broken
+        self._records_read, self._is_file_done = 0, self.is_broken
 
     def resume(self, after: Cut) -> None:
         """Begin in the middle of a file, where an earlier reader of the same log has ended."""
@@ -117,8 +117,8 @@ class Reader:
         rest = self._buffer[self._at :]
         if not self._is_file_done and not records.is_zero(rest):
             is_begun = len(rest) < records.HEADER or records.is_begun(rest, self._offset)
-            self._stop("the last record is truncated", Tail.TORN if is_begun else Tail.CORRUPT)
-        elif not self._records_read and not self.broken:
+            self._stop("the last record is truncated", LogTail.TORN if is_begun else LogTail.CORRUPT)
+        elif not self._records_read and not self.is_broken:
             self._stop("the file has no records")
         self._is_file_done, self._buffer, self._at = True, b"", 0
 
@@ -132,12 +132,12 @@ class Reader:
         cut = end if self._upto is None else self._cut
         if cut is None or cut.index > end.index:
             raise ValueError(f"this log has no entry {self._upto}; its last one is {end.index}")
-        file, tail, why = self._bad or ("", Tail.WHOLE, "")
-        if tail is Tail.TORN and any(name > file for name in files):
-            tail = Tail.CORRUPT  # only the end of the last file can be a write that was never synced
+        file, tail, why = self._bad or ("", LogTail.WHOLE, "")
+        if tail is LogTail.TORN and any(name > file for name in files):
+            tail = LogTail.CORRUPT  # only the end of the last file can be a write that was never synced
         return self._raft.log(end, cut, tail, f"{file}: {why}" if why else "", files)
 
-    def _stop(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
+    def _stop(self, why: str, tail: LogTail = LogTail.CORRUPT) -> None:
         self._bad = (self._files[-1], tail, f"{why}, at byte {self._offset}")
         self._is_file_done = True
 
@@ -150,7 +150,7 @@ class Reader:
         size, padding = records.frame_size(buffer, position)
         if not size:
             return self._take_zero_length()
-        if size > records.MOST:
+        if size > records.MAX_RECORD_BYTES:
             raise _BadRecord(f"a record claims to have {size} bytes")
         stop = start + size
         if len(buffer) < stop + padding:
@@ -159,10 +159,10 @@ class Reader:
             raise _BadRecord("a record has invalid padding")
         frame = buffer[start:stop]
         try:
-            take = self._check_record(*records.record(frame))
+            take = self._check_record(*records.parse_record(frame))
         except (_BadRecord, IndexError, ValueError):
             if records.is_torn(frame, self._offset + records.HEADER):
-                raise _BadRecord("the last record was not written completely", Tail.TORN) from None
+                raise _BadRecord("the last record was not written completely", LogTail.TORN) from None
             raise
         self._at = stop + padding
         self._offset += records.HEADER + size + padding
@@ -174,10 +174,10 @@ class Reader:
 
     def _take_zero_length(self) -> bool:
         """Handle a length of zero, which ends the file's records. Raises _Bad if anything but zeros follows."""
-        rest = self._buffer[self._at : self._at + AHEAD]
+        rest = self._buffer[self._at : self._at + ZEROS_AFTER_END]
         if not records.is_zero(rest):
             raise _BadRecord("there are zeros between the records")
-        self._is_file_done = len(rest) == AHEAD
+        self._is_file_done = len(rest) == ZEROS_AFTER_END
         return False
 
     def _check_record(self, kind: int, crc: int, data: bytes) -> Callable[[], int] | None:
@@ -204,7 +204,7 @@ class Reader:
 class _RaftState:
     """The state that results from the records."""
 
-    def __init__(self, writes: Writes | None, sink: Sink | None) -> None:
+    def __init__(self, writes: UncertainWrites | None, sink: Sink | None) -> None:
         self.writes = writes
         self._sinks = [receiver for receiver in (writes, sink) if receiver is not None]
         self.last_index = 0
@@ -214,11 +214,11 @@ class _RaftState:
         self._terms: list[tuple[int, int]] = []
         """The first index of each term, and the term."""
         self._state: tuple[int, ...] = (0, 0, 0)
-        self._snapshot: tuple[int, int, records.Members | None] = (0, 0, None)
+        self._snapshot: tuple[int, int, records.RaftMembers | None] = (0, 0, None)
         self._changes: list[tuple[int, tuple[records.MemberChange, ...]]] = []
         self._restored = False
 
-    def log(self, end: Cut, cut: Cut, tail: Tail, why: str, files: tuple[str, ...]) -> Log:
+    def log(self, end: Cut, cut: Cut, tail: LogTail, why: str, files: tuple[str, ...]) -> Log:
         """Return the log from all records applied."""
         return Log(
             cluster_id=self._ids[1],
@@ -240,10 +240,10 @@ class _RaftState:
             files=files,
             changes=tuple(change for _, changed in self._changes for change in changed),
             restored=self._restored,
-            uncertain=self.writes.uncertain(self.last_index) if self.writes else Uncertain(),
+            uncertain=self.writes.uncertain(self.last_index) if self.writes else UncertainEntries(),
         )
 
-    def _members(self, upto: int) -> records.Members | None:
+    def _members(self, upto: int) -> records.RaftMembers | None:
         index, _, members = self._snapshot
         if members is None or self._first > index + 1:
             return None
@@ -251,7 +251,7 @@ class _RaftState:
             if index < change_index <= upto:
                 if len(changed) != 1:
                     return None  # joint consensus, which etcd does not use
-                members = members.changed(changed[0].kind, changed[0].node)
+                members = members.after_change(changed[0].kind, changed[0].node)
         return members
 
     def step(self, kind: int, data: bytes) -> Callable[[], int]:
@@ -260,34 +260,34 @@ class _RaftState:
         Raises _Bad, IndexError or ValueError for a record that etcd would not write here.
         """
         if kind == records.ENTRY:
-            entry = records.entry(data)
+            entry = records.parse_entry(data)
             self._require_may_follow(entry)
-            changed = records.changes(entry)
+            changed = records.parse_member_changes(entry)
             return lambda: self._take_entry(entry, changed)
         if kind == records.STATE:
-            state = records.state(data)
+            state = records.parse_state(data)
             if state[0] < self._state[0]:
                 raise _BadRecord(f"term {state[0]} comes after term {self._state[0]}")
             return lambda: self._take_state(state)
         if kind == records.SNAPSHOT:
-            snapshot = records.snapshot(data)
+            snapshot = records.parse_snapshot(data)
             return lambda: self._take_snapshot(*snapshot)
         if kind == records.METADATA:
-            ids = records.numbers(data, 1, 2)
+            ids = records.parse_numbers(data, 1, 2)
             if any(self._ids) and ids != self._ids:
                 raise _BadRecord("the file belongs to another member or cluster than the previous files")
             return lambda: self._take_ids(ids)
         raise _BadRecord(f"a record has the unknown type {kind}")
 
-    def _require_may_follow(self, entry: records.Entry) -> None:
+    def _require_may_follow(self, entry: records.RaftEntry) -> None:
         """Raise _Bad for an entry that Raft would not write after the previous ones."""
         if not entry.index or (self._first and entry.index > self.last_index + 1):
             raise _BadRecord(f"entry {entry.index} comes after entry {self.last_index}")
         before = self._term_at(entry.index - 1)
         if entry.term < before:
             raise _BadRecord(f"entry {entry.index} of term {entry.term} comes after one of term {before}")
-        if len(self._terms) > MOST_CHANGES or len(self._changes) > MOST_CHANGES:
-            raise _BadRecord(f"more than {MOST_CHANGES} changes of leader or members")
+        if len(self._terms) > MAX_CHANGES or len(self._changes) > MAX_CHANGES:
+            raise _BadRecord(f"more than {MAX_CHANGES} changes of leader or members")
 
     def _take_ids(self, ids: tuple[int, ...]) -> int:
         self._ids = ids
@@ -297,7 +297,7 @@ class _RaftState:
         self._state = state
         return -1
 
-    def _take_entry(self, entry: records.Entry, changed: tuple[records.MemberChange, ...]) -> int:
+    def _take_entry(self, entry: records.RaftEntry, changed: tuple[records.MemberChange, ...]) -> int:
         if entry.index <= self.last_index:
             self._truncate(entry.index - 1)
         if not self._first or entry.index < self._first:
@@ -311,7 +311,7 @@ class _RaftState:
             sink.add(entry)
         return entry.index
 
-    def _take_snapshot(self, index: int, term: int, members: records.Members | None) -> int:
+    def _take_snapshot(self, index: int, term: int, members: records.RaftMembers | None) -> int:
         self._restored |= term == 1  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
         if index >= self._snapshot[0]:
             self._snapshot = (index, term, members)

@@ -22,7 +22,7 @@ from runbook.etcd_files.format.protobuf import fields, varint
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 HEADER = 8
 """The size of a frame's length in bytes."""
-MOST = 32 * 1024 * 1024
+MAX_RECORD_BYTES = 32 * 1024 * 1024
 """The maximum size of a record in bytes. etcd accepts requests of 1.5 MiB by default, and recommends at most 10 MiB."""
 SECTOR = 512
 """Bytes that a disk writes at once. A record with a whole sector of zeros was not written completely."""
@@ -34,7 +34,7 @@ _CONF_STATE = {1: 0, 2: 1, 3: 2, 4: 2}
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class RaftEntry:
     """One entry of Raft's log. ``data`` is the proposal; it is empty for the entry that begins a leader's term."""
 
     index: int
@@ -58,20 +58,20 @@ class MemberChange:
 
 
 @dataclass(frozen=True, slots=True)
-class Members:
+class RaftMembers:
     """The node IDs of the voters and the learners in a Raft group."""
 
     voters: frozenset[int] = frozenset()
     learners: frozenset[int] = frozenset()
 
-    def changed(self, change: int, node: int) -> Members:
+    def after_change(self, change: int, node: int) -> RaftMembers:
         """Return the members after one change of the configuration."""
         if change == ADD_NODE:
-            return Members(self.voters | {node}, self.learners - {node})
+            return RaftMembers(self.voters | {node}, self.learners - {node})
         if change == REMOVE_NODE:
-            return Members(self.voters - {node}, self.learners - {node})
+            return RaftMembers(self.voters - {node}, self.learners - {node})
         if change == ADD_LEARNER:
-            return Members(self.voters - {node}, self.learners | {node})
+            return RaftMembers(self.voters - {node}, self.learners | {node})
         return self
 
 
@@ -104,7 +104,7 @@ def is_zero(data: bytes) -> bool:
     return not data.strip(b"\0")
 
 
-def record(data: bytes) -> tuple[int, int, bytes]:
+def parse_record(data: bytes) -> tuple[int, int, bytes]:
     """Return a record's type, checksum and data. Only etcd's exact form is valid: the checksum covers only the data."""
     kind, position = _parse_tagged(data, 0, 0x08)
     crc, position = _parse_tagged(data, position, 0x10)
@@ -122,7 +122,7 @@ def _parse_tagged(data: bytes, position: int, tag: int) -> tuple[int, int]:
     return varint(data, position + 1)
 
 
-def state(data: bytes) -> tuple[int, int, int]:
+def parse_state(data: bytes) -> tuple[int, int, int]:
     """Return term, vote and commit of a HardState. Only etcd's exact form is valid."""
     term, position = _parse_tagged(data, 0, 0x08)
     vote, position = _parse_tagged(data, position, 0x10)
@@ -132,7 +132,7 @@ def state(data: bytes) -> tuple[int, int, int]:
     return term, vote, commit
 
 
-def entry(data: bytes) -> Entry:
+def parse_entry(data: bytes) -> RaftEntry:
     """Parse an entry of Raft's log."""
     kind = term = index = 0
     proposal = b""
@@ -146,32 +146,32 @@ def entry(data: bytes) -> Entry:
                 index = value
         elif number == 4:
             proposal = value
-    return Entry(index, term, kind, proposal)
+    return RaftEntry(index, term, kind, proposal)
 
 
-def numbers(data: bytes, *wanted: int) -> tuple[int, ...]:
+def parse_numbers(data: bytes, *wanted: int) -> tuple[int, ...]:
     """Return these number fields of a message, 0 for a missing one; for metadata, HardState and the like."""
     values = {number: value for number, value in fields(data) if isinstance(value, int)}
     return tuple(values.get(number, 0) for number in wanted)
 
 
-def snapshot(data: bytes) -> tuple[int, int, Members | None]:
+def parse_snapshot(data: bytes) -> tuple[int, int, RaftMembers | None]:
     """Return index, term and members of a snapshot record.
 
     The members are None if the record has none (etcd before 3.5), or in joint consensus.
     """
-    index, term = numbers(data, 1, 2)
+    index, term = parse_numbers(data, 1, 2)
     state = next((value for number, value in fields(data) if number == 3), None)
     if isinstance(state, int):  # an entry or a state with a damaged type, which the checksum does not cover
         raise ValueError("no snapshot")  # noqa: TRY004 - bad data, not a bad argument
     if state is None:
-        return index, term, Members() if index == 0 else None
+        return index, term, RaftMembers() if index == 0 else None
     ids: tuple[set[int], set[int], set[int]] = (set(), set(), set())
     for number, value in fields(state):
         if number in _CONF_STATE:
             ids[_CONF_STATE[number]].update([value] if isinstance(value, int) else _parse_packed(value))
     voters, learners, joint = ids
-    return index, term, None if joint else Members(frozenset(voters), frozenset(learners))
+    return index, term, None if joint else RaftMembers(frozenset(voters), frozenset(learners))
 
 
 def _parse_packed(data: bytes) -> Iterator[int]:
@@ -181,12 +181,12 @@ def _parse_packed(data: bytes) -> Iterator[int]:
         yield number
 
 
-def changes(raft_entry: Entry) -> tuple[MemberChange, ...]:
+def parse_member_changes(raft_entry: RaftEntry) -> tuple[MemberChange, ...]:
     """Return an entry's changes of the members; nothing for an ordinary entry."""
     if raft_entry.kind not in (NORMAL, CONF_CHANGE, CONF_CHANGE_V2) or (raft_entry.kind and not raft_entry.data):
         raise ValueError("no entry")
     if raft_entry.kind == CONF_CHANGE:
-        request, kind, node = numbers(raft_entry.data, 1, 2, 3)
+        request, kind, node = parse_numbers(raft_entry.data, 1, 2, 3)
         context = dict(fields(raft_entry.data)).get(4)
         return (
             MemberChange(raft_entry.index, kind, node, _parse_peer_urls(context), kind == REMOVE_NODE and not request),
@@ -194,7 +194,8 @@ def changes(raft_entry: Entry) -> tuple[MemberChange, ...]:
     if raft_entry.kind == CONF_CHANGE_V2:
         singles = [value for number, value in fields(raft_entry.data) if number == 2 and isinstance(value, bytes)]
         return tuple(
-            MemberChange(raft_entry.index, kind, node) for kind, node in (numbers(single, 1, 2) for single in singles)
+            MemberChange(raft_entry.index, kind, node)
+            for kind, node in (parse_numbers(single, 1, 2) for single in singles)
         )
     return ()
 
@@ -253,7 +254,7 @@ def _agrees_with_size(known: bytes, size: int) -> bool:
 # Writing.
 
 
-def encoded(kind: int, data: bytes, crc: int) -> tuple[bytes, int]:
+def encode_record(kind: int, data: bytes, crc: int) -> tuple[bytes, int]:
     """Return a framed record as etcd writes it after records with the checksum ``crc``, and the new checksum."""
     after = crc if kind == CRC else extend(crc, data)
     body = _encode_number(1, kind) + _encode_number(2, after) + (_encode_bytes(3, data) if data else b"")
@@ -262,12 +263,12 @@ def encoded(kind: int, data: bytes, crc: int) -> tuple[bytes, int]:
     return size.to_bytes(HEADER, "little") + body + bytes(padding), after
 
 
-def hard_state(term: int, vote: int, commit: int) -> bytes:
+def encode_hard_state(term: int, vote: int, commit: int) -> bytes:
     """Return Raft's HardState as a message."""
     return _encode_number(1, term) + _encode_number(2, vote) + _encode_number(3, commit)
 
 
-def sparse(*values: int | bytes) -> bytes:
+def encode_message(*values: int | bytes) -> bytes:
     """Return a message with the fields 1, 2, 3 and so on. Zeros and empty values are left out, as in proto3."""
     given = ((field, value) for field, value in enumerate(values, 1) if value)
     return b"".join(
@@ -277,14 +278,14 @@ def sparse(*values: int | bytes) -> bytes:
 
 
 def _encode_number(field: int, value: int) -> bytes:
-    return written(field << 3) + written(value)
+    return encode_varint(field << 3) + encode_varint(value)
 
 
 def _encode_bytes(field: int, value: bytes) -> bytes:
-    return written(field << 3 | 2) + written(len(value)) + value
+    return encode_varint(field << 3 | 2) + encode_varint(len(value)) + value
 
 
-def written(value: int) -> bytes:
+def encode_varint(value: int) -> bytes:
     """Return a number as protobuf writes it."""
     if value < 0x80:
         return value.to_bytes()

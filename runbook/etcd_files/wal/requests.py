@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from runbook.etcd_files.format.protobuf import fields
-from runbook.etcd_files.wal.records import numbers
+from runbook.etcd_files.wal.records import parse_numbers
 
 Message = dict[int, Any]
 """Values by field number. Protobuf leaves out zeros and empty values."""
@@ -30,37 +30,37 @@ NOSPACE, CORRUPT = 1, 2
 _ACTIVATE, _DEACTIVATE = 1, 2
 
 
-def message(data: bytes) -> Message:
+def parse_message(data: bytes) -> Message:
     """Parse a message without repeated fields."""
     return dict(fields(data))
 
 
-def request(data: bytes) -> tuple[int, bytes]:
+def parse_request(data: bytes) -> tuple[int, bytes]:
     """Return the kind and the message of an entry; 0 for an empty one. A bare request of the v2 API counts as V2."""
     return next(((kind, body) for kind, body in fields(data) if isinstance(body, bytes) and kind != _HEADER), (0, b""))
 
 
 def request_id(data: bytes) -> int:
     """Return the ID of an entry's request, which has its member, a time and a counter; 0 if it has none."""
-    return numbers(message(data).get(_HEADER, b""), 1)[0]
+    return parse_numbers(parse_message(data).get(_HEADER, b""), 1)[0]
 
 
 def operations(kind: int, body: bytes, holds: Callable[[Message], bool]) -> Iterator[tuple[int, Message]]:
     """Yield the ranges, puts and deletes of a request. ``holds`` decides a transaction's comparisons."""
     if kind != TXN:
-        yield kind, message(body)
+        yield kind, parse_message(body)
         return
     parts = [(number, part) for number, part in fields(body) if isinstance(part, bytes)]
-    branch = _SUCCESS if all(holds(message(part)) for number, part in parts if number == _COMPARE) else _FAILURE
+    branch = _SUCCESS if all(holds(parse_message(part)) for number, part in parts if number == _COMPARE) else _FAILURE
     for part in (part for number, part in parts if number == branch):
-        for number, inner in message(part).items():
+        for number, inner in parse_message(part).items():
             yield from operations(_IN_TXN.get(number, 0), inner, holds)
 
 
 def possible_writes(kind: int, body: bytes) -> Iterator[tuple[int, Message]]:
     """Yield the puts and deletes of a request, from all branches of a transaction."""
     if kind in (PUT, DELETE):
-        yield kind, message(body)
+        yield kind, parse_message(body)
     elif kind == TXN:
         for inner in _requests_in_branches(body):
             yield from possible_writes(*inner)
@@ -68,14 +68,14 @@ def possible_writes(kind: int, body: bytes) -> Iterator[tuple[int, Message]]:
 
 def change_alarms(alarms: set[tuple[int, int]], body: bytes) -> None:
     """Apply an alarm request to the pairs of member and alarm."""
-    action, member, alarm = numbers(body, 1, 2, 3)
+    action, member, alarm = parse_numbers(body, 1, 2, 3)
     if action == _ACTIVATE:
         alarms.add((member, alarm))
     elif action == _DEACTIVATE:
         alarms.discard((member, alarm))
 
 
-def refused(alarms: set[tuple[int, int]], kind: int, body: bytes) -> bool:
+def is_refused(alarms: set[tuple[int, int]], kind: int, body: bytes) -> bool:
     """Return True if an alarm stops the request. NOSPACE stops any put, even in a branch that is not taken."""
     active = {alarm for _, alarm in alarms}
     if CORRUPT in active or NOSPACE not in active:
@@ -92,7 +92,7 @@ def has_put(kind: int, body: bytes) -> bool:
 
 def _requests_in_branches(body: bytes) -> Iterator[tuple[int, bytes]]:
     parts = (part for number, part in fields(body) if number != _COMPARE and isinstance(part, bytes))
-    return ((_IN_TXN.get(number, 0), inner) for part in parts for number, inner in message(part).items())
+    return ((_IN_TXN.get(number, 0), inner) for part in parts for number, inner in parse_message(part).items())
 
 
 def in_range(key: bytes, start: bytes, end: bytes) -> bool:

@@ -11,7 +11,7 @@ QUOTA = 2 * 1024**3
 
 
 @dataclass(frozen=True)
-class Source:
+class ReplaySource:
     """One member's old data, and the snapshot to make from it.
 
     ``data`` is the directory with ``member``, ``wal`` the separate one with the files ``*.wal``, or "". ``work`` is a
@@ -47,7 +47,7 @@ def source_of(
     server: str,
     quota: int = QUOTA,
     gently: bool = True,
-) -> Source:
+) -> ReplaySource:
     """Return the source with the entries of this log up to its ``cut``. Raises ValueError for a log without entries.
 
     ``applied`` is the last entry in the database. If the log has lost that entry, ``record`` is "": the log adds
@@ -57,7 +57,7 @@ def source_of(
         raise ValueError("the log has no entry")
     record = "" if applied > log.cut.index else "".join(f"\\0{byte:03o}" for byte in commit_record(log))
     cut = log.cut
-    beyond = log.beyond(cut)
-    return Source(
+    beyond = log.files_beyond(cut)
+    return ReplaySource(
         data, wal, work, out, server, cut.index, cut.file, cut.offset, record, beyond, max(quota, QUOTA), gently
     )

@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.writes import Uncertain
+from runbook.etcd_files.wal.writes import UncertainEntries
 
 
-class Tail(StrEnum):
+class LogTail(StrEnum):
     """How the records end. Only with CORRUPT may acknowledged entries be missing."""
 
     WHOLE = "whole"
@@ -64,16 +64,16 @@ class Log:
     commit: int
     snapshot_index: int
     snapshot_term: int
-    members: records.Members | None
+    members: records.RaftMembers | None
     end: Cut
     cut: Cut
-    tail: Tail
+    tail: LogTail
     why: str
     files: tuple[str, ...]
-    uncertain: Uncertain
+    uncertain: UncertainEntries
     changes: tuple[records.MemberChange, ...] = ()
     restored: bool = False
-    committed_members: records.Members | None = None
+    committed_members: records.RaftMembers | None = None
 
     @property
     def known_commit(self) -> int:
@@ -90,7 +90,7 @@ class Log:
         """The node IDs of the learners after the last entry."""
         return self.members.learners if self.members else None
 
-    def beyond(self, cut: Cut) -> tuple[str, ...]:
+    def files_beyond(self, cut: Cut) -> tuple[str, ...]:
         """Return the files that must be removed from a copy that ends at ``cut``."""
         return tuple(name for name in self.files if name > cut.file)
 
@@ -101,7 +101,7 @@ def highest_revision(log: Log, revision: int, index: int = 0) -> int | None:
     An entry raises the revision by at most one. After a restore the log begins anew: pass the snapshot's revision plus
     the bump, and index 0. Returns None for a corrupt log, because there may have been more entries.
     """
-    return None if log.tail is Tail.CORRUPT else revision + max(0, log.last_index - index)
+    return None if log.tail is LogTail.CORRUPT else revision + max(0, log.last_index - index)
 
 
 def commit_record(log: Log) -> bytes:
@@ -111,5 +111,5 @@ def commit_record(log: Log) -> bytes:
     the commit only together with other changes.
     """
     vote = log.vote if log.term >= log.last_term else 0
-    state = records.hard_state(max(log.term, log.last_term), vote, log.cut.index)
-    return records.encoded(records.STATE, state, log.cut.crc)[0]
+    state = records.encode_hard_state(max(log.term, log.last_term), vote, log.cut.index)
+    return records.encode_record(records.STATE, state, log.cut.crc)[0]

@@ -31,7 +31,7 @@ class Write:
 
 
 @dataclass(frozen=True)
-class Uncertain:
+class UncertainEntries:
     """The entries above the last known commit: how many, how many of them write, and the first writes."""
 
     entries: int = 0
@@ -39,7 +39,7 @@ class Uncertain:
     writes: tuple[Write, ...] = ()
 
 
-class Writes:
+class UncertainWrites:
     """Collect the writes of entries above ``known``, the first ``most`` of them by name."""
 
     def __init__(self, known: int, limit: int) -> None:
@@ -47,39 +47,39 @@ class Writes:
         self._base = known
         self._writing = bytearray()
         """For each entry above ``_base``, 1 if it writes."""
-        self._found: list[Write] = []
+        self._listed: list[Write] = []
 
-    def add(self, entry: records.Entry) -> None:
+    def add(self, entry: records.RaftEntry) -> None:
         """Add an entry, in the log's order."""
         if entry.index <= self._known:
             return
         if not self._writing:
             self._base = entry.index - 1
         has_write = False
-        for verb, key in writes(entry):
+        for verb, key in list_writes(entry):
             has_write = True
-            if len(self._found) >= self._limit:
+            if len(self._listed) >= self._limit:
                 break
-            self._found.append(Write(entry.index, verb, shown(key)))
+            self._listed.append(Write(entry.index, verb, printable_key(key)))
         self._writing.append(has_write)
 
     def truncate(self, last: int) -> None:
         """Drop the entries above ``last``."""
         del self._writing[max(0, last - self._base) :]
-        while self._found and self._found[-1].index > last:
-            self._found.pop()
+        while self._listed and self._listed[-1].index > last:
+            self._listed.pop()
 
-    def uncertain(self, last: int) -> Uncertain:
+    def uncertain(self, last: int) -> UncertainEntries:
         """Return the collected writes, for a log that ends with the entry ``last``."""
-        return Uncertain(max(0, last - self._known), sum(self._writing), tuple(self._found))
+        return UncertainEntries(max(0, last - self._known), sum(self._writing), tuple(self._listed))
 
 
-def writes(entry: records.Entry) -> Iterator[tuple[str, bytes]]:
+def list_writes(entry: records.RaftEntry) -> Iterator[tuple[str, bytes]]:
     """Yield verb and key of everything that the entry may write; nothing if it cannot be read or writes nothing."""
     if entry.kind != records.NORMAL:
         return
     try:
-        kind, body = requests.request(entry.data)
+        kind, body = requests.parse_request(entry.data)
         if kind in _VERBS_WITHOUT_KEY:
             yield _VERBS_WITHOUT_KEY[kind], b""
         for verb, write in requests.possible_writes(kind, body):
@@ -89,7 +89,7 @@ def writes(entry: records.Entry) -> Iterator[tuple[str, bytes]]:
         return
 
 
-def shown(key: bytes) -> str:
+def printable_key(key: bytes) -> str:
     """Return a key as printable text, shortened if necessary."""
     text = key[: _MAX_KEY_LENGTH + 1].decode("utf-8", "backslashreplace")
     text = "".join(

@@ -136,11 +136,11 @@ class ApiServer:
         if request.method == "GET":
             if target.name:
                 return 200, self.get(target, as_table)
-            return 200, _page(self.list(target, Selector.of(target, request), as_table), request)
+            return 200, _page(self.list(target, Selector.from_request(target, request), as_table), request)
         if request.method == "DELETE" and target.name:
             return 200, self.delete(target)
         if request.method == "PATCH" and request.headers.get("content-type") == "application/merge-patch+json":
-            patched = kubeobjects.merged(self.get(target, as_table=False), json.loads(request.body))
+            patched = kubeobjects.apply_merge_patch(self.get(target, as_table=False), json.loads(request.body))
             request.body = json.dumps(patched).encode()
             return self.write(target, request)
         if request.method in ("PUT", "POST"):
@@ -169,7 +169,7 @@ class ApiServer:
         resource = target.resource
         pairs, revision = self.etcd.range(resource.key(target.namespace, ""), prefix=True)
         objects = (kubeobjects.decode(*pair) for pair in pairs)
-        items = [item for item in objects if selector.takes(item)]
+        items = [item for item in objects if selector.matches(item)]
         if as_table:
             return kubeobjects.table(resource, items, revision)
         head = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version}

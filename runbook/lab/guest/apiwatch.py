@@ -19,7 +19,7 @@ import time
 from typing import Any
 
 from runbook.lab.guest import kubeobjects
-from runbook.lab.guest.etcdkv import Change, Compacted, Etcd, Watch
+from runbook.lab.guest.etcdkv import Compacted, Etcd, Watch, WatchEvent
 from runbook.lab.guest.jsonhttp import Parts, Request
 
 Json = dict[str, Any]
@@ -34,7 +34,7 @@ class Selector:
         self.wanted = wanted
 
     @classmethod
-    def of(cls, target: kubeobjects.Target, request: Request) -> Selector:
+    def from_request(cls, target: kubeobjects.Target, request: Request) -> Selector:
         """Parse the request's selector; raises Refusal for one that the stand-in does not support."""
         text = request.options.get("fieldSelector", "")
         wanted = {}
@@ -48,7 +48,7 @@ class Selector:
             wanted["metadata.name"] = target.name
         return cls(wanted)
 
-    def takes(self, item: Json) -> bool:
+    def matches(self, item: Json) -> bool:
         """Whether the selector matches the object."""
         for field, value in self.wanted.items():
             section, _, name = field.partition(".")
@@ -62,7 +62,7 @@ def bad_request(message: str) -> kubeobjects.Refusal:
     return kubeobjects.Refusal(400, kubeobjects.status_object(400, "BadRequest", message))
 
 
-def number(request: Request, option: str) -> int:
+def number_option(request: Request, option: str) -> int:
     """Return an option that is a number; 0 if it is missing."""
     text = request.options.get(option) or "0"
     if not text.isdecimal():
@@ -72,20 +72,20 @@ def number(request: Request, option: str) -> int:
 
 def watch(etcd: Etcd, target: kubeobjects.Target, request: Request, as_table: bool) -> Parts:
     """Open the watch and return its events. Raises Refusal, and OSError if etcd does not answer."""
-    selector = Selector.of(target, request)
-    since = number(request, "resourceVersion")
-    seconds = number(request, "timeoutSeconds")
+    selector = Selector.from_request(target, request)
+    since = number_option(request, "resourceVersion")
+    seconds = number_option(request, "timeoutSeconds")
     prefix = target.resource.key(target.namespace, "")
     present: list[Json] = []
     if since == 0:  # like the real one: first all present objects, then their changes
         pairs, since = etcd.range(prefix, prefix=True)
         objects = (kubeobjects.decode(*pair) for pair in pairs)
-        present = [item for item in objects if selector.takes(item)]
+        present = [item for item in objects if selector.matches(item)]
     events = Events(target, selector, as_table, since, bookmarks=request.flag("allowWatchBookmarks"))
-    return answer(etcd.watch(prefix, since + 1, prefix=True), events, present, request, seconds)
+    return stream_events(etcd.watch(prefix, since + 1, prefix=True), events, present, request, seconds)
 
 
-def answer(changes: Watch, events: Events, present: list[Json], request: Request, seconds: int) -> Parts:
+def stream_events(changes: Watch, events: Events, present: list[Json], request: Request, seconds: int) -> Parts:
     """Yield the lines of the answer. It ends at the time limit, with the client, with etcd, and after an error.
 
     If the watch in etcd breaks, the client's ends too, like those of the real API server's watch cache.
@@ -99,7 +99,7 @@ def answer(changes: Watch, events: Events, present: list[Json], request: Request
                 batch = changes.next(seconds_left, request.sock)
                 if batch is None:
                     return
-                lines = events.of(*batch)
+                lines = events.lines_for(*batch)
             except Compacted:
                 message = f"too old resource version: {events.since}"
                 yield events.line("ERROR", kubeobjects.status_object(410, "Expired", message))
@@ -123,7 +123,7 @@ class Events:
         self.since = since
         self.sent = since
 
-    def of(self, changes: list[Change], revision: int) -> list[bytes]:
+    def lines_for(self, changes: list[WatchEvent], revision: int) -> list[bytes]:
         """Return the lines for some changes; for none, a bookmark if the client wants one and the revision is new.
 
         A bookmark, like any other event, is never older than the revision at which the watch began.
@@ -137,13 +137,13 @@ class Events:
         head = {"kind": self.resource.kind, "apiVersion": self.resource.api_version}
         return [self.line("BOOKMARK", {**head, "metadata": {"resourceVersion": str(revision)}})]
 
-    def event(self, change: Change) -> bytes | None:
+    def event(self, change: WatchEvent) -> bytes | None:
         """Return the change as the selector shows it: an object may begin or cease to match."""
         revision = str(change.revision)
         now = change.now and kubeobjects.decode(change.key, change.now.value, change.now.revision)
         before = change.before and kubeobjects.decode(change.key, change.before.value, change.before.revision)
-        matches = now and self.selector.takes(now)
-        has_matched = before and self.selector.takes(before)
+        matches = now and self.selector.matches(now)
+        has_matched = before and self.selector.matches(before)
         if now and matches:
             return self.line("MODIFIED" if has_matched else "ADDED", now)
         if before and has_matched:

@@ -20,9 +20,9 @@ from runbook.lab.guest.wire import hostname
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-DURATION = 15.0  # --leader-elect-lease-duration
-DEADLINE = 10.0  # --leader-elect-renew-deadline
-RETRY = 2.0  # --leader-elect-retry-period
+LEASE_DURATION = 15.0  # --leader-elect-lease-duration
+RENEW_DEADLINE = 10.0  # --leader-elect-renew-deadline
+RETRY_PERIOD = 2.0  # --leader-elect-retry-period
 GRACE = 40.0  # --node-monitor-grace-period
 LOOK_EVERY = 5.0  # --node-monitor-period
 Json = dict[str, Any]
@@ -51,14 +51,14 @@ class Leader:
             seen_at = time.monotonic()
             self.seen = (renewed, seen_at)
         # By our own clock since we saw it change, never by the holder's clock, like client-go.
-        if holder not in ("", self.identity) and time.monotonic() - seen_at < DURATION:
+        if holder not in ("", self.identity) and time.monotonic() - seen_at < LEASE_DURATION:
             return False
         body: Json = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.name}}
         if status == 200:
             body["metadata"]["resourceVersion"] = lease["metadata"]["resourceVersion"]
         body["spec"] = {
             "holderIdentity": self.identity,
-            "leaseDurationSeconds": int(DURATION),
+            "leaseDurationSeconds": int(LEASE_DURATION),
             "renewTime": rfc3339(micro=True),
         }
         return self.api.put(path, body)
@@ -72,7 +72,7 @@ class NodeMonitor:
         self.seen: dict[str, tuple[str, float]] = {}  # node → its last renewal, and when we first saw it
         self.looked = 0.0
 
-    def look(self) -> None:
+    def check_nodes(self) -> None:
         """Check all nodes, at most every five seconds."""
         if time.monotonic() - self.looked < LOOK_EVERY:
             return
@@ -87,9 +87,9 @@ class NodeMonitor:
                 self.seen[name] = (renewed.get(name, ""), time.monotonic())
             _, seen_at = self.seen[name]
             if time.monotonic() - seen_at > GRACE and ready_condition(node) != "Unknown":
-                self.mark(node)
+                self.mark_unknown(node)
 
-    def mark(self, node: Json) -> None:
+    def mark_unknown(self, node: Json) -> None:
         """Mark a node as Unknown because its kubelet is silent."""
         for condition in node.get("status", {}).get("conditions", []):
             if condition.get("type") == "Ready":
@@ -118,13 +118,13 @@ def run(name: str, kubeconfig: str) -> int:
                 print("became the leader", flush=True)
             was_leader = is_leader
             if was_leader and name == "kube-controller-manager":
-                monitor.look()
+                monitor.check_nodes()
         except OSError as error:
             print(f"error retrieving resource lock: {error}", flush=True)
-            if time.monotonic() - last_good > DEADLINE:
+            if time.monotonic() - last_good > RENEW_DEADLINE:
                 print("leaderelection lost", flush=True)
                 return 1
-        time.sleep(RETRY)
+        time.sleep(RETRY_PERIOD)
 
 
 def scheduler(argv: list[str]) -> int:

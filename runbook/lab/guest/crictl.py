@@ -20,11 +20,11 @@ from runbook.lab.guest.wire import EXITED, PROGRAMS, READY, ROOT, RUNNING, STATE
 
 Json = dict[str, Any]
 PATH = f"{PROGRAMS}:/usr/bin:/bin"
-SHOWN = ("id", "podSandboxId", "metadata", "image", "imageRef", "state", "createdAt", "labels", "annotations")
+LISTED_FIELDS = ("id", "podSandboxId", "metadata", "image", "imageRef", "state", "createdAt", "labels", "annotations")
 HAS_CRIO = os.path.isdir(f"{ROOT}/etc/crio")
 ENDPOINT = "CONTAINER_RUNTIME_ENDPOINT"
-SHORT = "aqlo:r:i:t:p:f"
-LONG = [
+SHORT_OPTIONS = "aqlo:r:i:t:p:f"
+LONG_OPTIONS = [
     "all", "quiet", "latest", "no-trunc", "force", "output=", "name=", "state=", "label=", "pod=", "id=", "namespace=",
     "template=", "timeout=", "tail=", "since=", "runtime-endpoint=", "image-endpoint=", "config=",
 ]  # fmt: skip
@@ -44,7 +44,7 @@ def asks_crio() -> bool:
     return os.environ.get(ENDPOINT, "").endswith("/crio.sock")
 
 
-def stored_image(options: dict[str, str], name: str) -> int:
+def show_stored_image(options: dict[str, str], name: str) -> int:
     """Show an image of CRI-O's store."""
     with open(f"{ROOT}/var/lib/containers/storage/overlay-images/images.json") as file:
         matches = [image for image in json.load(file) if name in image.get("names", ())]
@@ -63,7 +63,7 @@ def containers(kind: str = "containers") -> list[Json]:
     return items
 
 
-def labelled(items: list[Json], options: dict[str, str]) -> list[Json]:
+def filter_by_labels(items: list[Json], options: dict[str, str]) -> list[Json]:
     """Return the items that have all requested labels."""
     wanted = [pair.partition("=") for pair in options.get("label", "").split(",") if pair]
     return [item for item in items if all(item["labels"].get(key) == value for key, _, value in wanted)]
@@ -92,7 +92,7 @@ def print_table(rows: list[list[str]]) -> int:
     return 0
 
 
-def age(created: str) -> str:
+def format_age(created: str) -> str:
     """Format a time like crictl's `Created` column."""
     seconds = int(time.time() - int(created) / 1e9)
     for size, unit in ((86400, "day"), (3600, "hour"), (60, "minute")):
@@ -102,7 +102,7 @@ def age(created: str) -> str:
     return f"{seconds} seconds ago"
 
 
-def chosen(options: dict[str, str], arguments: list[str]) -> list[Json]:
+def select_containers(options: dict[str, str], arguments: list[str]) -> list[Json]:
     """Return the containers that `ps` should list."""
     selected = containers()
     state = options.get("state", "")
@@ -110,7 +110,7 @@ def chosen(options: dict[str, str], arguments: list[str]) -> list[Json]:
         selected = [container for container in selected if container["state"].lower().endswith(state.lower())]
     elif "all" not in options:
         selected = [container for container in selected if container["state"] == RUNNING]
-    selected = labelled(selected, options)
+    selected = filter_by_labels(selected, options)
     selected = [
         container for container in selected if re.search(options.get("name", ""), container["metadata"]["name"])
     ]
@@ -122,12 +122,12 @@ def chosen(options: dict[str, str], arguments: list[str]) -> list[Json]:
 
 def ps(options: dict[str, str], arguments: list[str]) -> int:
     """List containers."""
-    selected = chosen(options, arguments)
+    selected = select_containers(options, arguments)
     if "quiet" in options:
         print("\n".join(container["id"] for container in selected), end="\n" if selected else "")
         return 0
     if options.get("output") == "json":
-        return show({"containers": [{key: container[key] for key in SHOWN} for container in selected]})
+        return show({"containers": [{key: container[key] for key in LISTED_FIELDS} for container in selected]})
     rows = [["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD"]]
     for container in selected:
         state = container["state"].removeprefix("CONTAINER_").capitalize()
@@ -138,7 +138,7 @@ def ps(options: dict[str, str], arguments: list[str]) -> int:
             [
                 container["id"][:13],
                 container["imageRef"],
-                age(container["createdAt"]),
+                format_age(container["createdAt"]),
                 state,
                 name,
                 attempt,
@@ -151,7 +151,7 @@ def ps(options: dict[str, str], arguments: list[str]) -> int:
 
 def pods(options: dict[str, str], _: list[str]) -> int:
     """List pod sandboxes."""
-    selected = labelled(containers("sandboxes"), options)
+    selected = filter_by_labels(containers("sandboxes"), options)
     state = options.get("state", "").lower()
     if state not in ("", "ready", "notready"):
         print(f"{time.strftime('%Y/%m/%d %H:%M:%S')} --state should be ready or notready", file=sys.stderr)
@@ -172,7 +172,7 @@ def pods(options: dict[str, str], _: list[str]) -> int:
         state = "Ready" if sandbox["state"] == READY else "NotReady"
         meta = sandbox["metadata"]
         names = [meta["name"], meta["namespace"], str(meta["attempt"])]
-        rows.append([sandbox["id"][:13], age(sandbox["createdAt"]), state, *names, "(default)"])
+        rows.append([sandbox["id"][:13], format_age(sandbox["createdAt"]), state, *names, "(default)"])
     return print_table(rows)
 
 
@@ -194,7 +194,7 @@ def images(options: dict[str, str], _: list[str]) -> int:
     return print_table(rows)
 
 
-def each_sandbox(arguments: list[str], verb: str) -> int:
+def stop_or_remove_sandboxes(arguments: list[str], verb: str) -> int:
     """Run `stopp` or `rmp` for each named sandbox."""
     if not arguments:
         return fail("ID cannot be empty")
@@ -212,7 +212,7 @@ def each_sandbox(arguments: list[str], verb: str) -> int:
     return code
 
 
-def each(options: dict[str, str], arguments: list[str], verb: str) -> int:
+def stop_or_remove_containers(options: dict[str, str], arguments: list[str], verb: str) -> int:
     """Run `stop` or `rm` for each named container; like crictl's, the default grace period is 0."""
     if not arguments:
         return fail("ID cannot be empty")
@@ -254,7 +254,7 @@ def inspect(options: dict[str, str], arguments: list[str]) -> int:
     """Print one container in full; Go templates can only be a path, such as `{{.info.pid}}`."""
     for container in containers():
         if arguments and container["id"].startswith(arguments[0]):
-            status = {key: container[key] for key in SHOWN if key != "podSandboxId"}
+            status = {key: container[key] for key in LISTED_FIELDS if key != "podSandboxId"}
             status |= {
                 "exitCode": container["exitCode"],
                 "finishedAt": container["finishedAt"],
@@ -282,7 +282,7 @@ def execute(arguments: list[str]) -> int:
 def inspect_image(options: dict[str, str], names: list[str]) -> int:
     """Show images. A host has every release in the lab's own repository, and whatever a container names."""
     if HAS_CRIO:
-        return max(stored_image(options, name) for name in names)
+        return max(show_stored_image(options, name) for name in names)
     named = {container["imageRef"] for container in containers()}
     for name in names:
         if name not in named and not re.fullmatch(r"images\.lab\.invalid/[a-z-]+:v?[1-9]\.\d+\.\d+(-\d+)?", name):
@@ -322,10 +322,10 @@ def main(argv: list[str]) -> int:
     if argv[:1] == ["exec"] and len(argv) > 2:
         return execute(argv[1:])
     try:
-        global_options, rest = getopt.getopt(argv, SHORT, LONG)
+        global_options, rest = getopt.getopt(argv, SHORT_OPTIONS, LONG_OPTIONS)
         verb = rest[0] if rest else ""
         # After the verb, short flags may have other meanings: `rm -f`.
-        verb_options, arguments = getopt.gnu_getopt(rest[1:], SHORT, LONG)
+        verb_options, arguments = getopt.gnu_getopt(rest[1:], SHORT_OPTIONS, LONG_OPTIONS)
     except getopt.GetoptError as error:
         return fail(str(error))
     names = {**NAMES, "-f": "force", "-i": "image-endpoint"}
@@ -338,9 +338,9 @@ def main(argv: list[str]) -> int:
         return fail("validate service connection: dial unix /var/run/crio/crio.sock: no such file or directory")
     try:
         if verb in ("stopp", "rmp"):
-            return each_sandbox(arguments, verb)
+            return stop_or_remove_sandboxes(arguments, verb)
         if verb in ("stop", "rm"):
-            return each(options, arguments, verb)
+            return stop_or_remove_containers(options, arguments, verb)
         if verb in VERBS:
             return VERBS[verb](options, arguments)
     except PermissionError as error:

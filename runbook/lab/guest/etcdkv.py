@@ -18,7 +18,7 @@ def b64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def end_of(prefix: bytes) -> bytes:
+def range_end(prefix: bytes) -> bytes:
     """Return the first key after all that begin with `prefix`."""
     return prefix[:-1] + bytes([prefix[-1] + 1])
 
@@ -46,7 +46,7 @@ class Etcd:
         """Return the key-value pairs (each with key, value, mod_revision), and the store's revision."""
         body: Json = {"key": b64(key), "limit": limit, "keys_only": keys_only}
         if prefix:
-            body["range_end"] = b64(end_of(key))
+            body["range_end"] = b64(range_end(key))
         answer = self.call("/v3/kv/range", body)
         pairs = [
             (base64.b64decode(kv["key"]), base64.b64decode(kv.get("value", "")), int(kv["mod_revision"]))
@@ -75,7 +75,7 @@ class Etcd:
         """Watch the changes from revision `start` on, which may be in the future."""
         create: Json = {"key": b64(key), "start_revision": str(start), "prev_kv": True, "progress_notify": True}
         if prefix:
-            create["range_end"] = b64(end_of(key))
+            create["range_end"] = b64(range_end(key))
         return Watch(self.client.stream("POST", "/v3/watch", {"create_request": create}))
 
 
@@ -89,7 +89,7 @@ class KeyValue:
         self.created = int(kv.get("create_revision", 0))
 
 
-class Change:
+class WatchEvent:
     """One event: the key's new value (None: deleted) and its old one (None: it did not exist, or is compacted)."""
 
     def __init__(self, event: Json) -> None:
@@ -111,7 +111,7 @@ class Watch:
     def __init__(self, stream: Stream) -> None:
         self.stream = stream
 
-    def next(self, timeout: float, beside: socket.socket) -> tuple[list[Change], int] | None:
+    def next(self, timeout: float, beside: socket.socket) -> tuple[list[WatchEvent], int] | None:
         """Return some changes, and etcd's revision; None if nothing came in time, or `beside` became readable first.
 
         Raises Compacted, and OSError if the watch has ended for another reason.
@@ -126,7 +126,7 @@ class Watch:
             raise Compacted(f"etcd: compacted up to {result['compact_revision']}")
         if result.get("canceled"):
             raise EtcdError(f"etcd: {result.get('cancel_reason') or 'the watch was cancelled'}")
-        return [Change(event) for event in result.get("events", [])], int(result["header"]["revision"])
+        return [WatchEvent(event) for event in result.get("events", [])], int(result["header"]["revision"])
 
     def close(self) -> None:
         """End the watch."""

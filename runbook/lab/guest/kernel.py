@@ -115,7 +115,7 @@ def set_process_name(name: str) -> None:
     _libc.prctl(PR_SET_NAME, name.encode()[:15], 0, 0, 0)
 
 
-class Watch:
+class DirectoryWatch:
     """An inotify watch on one directory; `fd` becomes readable when a file in it changes."""
 
     def __init__(self, path: str) -> None:

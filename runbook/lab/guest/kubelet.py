@@ -29,7 +29,7 @@ import yaml
 
 from runbook.lab.guest import kernel
 from runbook.lab.guest.node import NodeStatus
-from runbook.lab.guest.podwatch import SOURCE, AssignedPods, say
+from runbook.lab.guest.podwatch import SOURCE, AssignedPods, log
 from runbook.lab.guest.wire import READY, ROOT, RUNNING, STANDALONE, STATE, ask, hostname
 
 MANIFESTS = f"{ROOT}/etc/kubernetes/manifests"
@@ -42,7 +42,7 @@ MOUNT_RETRY = 2.0
 Json = dict[str, Any]
 
 
-class Volumes(Exception):
+class VolumeError(Exception):
     """A volume does not match the manifest."""
 
 
@@ -59,11 +59,11 @@ def prepare_volumes(pod: Json) -> None:
         elif kind == "FileOrCreate":
             open(path, "a").close()
         elif kind == "Directory" and not os.path.isdir(path):
-            raise Volumes(f"hostPath type check failed: {path} is not a directory")
+            raise VolumeError(f"hostPath type check failed: {path} is not a directory")
         elif kind == "File" and not os.path.isfile(path):
-            raise Volumes(f"hostPath type check failed: {path} is not a file")
+            raise VolumeError(f"hostPath type check failed: {path} is not a file")
         elif not os.path.exists(path):
-            raise Volumes(f"hostPath {path} does not exist")
+            raise VolumeError(f"hostPath {path} does not exist")
 
 
 @functools.lru_cache(maxsize=32)
@@ -101,7 +101,7 @@ def read_manifests(node: str) -> dict[str, Json]:
                 raise ValueError("no containers")
             pods[meta["namespace"], meta["name"]] = pod
         except (OSError, ValueError, KeyError, TypeError, yaml.YAMLError) as error:
-            say(f"could not process manifest file {path}: {error}")
+            log(f"could not process manifest file {path}: {error}")
     return {pod["metadata"]["uid"]: pod for pod in pods.values()}
 
 
@@ -120,7 +120,7 @@ class Kubelet:
         self.status = NodeStatus(self.node, self.describe)
         self.assigned = AssignedPods(self.node)
 
-    def look(self) -> tuple[list[Json], list[Json]]:
+    def read_runtime_state(self) -> tuple[list[Json], list[Json]]:
         """Return the runtime's containers and sandboxes, newest first."""
         with open(f"{STATE}/all.json") as file:
             state: Json = json.load(file)
@@ -128,7 +128,7 @@ class Kubelet:
 
     def describe(self) -> list[tuple[Json, list[Json]]]:
         """Return each pod with its containers, for the API."""
-        containers, _ = self.look()
+        containers, _ = self.read_runtime_state()
         return [
             (pod, [container for container in containers if uid_of(container) == uid]) for uid, pod in self.pods.items()
         ]
@@ -139,7 +139,7 @@ class Kubelet:
         # Before the pods are read: a list may arrive in between.
         self.ready = self.standalone or self.assigned.listed
         self.pods = {**read_manifests(self.node), **self.assigned.pods}
-        containers, sandboxes = self.look()
+        containers, sandboxes = self.read_runtime_state()
         self.stop_others(containers, sandboxes)
         # Of several pods with the same full name only one runs; the others wait until it is gone.
         alive = [container for container in containers if container["state"] == RUNNING]
@@ -158,7 +158,7 @@ class Kubelet:
                     uid, pod, [container for container in containers if uid_of(container) == uid], pod_sandboxes
                 )
             else:
-                say(f"pod {name[1]} waits: another pod of the same name exists")
+                log(f"pod {name[1]} waits: another pod of the same name exists")
 
     def stop_others(self, containers: list[Json], sandboxes: list[Json]) -> None:
         """Stop, then remove pods that neither a manifest nor the API names: containers first, then the sandbox.
@@ -174,7 +174,7 @@ class Kubelet:
                 continue
             if not self.ready:
                 pod_name = container["labels"]["io.kubernetes.pod.name"]
-                say(f"skipping delete of {pod_name} because sources aren't ready yet")
+                log(f"skipping delete of {pod_name} because sources aren't ready yet")
                 self.due = min(self.due, 2.0)
             elif container["state"] == RUNNING:
                 grace = float(container["annotations"]["io.kubernetes.pod.terminationGracePeriod"])
@@ -217,8 +217,8 @@ class Kubelet:
             attempt = instances[0]["metadata"]["attempt"] + 1 if instances else 0
             try:
                 prepare_volumes(pod)
-            except (Volumes, OSError) as error:
-                say(f"FailedMount: MountVolume.SetUp failed for pod {pod['metadata']['name']}: {error}")
+            except (VolumeError, OSError) as error:
+                log(f"FailedMount: MountVolume.SetUp failed for pod {pod['metadata']['name']}: {error}")
                 self.retry_at[uid] = time.monotonic() + MOUNT_RETRY
                 self.due = min(self.due, MOUNT_RETRY)
                 return
@@ -229,7 +229,7 @@ class Kubelet:
                 sandboxes = [{"id": sandbox_id, "state": READY}, *sandboxes]
             wanted = {"pod": pod, "container": container, "attempt": attempt, "sandbox": sandbox_id}
             answer = ask({"op": "start", **wanted})
-            say(f"started {container['name']} of {pod['metadata']['name']}, attempt {attempt}: {answer}")
+            log(f"started {container['name']} of {pod['metadata']['name']}, attempt {attempt}: {answer}")
 
     def may_restart(self, uid: str, pod: Json, last: Json) -> bool:
         """Apply the restart policy and the back-off: at once, then after 10 s, doubling to 5 minutes."""
@@ -253,15 +253,15 @@ class Kubelet:
         if not self.standalone:
             self.status.start()
             self.assigned.start()
-        state = kernel.Watch(STATE)
+        state = kernel.DirectoryWatch(STATE)
         manifests = None
         while True:
             if manifests is None and os.path.isdir(MANIFESTS):
-                manifests = kernel.Watch(MANIFESTS)
+                manifests = kernel.DirectoryWatch(MANIFESTS)
             try:
                 self.sync()
             except (OSError, ValueError) as error:
-                say(f"sync failed: {error}")
+                log(f"sync failed: {error}")
                 self.due = 1.0
             self.status.poke()
             due = self.due if manifests else min(self.due, 1.0)

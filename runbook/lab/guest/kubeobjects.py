@@ -170,12 +170,12 @@ def _outline(key: bytes) -> Json:
     return {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": meta, "spec": {}}
 
 
-def merged(old: Any, patch: Any) -> Any:
+def apply_merge_patch(old: Any, patch: Any) -> Any:
     """Apply a JSON merge patch (RFC 7386)."""
     if not isinstance(patch, dict):
         return patch
     kept = old if isinstance(old, dict) else {}
-    changed = {name: merged(kept.get(name), value) for name, value in patch.items()}
+    changed = {name: apply_merge_patch(kept.get(name), value) for name, value in patch.items()}
     return {name: value for name, value in (kept | changed).items() if value is not None}
 
 

@@ -82,7 +82,7 @@ class NodeStatus(threading.Thread):
         written = {}
         for pod, containers in pods:
             meta = pod["metadata"]
-            status = {**pod_status(pod, containers), "hostIP": own_address()}
+            status = {**pod_status(pod, containers), "hostIP": host_address()}
             entry = (meta["resourceVersion"], status)
             written[meta["uid"]] = entry
             if pod.get("status") != status and self.written.get(meta["uid"]) != entry:
@@ -112,7 +112,7 @@ class NodeStatus(threading.Thread):
             "spec": {},
             "status": {
                 "addresses": [
-                    {"type": "InternalIP", "address": own_address()},
+                    {"type": "InternalIP", "address": host_address()},
                     {"type": "Hostname", "address": self.node},
                 ],
                 "conditions": [{**ready, **condition}],
@@ -125,7 +125,7 @@ def _from_source(pods: list[tuple[Json, list[Json]]], source: str) -> list[tuple
     return [(pod, containers) for pod, containers in pods if pod["metadata"]["annotations"][SOURCE] == source]
 
 
-def own_address() -> str:
+def host_address() -> str:
     """Return this host's address, from /etc/hosts."""
     with open(f"{ROOT}/etc/hosts") as file:
         for line in file:

@@ -27,7 +27,7 @@ ENDED = ("Succeeded", "Failed")
 Json = dict[str, Any]
 
 
-def say(text: str) -> None:
+def log(text: str) -> None:
     """Print one line of the kubelet's log."""
     print(f"{time.strftime('%H:%M:%S')} {text}", flush=True)
 
@@ -71,7 +71,7 @@ class AssignedPods(threading.Thread):
             except (OSError, ValueError, KeyError, IndexError) as error:
                 if last_error != str(error):  # once per outage, however many retries there are
                     last_error = str(error)
-                    say(f"pods of the API: {error}")
+                    log(f"pods of the API: {error}")
                 time.sleep(RETRY)
 
     def list(self, api: Api) -> None:
@@ -80,10 +80,10 @@ class AssignedPods(threading.Thread):
         if status != 200:
             raise OSError(f"list: {answer.get('message', status)}")
         self.last = answer["metadata"]["resourceVersion"]
-        self.take({pod["metadata"]["uid"]: marked(pod) for pod in answer["items"] if is_ours(pod)})
+        self.take({pod["metadata"]["uid"]: with_source_annotation(pod) for pod in answer["items"] if should_run(pod)})
         self.listed = True
         self.wake()
-        say(f"listed the pods of the API at revision {self.last}: {len(self.pods)} to run")
+        log(f"listed the pods of the API at revision {self.last}: {len(self.pods)} to run")
 
     def watch(self, api: Api) -> None:
         """Follow the changes since the last revision seen, until the watch ends."""
@@ -96,7 +96,7 @@ class AssignedPods(threading.Thread):
                 if event is None:
                     continue
                 if stream.status != 200 or event["type"] == "ERROR":
-                    refused(event if stream.status != 200 else event["object"])
+                    raise_for_status(event if stream.status != 200 else event["object"])
                 self.follow(event["type"], event["object"])
         except StreamEnded:
             time.sleep(RETRY)
@@ -109,8 +109,8 @@ class AssignedPods(threading.Thread):
             pods = dict(self.pods)
             uid = pod["metadata"]["uid"]
             pods.pop(uid, None)
-            if kind != "DELETED" and is_ours(pod):
-                pods[uid] = marked(pod)
+            if kind != "DELETED" and should_run(pod):
+                pods[uid] = with_source_annotation(pod)
             self.take(pods)
         self.last = pod["metadata"]["resourceVersion"]
 
@@ -129,20 +129,20 @@ class AssignedPods(threading.Thread):
             return  # the pipe is full, so it is readable
 
 
-def is_ours(pod: Json) -> bool:
+def should_run(pod: Json) -> bool:
     """Whether the kubelet has to run it: not a mirror of a static pod, and not ended."""
     if MIRROR in (pod["metadata"].get("annotations") or {}):
         return False
     return (pod.get("status") or {}).get("phase") not in ENDED
 
 
-def marked(pod: Json) -> Json:
+def with_source_annotation(pod: Json) -> Json:
     """Return the pod with the kubelet's annotation for its source."""
     meta = pod["metadata"]
     return {**pod, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), SOURCE: "api"}}}
 
 
-def refused(status: Json) -> None:
+def raise_for_status(status: Json) -> None:
     """Raise the exception for an error of the API."""
     if status.get("code") == 410:
         raise Gone

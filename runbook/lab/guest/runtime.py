@@ -45,7 +45,7 @@ class Runtime:
             "metadata": {"name": meta["name"], "uid": meta["uid"], "namespace": meta["namespace"], "attempt": attempt},
             "state": READY,
             "createdAt": str(time.time_ns()),
-            "labels": {**(meta.get("labels") or {}), **names_of(meta)},
+            "labels": {**(meta.get("labels") or {}), **pod_labels(meta)},
             "annotations": dict(meta.get("annotations") or {}),
             "runtimeHandler": "",
         }
@@ -106,10 +106,10 @@ class Runtime:
             "imageRef": container.get("image", ""),
             "state": RUNNING,
             "createdAt": str(now),
-            "labels": {"io.kubernetes.container.name": container["name"], **names_of(meta)},
+            "labels": {"io.kubernetes.container.name": container["name"], **pod_labels(meta)},
             "annotations": {
                 "io.kubernetes.container.restartCount": str(attempt),
-                "io.kubernetes.pod.terminationGracePeriod": str(grace_of(pod)),
+                "io.kubernetes.pod.terminationGracePeriod": str(grace_period(pod)),
             },
             "pid": pid,
             "logPath": log,
@@ -177,8 +177,8 @@ class Runtime:
         sandboxes = sorted(self.sandboxes.values(), key=lambda sandbox: int(sandbox["createdAt"]), reverse=True)
         shown = [{key: value for key, value in container.items() if key not in HIDDEN} for container in containers]
         texts = {
-            "pods.txt": "".join(map(line_of, sandboxes)),
-            "ps.txt": "".join(map(line_of, shown)),
+            "pods.txt": "".join(map(format_line, sandboxes)),
+            "ps.txt": "".join(map(format_line, shown)),
             "pids.txt": "".join(f"{container['id']} {container['pid']}\n" for container in containers),
             "all.json": json.dumps({"containers": containers, "sandboxes": sandboxes}),
         }
@@ -192,24 +192,24 @@ HIDDEN = ("pid", "logPath", "finishedAt", "exitCode")
 """Fields of a container that `crictl ps` does not print."""
 
 
-def names_of(meta: Json) -> dict[str, str]:
+def pod_labels(meta: Json) -> dict[str, str]:
     """Return the labels by which the kubelet recognises a pod's containers and sandboxes."""
     return {f"io.kubernetes.pod.{key}": meta[key] for key in ("name", "namespace", "uid")}
 
 
-def line_of(item: Json) -> str:
+def format_line(item: Json) -> str:
     """Return one line of `ps.txt` or `pods.txt`."""
     labels = " ".join(f"{key}={value}" for key, value in item["labels"].items())
     return f"{item['id']} {item['state']} {labels}\t{json.dumps(item)}\n"
 
 
-def grace_of(pod: Json) -> int:
+def grace_period(pod: Json) -> int:
     """Return the pod's termination grace period in seconds; Kubernetes' default is 30."""
     value = pod["spec"].get("terminationGracePeriodSeconds")
     return 30 if value is None else int(value)
 
 
-def expanded(text: str, variables: dict[str, str]) -> str:
+def expand_variables(text: str, variables: dict[str, str]) -> str:
     """Resolve ``$(NAME)`` and ``$$`` as a kubelet does; an unknown reference stays."""
 
     def resolve(reference: re.Match[str]) -> str:
@@ -239,9 +239,9 @@ def become_container(pod: Json, container: Json, container_id: str, log: str) ->
             env = {**os.environ, **env}
         variables: dict[str, str] = {}
         for variable in container.get("env") or []:
-            variables[variable["name"]] = expanded(str(variable.get("value", "")), variables)
+            variables[variable["name"]] = expand_variables(str(variable.get("value", "")), variables)
         env.update(variables)
-        argv = [expanded(word, variables) for word in argv] or ["sleep", "infinity"]
+        argv = [expand_variables(word, variables) for word in argv] or ["sleep", "infinity"]
         if "heartbeat-interval" not in str(argv):  # halves the cost of an idle etcd; elections take as long as ever
             env.setdefault("ETCD_HEARTBEAT_INTERVAL", "200")
         argv += bootstrap_args(container["name"])

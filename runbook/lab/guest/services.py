@@ -20,7 +20,7 @@ from typing import Any
 
 from runbook.lab.guest.wire import PROGRAMS, ROOT, UNITS
 
-OWN = {
+BUILT_IN = {
     "kubelet": f"{PROGRAMS}/kubelet",
     "ssh": f"{ROOT}/usr/sbin/sshd -D -E /var/log/sshd.log",
 }
@@ -78,7 +78,7 @@ class Service:
 
     def setting(self, key: str) -> list[str]:
         """Return the loaded values of a key. An empty value drops those before it."""
-        values = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
+        values = [BUILT_IN[self.name]] if key == "ExecStart" and self.name in BUILT_IN else []
         for text in self.texts.values():
             for name, value in _parse_assignments(text):
                 if name == key:
@@ -164,7 +164,7 @@ class Service:
     def send(self, number: int) -> None:
         """Signal its processes. The lab's own services leave containers and sessions, as under KillMode=process."""
         if self.pid:
-            has_group = self.name not in OWN and os.getpgid(self.pid) == self.pid
+            has_group = self.name not in BUILT_IN and os.getpgid(self.pid) == self.pid
             os.kill(-self.pid if has_group else self.pid, number)
 
     def stop(self) -> None:
@@ -196,7 +196,7 @@ class Service:
             **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
             **{key: self.last(key) for key in ("User", "Group")},
             "active": self._active_state(),
-            "outdated": self.name not in OWN and self.texts != _read_unit_files(self.name),
+            "outdated": self.name not in BUILT_IN and self.texts != _read_unit_files(self.name),
         }
 
 
@@ -204,14 +204,14 @@ def reload(services: dict[str, Service], *, boots: bool = False) -> None:
     """Load all units. Every unit counts as enabled."""
     for path in glob.glob(f"{UNITS}/*.service"):
         name = os.path.basename(path).removesuffix(".service")
-        if name not in OWN:
+        if name not in BUILT_IN:
             services.setdefault(name, Service(name, boots)).texts = _read_unit_files(name)
 
 
 def at_boot() -> dict[str, Service]:
     """Return all services, due to start."""
-    services = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
+    services = {name: Service(name, True) for name, command in BUILT_IN.items() if os.path.exists(command.split()[0])}
     reload(services, boots=True)
-    if services.keys() - OWN.keys():
+    if services.keys() - BUILT_IN.keys():
         os.makedirs(f"{ROOT}/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
     return services

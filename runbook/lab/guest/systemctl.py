@@ -42,12 +42,12 @@ def parse(argv: list[str]) -> tuple[list[str], Options]:
     return words, options
 
 
-def service(verb: str, name: str, **fields: object) -> Json:
+def ask_service(verb: str, name: str, **fields: object) -> Json:
     """Ask the host's first process about a service."""
     return ask({"op": "service", "verb": verb, "name": name, **fields})
 
 
-def unit(name: str) -> str:
+def unit_name(name: str) -> str:
     """Return the unit's full name."""
     return name if "." in name else f"{name}.service"
 
@@ -59,10 +59,10 @@ def act(verb: str, names: list[str], options: Options) -> int:
     number = int(wanted) if wanted.isdigit() else signal.Signals["SIG" + wanted.removeprefix("SIG")]
     for name in names:
         if os.geteuid() != 0 and not ROOT:
-            print(f"Failed to {verb} {unit(name)}: Interactive authentication required.", file=sys.stderr)
+            print(f"Failed to {verb} {unit_name(name)}: Interactive authentication required.", file=sys.stderr)
             code = 1
-        elif service(verb, name, signal=number, no_block="--no-block" in options).get("unknown"):
-            print(f"Failed to {verb} {unit(name)}: Unit {unit(name)} not found.", file=sys.stderr)
+        elif ask_service(verb, name, signal=number, no_block="--no-block" in options).get("unknown"):
+            print(f"Failed to {verb} {unit_name(name)}: Unit {unit_name(name)} not found.", file=sys.stderr)
             code = 5
     return code
 
@@ -71,7 +71,7 @@ def is_active(names: list[str], quiet: bool) -> int:
     """Print one line per unit; return 0 if at least one is active."""
     codes = []
     for name in names:
-        state = service("show", name)
+        state = ask_service("show", name)
         if state.get("unknown"):
             codes.append(4)
         else:
@@ -81,19 +81,22 @@ def is_active(names: list[str], quiet: bool) -> int:
     return 0 if 0 in codes else max(codes, default=1)
 
 
-def for_people(verb: str, names: list[str]) -> int:
+def print_status_or_files(verb: str, names: list[str]) -> int:
     """Print the units' status, or for `cat` their files."""
     code = 0
     for name in names:
-        state = service("show", name)
+        state = ask_service("show", name)
         if state.get("unknown"):
-            print(f"Unit {unit(name)} could not be found.", file=sys.stderr)
+            print(f"Unit {unit_name(name)} could not be found.", file=sys.stderr)
             return 4
         if verb == "cat":
             print("\n".join(f"# {path}\n{text}" for path, text in state["texts"].items()))
             continue
         since = time.strftime("%a %Y-%m-%d %H:%M:%S UTC", time.gmtime(state["since"]))
-        print(f"{'●' if state['pid'] else '○'} {unit(name)} - runbook lab\n     Loaded: loaded ({unit(name)}; enabled)")
+        print(
+            f"{'●' if state['pid'] else '○'} {unit_name(name)} - runbook lab\n     Loaded: "
+            f"loaded ({unit_name(name)}; enabled)"
+        )
         print(f"     Active: {state['active']} ({'running' if state['pid'] else 'dead'}) since {since}")
         if state["pid"]:
             print(f"   Main PID: {state['pid']}")
@@ -130,7 +133,7 @@ def _properties(state: Json) -> list[tuple[str, object]]:
 def show(names: list[str], wanted: list[str], value_only: bool) -> int:
     """Print properties."""
     for name in names:
-        for key, value in [("Id", unit(name)), *_properties(service("show", name))]:
+        for key, value in [("Id", unit_name(name)), *_properties(ask_service("show", name))]:
             if key in wanted or not wanted:
                 print(value if value_only else f"{key}={value}")
     return 0
@@ -145,7 +148,7 @@ def main(argv: list[str]) -> int:
     if verb == "is-active":
         return is_active(names, "-q" in options or "--quiet" in options)
     if verb in ("status", "cat"):
-        return for_people(verb, names)
+        return print_status_or_files(verb, names)
     if verb == "show":
         properties = [name for text in options.get("-p", []) for name in text.split(",")]
         return show(names, properties, "--value" in options)
@@ -163,7 +166,7 @@ def journalctl(argv: list[str]) -> int:
     """Print the end of a unit's log. With `_PID=`, only what that process wrote."""
     words, options = parse(argv)
     fields = {name: value for name, _, value in (word.partition("=") for word in words)}
-    state = service("show", options.get("-u", [fields.get("_SYSTEMD_UNIT", "")])[-1])
+    state = ask_service("show", options.get("-u", [fields.get("_SYSTEMD_UNIT", "")])[-1])
     if not state.get("unknown") and os.path.exists(state["log"]):
         with open(state["log"], "rb") as log:
             text = log.read()

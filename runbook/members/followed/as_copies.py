@@ -10,18 +10,18 @@ from typing import Any
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.etcd_files.wal.entries import Entries
-from runbook.members.followed.restoring import Base, StoredLog, continues_by_metadata
+from runbook.members.followed.restoring import BaseSnapshot, StoredLog, continues_by_metadata
 from runbook.members.followed.segment import LaterSegment
 from runbook.members.recovery import as_copy
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.members.recovery.rebuild import LogToApply, open_database, refusing_damage, replay
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, of_sidecar
-from runbook.sources.copies.reading import Lead, Read, read
+from runbook.sources.copies.copy import Copy, copy_from_sidecar
+from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
 from runbook.sources.opening import held_copy
-from runbook.sources.opening.opener import Opened
+from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
-from runbook.stores.base import Entry, Store, StoreTrouble
+from runbook.stores.base import Store, StoreEntry, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar
 
@@ -29,68 +29,71 @@ _FIRST_ENTRIES = 100
 """So early in a restored log, the Leases may still show the time of its source, and not that of the restore."""
 
 
-def continues_by_content(log: Base, later: Sidecar, identities: Sequence[Any]) -> bool:
+def continues_by_content(log: BaseSnapshot, later: Sidecar, identities: Sequence[Any]) -> bool:
     """Return True if the intact part of a base's log continues a later snapshot.
 
     Where only this machine cannot read one of them, the metadata decides.
     """
     snapshot = read_snapshot(log.store, later, identities)
-    held_copy.release(file_of(log.store, later).place)  # this machine may have room for only one
+    held_copy.release(backup_of(log.store, later).place)  # this machine may have room for only one
     if not snapshot or snapshot.copy.unusable:
         return continues_by_metadata(log, later)
-    end = end_of(log, read_snapshot(log.store, log.sidecar, identities), identities)
+    end = follow_log(log, read_snapshot(log.store, log.sidecar, identities), identities)
     if end.may_go_on:
         does_continue = continues_by_metadata(log, later)
     elif end.copy.writes:
         does_continue = lineage.continues_its_log(end.copy, snapshot.copy)
     else:
-        does_continue = lineage.continues_its_log(end.copy, of_sidecar(later.name, later))
+        does_continue = lineage.continues_its_log(end.copy, copy_from_sidecar(later.name, later))
     if not does_continue:
-        held_copy.release(file_of(log.store, log.sidecar).place)
+        held_copy.release(backup_of(log.store, log.sidecar).place)
     return does_continue
 
 
-def file_of(store: Store, sidecar: Sidecar) -> Backup:
+def backup_of(store: Store, sidecar: Sidecar) -> Backup:
     """Return the file of a snapshot of runbook."""
-    return Backup(store, Entry(sidecar.name, sidecar.stored.size, sidecar.taken), sidecar)
+    return Backup(store, StoreEntry(sidecar.name, sidecar.stored.size, sidecar.taken_at), sidecar)
 
 
-def read_snapshot(store: Store, sidecar: Sidecar, identities: Sequence[Any]) -> Read | None:
+def read_snapshot(store: Store, sidecar: Sidecar, identities: Sequence[Any]) -> ReadBackup | None:
     """Return None if this machine cannot fetch or decrypt it. The plain copy is held, so it travels only once."""
     try:
-        snapshot = read(Lead(file_of(store, sidecar)), identities)
+        snapshot = read_backup(BackupLead(backup_of(store, sidecar)), identities)
     except (Locked, StoreTrouble, OSError):
         return None
     is_just_restored = snapshot.copy.is_restored and 0 < snapshot.copy.raft.index < _FIRST_ENTRIES
     if snapshot.copy.last_write and not is_just_restored:
         return snapshot
-    return replace(snapshot, copy=replace(snapshot.copy, last_write=int(sidecar.taken.timestamp()), by_clock=True))
+    return replace(snapshot, copy=replace(snapshot.copy, last_write=int(sidecar.taken_at.timestamp()), by_clock=True))
 
 
 @dataclass(frozen=True)
-class End:
-    """The intact part of a log, which was shipped ``at`` that time. ``fault`` says why the rest is of no use."""
+class IntactLog:
+    """The intact part of a log, which was shipped ``shipped_at`` that time.
+
+    ``fault`` says why the rest is of no use.
+    """
 
     copy: Copy
-    at: int
+    shipped_at: int
     fault: str = ""
     may_go_on: bool = False
     """The fault is no damage: the rest is of a later release, or the store does not give it now."""
 
 
-def end_of(base: Base, snapshot: Read | None, identities: Sequence[Any]) -> End:
+def follow_log(base: BaseSnapshot, snapshot: ReadBackup | None, identities: Sequence[Any]) -> IntactLog:
     """Follow the log of a base. Only if its ``snapshot`` was read are the objects known."""
-    copy = of_sidecar(file_of(base.store, base.sidecar).url(), base.sidecar)
+    copy = copy_from_sidecar(backup_of(base.store, base.sidecar).url(), base.sidecar)
     if snapshot and snapshot.copy.unusable:
-        return End(copy, copy.last_write, f"its snapshot is unusable: {snapshot.copy.unusable}")
+        return IntactLog(copy, copy.last_write, f"its snapshot is unusable: {snapshot.copy.unusable}")
     if snapshot:
         copy = replace(copy, raft=replace(snapshot.copy.raft, term=0))  # a shipped log has no terms
         with contextlib.suppress(Locked, Refused, StoreTrouble, OSError):
-            return _applied(base, copy, snapshot.intact, identities)
-    end = End(copy, copy.last_write)
+            return _apply_log(base, copy, snapshot.intact, identities)
+    end = IntactLog(copy, copy.last_write)
     try:
         for segment in base.read_segments():
-            end = End(base.copy_at(segment.header), segment.header.at)
+            end = IntactLog(base.copy_at(segment.header), segment.header.at)
     except Unsealable as error:
         return replace(end, fault=f"a segment of the shipped log {error}", may_go_on=isinstance(error, LaterSegment))
     except StoreTrouble as error:
@@ -98,17 +101,17 @@ def end_of(base: Base, snapshot: Read | None, identities: Sequence[Any]) -> End:
     return end
 
 
-def _applied(base: Base, copy: Copy, snapshot: Opened, identities: Sequence[Any]) -> End:
+def _apply_log(base: BaseSnapshot, copy: Copy, snapshot: OpenedSnapshot, identities: Sequence[Any]) -> IntactLog:
     log = StoredLog(base, identities, ())
     with (
         snapshot.path.open("rb") as file,
-        scratch.room(0) as spool,
+        scratch.create_file(0) as spool,
         contextlib.closing(Entries()) as entries,
-        readable(),
+        refusing_damage(),
     ):
-        keyspace = Keyspace(opened(file), spool)
+        keyspace = Keyspace(open_database(file), spool)
         fault = log.load(keyspace.applied, entries)
         replay(keyspace, LogToApply(entries, entries.last))
-        copy = as_copy.of_keyspace(copy, keyspace, snapshot.content.prefix)
+        copy = as_copy.with_keyspace(copy, keyspace, snapshot.content.prefix)
     copy = replace(copy, last_write=copy.last_write or log.end, by_clock=not copy.last_write)
-    return End(copy, log.end, fault, may_go_on=log.later)
+    return IntactLog(copy, log.end, fault, may_go_on=log.has_later_format)

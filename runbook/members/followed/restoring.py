@@ -10,7 +10,7 @@ from functools import cached_property, partial
 from typing import IO, Any
 
 from runbook.base import formats, sshsig
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.etcd_files.format.bolt import NotBolt
@@ -19,35 +19,42 @@ from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment
 from runbook.members.recovery.moment import rfc3339
-from runbook.members.recovery.rebuild import LogToApply, opened, rebuild
+from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild
 from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, of_sidecar
-from runbook.sources.copies.in_store import Choice, Shelf, missing_disks
-from runbook.sources.copies.reading import Read
-from runbook.sources.foreign.belonging import Wanted
-from runbook.sources.selection import beside_own, newest_good, of_another_cluster, only_others_count, refuse_gap, usable
+from runbook.sources.copies.copy import Copy, copy_from_sidecar
+from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warn_of_missing_disks
+from runbook.sources.copies.reading import ReadBackup
+from runbook.sources.foreign.belonging import WantedCluster
+from runbook.sources.selection import (
+    choose_foreign_backup,
+    describe_other_cluster,
+    find_usable,
+    only_others_count,
+    rank_with_own,
+    require_no_gap,
+)
 from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.cluster_names import names_of
+from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar, Stored, is_name, named_time, segment_name
+from runbook.stores.sidecar import Sidecar, StoredFile, is_name, segment_name, time_in_name
 
-AT_ONCE = 8
+PARALLEL_SEGMENTS = 8
 """Segments that are read in parallel. A log of six hours has 4,320."""
-TOO_NEW = ("deletion-not-found", "moment-outside-window")
+BASE_TOO_NEW = ("deletion-not-found", "moment-outside-window")
 """After these errors, an older base may have the moment."""
 _MAX_BACKUPS_TRIED = 5
 """How many of another tool's backups are tried for a moment. A member's log rarely reaches further back."""
-LATER = "later-release"
+LATER_RELEASE = "later-release"
 """The ID of warnings and notes about a file that this program is too old for."""
 
 
 @dataclass(frozen=True)
-class Base:
+class BaseSnapshot:
     """A snapshot, and the names of its log's segments in the store; none if it was not followed.
 
     ``unread``: the cluster's newer snapshots that a later release has written. ``faulty``: its newer snapshots that
@@ -57,8 +64,8 @@ class Base:
     store: Store
     sidecar: Sidecar
     segments: Sequence[str]
-    unread: Sequence[catalogue.Item] = ()
-    faulty: Sequence[catalogue.Item] = ()
+    unread: Sequence[catalogue.CatalogueItem] = ()
+    faulty: Sequence[catalogue.CatalogueItem] = ()
     warnings: tuple[ChoiceWarning, ...] = ()
     """About newer backups that were skipped, or that may not have been seen."""
 
@@ -66,8 +73,11 @@ class Base:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
         names = [segment_name(self.sidecar.name, number) for number in range(len(self.segments))]
         previous = self.sidecar.sha256
-        for start in range(0, len(names), AT_ONCE):
-            reads = [beside(partial(segment.read, self.store, name)) for name in names[start : start + AT_ONCE]]
+        for start in range(0, len(names), PARALLEL_SEGMENTS):
+            reads = [
+                run_in_thread(partial(segment.read, self.store, name))
+                for name in names[start : start + PARALLEL_SEGMENTS]
+            ]
             for next_segment in (read.result() for read in reads):
                 if next_segment.header.previous != previous:
                     raise Unsealable("does not continue the log")
@@ -81,7 +91,7 @@ class Base:
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""
-        snapshot = of_sidecar(f"{self.store.url}?latest", self.sidecar)
+        snapshot = copy_from_sidecar(f"{self.store.url}?latest", self.sidecar)
         return replace(
             snapshot, revision=max(snapshot.revision, end.revision), last_write=max(snapshot.last_write, end.at)
         )
@@ -94,23 +104,23 @@ class Base:
             end = self.end
         except StoreTrouble:
             # An archived log must not hide a snapshot that was taken after its last segment was written.
-            written = [entry.at for entry in self.store.entries() if entry.name in self.segments[-1:]]
-            if written and written[0] < later.taken - catalogue.AHEAD:
+            written = [entry.modified_at for entry in self.store.entries() if entry.name in self.segments[-1:]]
+            if written and written[0] < later.taken_at - catalogue.CLOCK_TOLERANCE:
                 return None
             raise
         return end if end and end.revision >= later.revision else None
 
 
-Continues = Callable[[Base, Sidecar], bool]
+ContinuityTest = Callable[[BaseSnapshot, Sidecar], bool]
 """Says whether the log of a base continues a later snapshot."""
 
 
-def continues_by_metadata(log: Base, later: Sidecar) -> bool:
+def continues_by_metadata(log: BaseSnapshot, later: Sidecar) -> bool:
     """Relate a log and a snapshot without a key or a download. Raises StoreTrouble and LaterSegment."""
-    return log.end is not None and lineage.continues_its_log(log.copy_at(log.end), of_sidecar(later.name, later))
+    return log.end is not None and lineage.continues_its_log(log.copy_at(log.end), copy_from_sidecar(later.name, later))
 
 
-def bases(
+def find_bases(
     store: Store,
     cluster: str,
     until: str,
@@ -118,8 +128,8 @@ def bases(
     *,
     followed: bool = False,
     listed: catalogue.Catalogue | None = None,
-    continues: Continues = continues_by_metadata,
-) -> list[Base]:
+    continues: ContinuityTest = continues_by_metadata,
+) -> list[BaseSnapshot]:
     """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
 
     A deletion may be in any log. A base is dated before its copy begins, and by another clock than its Leases, so a
@@ -128,17 +138,17 @@ def bases(
     """
     now = datetime.now(UTC)
     listed = listed or _read_catalogue(store, now, until, name)
-    good = usable(store, listed, None, now, cluster)
+    good = find_usable(store, listed, None, now, cluster)
     names, latest, disk_warnings = (
-        sorted(names_of(listed.items, good[0].cluster)),
+        sorted(all_names_of(listed.items, good[0].cluster)),
         _parse_until_time(until),
-        missing_disks(store),
+        warn_of_missing_disks(store),
     )
     all_bases = []
     for sidecar in good:
-        unread = [item for alias in names for item in listed.unread(alias, sidecar.taken)]
-        faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken, latest)]
-        all_bases.append(Base(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
+        unread = [item for alias in names for item in listed.from_later_release(alias, sidecar.taken_at)]
+        faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken_at, latest)]
+        all_bases.append(BaseSnapshot(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
     if followed and not (all_bases := [base for base in all_bases if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
     old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
@@ -149,7 +159,7 @@ def bases(
         message = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
         raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
     if not name:
-        refuse_gap(
+        require_no_gap(
             store, listed, old_enough[0].sidecar, _latest_base_time(until, all_bases[: all_bases.index(old_enough[0])])
         )
     if until.startswith(BEFORE_DELETE):  # every base may be tried, so none is downloaded to choose
@@ -161,42 +171,49 @@ def _is_requested(sidecar: Sidecar, name: str, until: str) -> bool:
     return sidecar.name == name if name else _is_before(sidecar, until)
 
 
-def _take_bases_to_try(newest_first: Iterator[Base], until: str) -> list[Base]:
+def _take_bases_to_try(newest_first: Iterator[BaseSnapshot], until: str) -> list[BaseSnapshot]:
     """Take the newest base, and older ones as long as the time is just after the last one that was taken."""
     tries = [next(newest_first)]
     if until and not until.isdecimal():
-        while parse_time(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(newest_first, None)):
+        while parse_time(until) - tries[-1].sidecar.taken_at < catalogue.CLOCK_TOLERANCE and (
+            older := next(newest_first, None)
+        ):
             tries.append(older)
     return tries
 
 
-def of_any_tool(
+def find_bases_of_any_tool(
     store: Store,
     cluster: str,
     until: str,
     name: str = "",
     *,
     needs_bundle: bool = False,
-    wanted: Wanted | None = None,
-    continues: Continues = continues_by_metadata,
-) -> Iterator[Base]:
-    """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
-    with store.one_listing():
-        return _find_bases_of_any_tool(Shelf.of(store, wanted), cluster, until, name, needs_bundle, continues)
+    wanted: WantedCluster | None = None,
+    continues: ContinuityTest = continues_by_metadata,
+) -> Iterator[BaseSnapshot]:
+    """Like :func:`find_bases`, with other tools' backups.
+
+    Beside runbook's own, one is taken only if it is the latest.
+    """
+    with store.cached_listing():
+        return _find_bases_of_any_tool(
+            StoreFiles.from_store(store, wanted), cluster, until, name, needs_bundle, continues
+        )
 
 
 def _read_catalogue(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
     """Names show where a time is, but not where a revision or a deletion is."""
     if is_name(name):
-        return catalogue.read_newest(store, now, named_time(name))
+        return catalogue.read_newest(store, now, time_in_name(name))
     if until and not _parse_until_time(until):
         return catalogue.read(store, now)
     return catalogue.read_newest(store, now, _parse_until_time(until))
 
 
 def _find_bases_of_any_tool(
-    shelf: Shelf, cluster: str, until: str, name: str, needs_bundle: bool, continues: Continues
-) -> Iterator[Base]:
+    shelf: StoreFiles, cluster: str, until: str, name: str, needs_bundle: bool, continues: ContinuityTest
+) -> Iterator[BaseSnapshot]:
     store = shelf.store
     now = datetime.now(UTC)
     listed = _read_catalogue(store, now, until, name)
@@ -205,7 +222,7 @@ def _find_bases_of_any_tool(
         return _find_foreign_bases(replace(shelf, backups=named), until, listed)
     if until and shelf.backups and not (name or needs_bundle):
         return _find_own_then_foreign_bases(shelf, cluster, until, listed, continues)
-    own_bases = bases(store, cluster, until, name, listed=listed, continues=continues)
+    own_bases = find_bases(store, cluster, until, name, listed=listed, continues=continues)
     if until or name:
         return iter(own_bases)
     (base,) = own_bases
@@ -213,36 +230,39 @@ def _find_bases_of_any_tool(
         end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
         return iter(own_bases)
-    good = usable(store, listed, None, now, cluster)
-    choice = beside_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
+    good = find_usable(store, listed, None, now, cluster)
+    choice = rank_with_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
     if choice.chosen:
         return iter([_base_of_foreign_backup(choice.chosen, choice)])
     return iter([replace(base, warnings=(*base.warnings, *choice.warnings()))])
 
 
 def _find_own_then_foreign_bases(
-    shelf: Shelf, cluster: str, until: str, listed: catalogue.Catalogue, continues: Continues
-) -> Iterator[Base]:
+    shelf: StoreFiles, cluster: str, until: str, listed: catalogue.Catalogue, continues: ContinuityTest
+) -> Iterator[BaseSnapshot]:
     """A snapshot that was saved after an accident must not hide cron's backup from before it."""
-    oldest = usable(shelf.store, listed, None, datetime.now(UTC), cluster)[-1]
-    others = _find_foreign_bases(shelf, until, None, partial(of_another_cluster, oldest))
+    oldest = find_usable(shelf.store, listed, None, datetime.now(UTC), cluster)[-1]
+    others = _find_foreign_bases(shelf, until, None, partial(describe_other_cluster, oldest))
     if not _is_before(oldest, until):
         with contextlib.suppress(StoreTrouble):
             yield from others
             return
-    yield from bases(shelf.store, cluster, until, listed=listed, continues=continues)
+    yield from find_bases(shelf.store, cluster, until, listed=listed, continues=continues)
     with contextlib.suppress(StoreTrouble):
         yield from others
 
 
 def _find_foreign_bases(
-    shelf: Shelf, until: str, listed: catalogue.Catalogue | None, objection: Callable[[Content], str] = lambda _: ""
-) -> Iterator[Base]:
+    shelf: StoreFiles,
+    until: str,
+    listed: catalogue.Catalogue | None,
+    objection: Callable[[Content], str] = lambda _: "",
+) -> Iterator[BaseSnapshot]:
     """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
     revision = int(until) if until.isdecimal() else None
     for number in range(_MAX_BACKUPS_TRIED):
         try:
-            best, chosen = newest_good(shelf, _parse_until_time(until), revision, listed, objection)
+            best, chosen = choose_foreign_backup(shelf, _parse_until_time(until), revision, listed, objection)
         except StoreTrouble:
             if number:
                 return
@@ -251,17 +271,17 @@ def _find_foreign_bases(
         shelf = replace(shelf, backups=tuple(backup for backup in shelf.backups if backup != best.backup))
 
 
-def _base_of_foreign_backup(best: Read, chosen: Choice) -> Base:
+def _base_of_foreign_backup(best: ReadBackup, chosen: StoreChoice) -> BaseSnapshot:
     entry, facts = best.backup.entry, best.intact.facts
     taken = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
-    sidecar = Sidecar(entry.name, "", taken, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
-    return Base(best.backup.store, sidecar, (), warnings=chosen.warnings())
+    sidecar = Sidecar(entry.name, "", taken, facts.sha256, facts.size, StoredFile(entry.size, ""), facts.revision)
+    return BaseSnapshot(best.backup.store, sidecar, (), warnings=chosen.warnings())
 
 
-def _latest_base_time(until: str, too_new: Sequence[Base]) -> datetime | None:
+def _latest_base_time(until: str, too_new: Sequence[BaseSnapshot]) -> datetime | None:
     """Return the time after which no snapshot can be a base for the moment; None if any can."""
     if until.isdecimal():
-        return too_new[-1].sidecar.taken if too_new else None
+        return too_new[-1].sidecar.taken_at if too_new else None
     return _parse_until_time(until)
 
 
@@ -273,12 +293,12 @@ def _parse_until_time(until: str) -> datetime | None:
 def _is_before(sidecar: Sidecar, until: str) -> bool:
     if until.isdecimal():
         return sidecar.revision <= int(until)
-    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < parse_time(until)
+    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken_at < parse_time(until)
 
 
-def _skip_covered_bases(newest_first: Sequence[Base], continues: Continues) -> Iterator[Base]:
+def _skip_covered_bases(newest_first: Sequence[BaseSnapshot], continues: ContinuityTest) -> Iterator[BaseSnapshot]:
     """Leave out each snapshot that the log of an older base continues. Each name has a log of its own."""
-    followed: dict[str, Base] = {}
+    followed: dict[str, BaseSnapshot] = {}
     rivals = []
     for base in reversed(newest_first):
         if base.segments:
@@ -293,16 +313,16 @@ def _skip_covered_bases(newest_first: Sequence[Base], continues: Continues) -> I
                     proven.add(older.sidecar.name)
                     break
             else:
-                warnings = [not_continuing(older, end, base.sidecar) for older, end in further]
+                warnings = [warn_of_skipped_log(older, end, base.sidecar) for older, end in further]
                 yield replace(base, warnings=(*base.warnings, *warnings)) if warnings else base
 
 
-def _find_end_beyond(older: Base, base: Base) -> segment.Header | None:
+def _find_end_beyond(older: BaseSnapshot, base: BaseSnapshot) -> segment.Header | None:
     end = older.end_reaching(base.sidecar)
     return end if end and (base.end is None or base.end.revision < end.revision) else None
 
 
-def not_continuing(log: Base, end: segment.Header, chosen: Sidecar) -> ChoiceWarning:
+def warn_of_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Sidecar) -> ChoiceWarning:
     """Return the warning about a log that is passed over, although it has reached the chosen snapshot's revision."""
     saw = f"passing over the shipped log of {log.sidecar.name}, which ends at {rfc3339(end.at)} "
     saw += f"(revision {end.revision}): nothing proves that it continues {chosen.name} (revision {chosen.revision}), "
@@ -311,12 +331,12 @@ def not_continuing(log: Base, end: segment.Header, chosen: Sidecar) -> ChoiceWar
     return ChoiceWarning("newer-copy", saw, f"to use that log instead, restore from {url}")
 
 
-def not_read(unread: Sequence[catalogue.Item]) -> str:
+def describe_unread(unread: Sequence[catalogue.CatalogueItem]) -> str:
     """Describe the snapshots of a later release, newest first, that are newer than the selected one."""
     return f"{plural(len(unread), 'newer snapshot')} cannot be used: {unread[0].name} is {unread[0].why}"
 
 
-def not_good(faulty: Sequence[catalogue.Item]) -> ChoiceWarning:
+def warn_of_faulty(faulty: Sequence[catalogue.CatalogueItem]) -> ChoiceWarning:
     """Return the warning about faulty snapshots, newest first, that are newer than the selected data."""
     newest = faulty[0]
     saw = f"passing over {plural(len(faulty), 'newer snapshot')}: {newest.name} ({newest.why or 'not verified'})"
@@ -327,11 +347,11 @@ def not_good(faulty: Sequence[catalogue.Item]) -> ChoiceWarning:
 class StoredLog:
     """The log of a base, and the keys for it. After :meth:`build`, ``end`` is its time in seconds since 1970."""
 
-    base: Base
+    base: BaseSnapshot
     identities: Sequence[Any]
     signed_by: Sequence[str]
     end: int = 0
-    later: bool = False
+    has_later_format: bool = False
     """The log continues with a segment of a later release."""
 
     def build(self, snapshot: IO[bytes], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
@@ -343,13 +363,13 @@ class StoredLog:
         until, wanted = recovery.until, Recovery(base=name, until=recovery.until, decrypt=recovery.decrypt)
         with contextlib.closing(Entries()) as entries:
             try:
-                fault = self.load(opened(snapshot).applied(), entries)
+                fault = self.load(open_database(snapshot).applied(), entries)
                 self._add_notes(report, fault, until)
                 rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, report)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
-                if fault and error.reference in TOO_NEW:
+                if fault and error.reference in BASE_TOO_NEW:
                     raise self._refusal(f"{fault}; {error.message}") from error
                 raise
         if fault and not until:
@@ -358,14 +378,14 @@ class StoredLog:
         return report
 
     def _refusal(self, message: str) -> Refused:
-        if self.later:
+        if self.has_later_format:
             return Refused(message, reference="later-release")
         return Refused(message, reference="followed-log-broken")
 
     def load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
         sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
-        self.end, good_segments = int(sidecar.taken.timestamp()), 0
+        self.end, good_segments = int(sidecar.taken_at.timestamp()), 0
         try:
             for next_segment in self.base.read_segments():
                 if self.signed_by and not next_segment.is_signed(keys):
@@ -374,15 +394,15 @@ class StoredLog:
                 if next_segment.header.last != index + len(data):
                     raise Unsealable("does not continue the log")
                 for number, entry in enumerate(data, index + 1):
-                    entries.add(records.Entry(number, 0, records.NORMAL, entry))
+                    entries.add(records.RaftEntry(number, 0, records.NORMAL, entry))
                 index, self.end, good_segments = next_segment.header.last, next_segment.header.at, good_segments + 1
         except Unsealable as error:
-            self.later = isinstance(error, segment.LaterSegment)
+            self.has_later_format = isinstance(error, segment.LaterSegment)
             return f"{self.base.store.url}/{segment_name(sidecar.name, good_segments)} {error}"
         return ""
 
-    def _ends_before(self, snapshot: catalogue.Item) -> bool:
-        taken = named_time(snapshot.name)
+    def _ends_before(self, snapshot: catalogue.CatalogueItem) -> bool:
+        taken = time_in_name(snapshot.name)
         return bool(taken and taken.timestamp() > self.end)
 
     def _add_notes(self, report: RecoveryReport, fault: str, until: str) -> None:
@@ -396,11 +416,11 @@ class StoredLog:
                 "not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end
             )
         if self.base.unread:
-            report.add_note(LATER, not_read(self.base.unread), formats.UPGRADE)
+            report.add_note(LATER_RELEASE, describe_unread(self.base.unread), formats.UPGRADE)
         faulty = [item for item in self.base.faulty if self._ends_before(item)]
         if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
-            warning = not_good(faulty)
+            warning = warn_of_faulty(faulty)
             report.add_note(warning.id, warning.saw, warning.do)
         if fault:
-            do = formats.UPGRADE if self.later else "find out who changed the store"
+            do = formats.UPGRADE if self.has_later_format else "find out who changed the store"
             report.add_note("broken", f"{fault}; later changes are unknown", do)

@@ -18,10 +18,10 @@ import zstandard
 
 from runbook.base import formats, sshsig, untrusted
 from runbook.stores.base import NotThere, Store
-from runbook.stores.sealing import Sealed, Unsealable
+from runbook.stores.sealing import SealedStream, Unsealable
 
-NAMESPACE = "runbook-log"
-MOST = 64 << 20
+SIGNATURE_NAMESPACE = "runbook-log"
+MAX_SEGMENT_BYTES = 64 << 20
 """Bytes of a segment, packed or unpacked."""
 _YEAR_3000 = 32_503_680_000
 _KEYS = {"last": int, "mark": str, "at": int, "revision": int, "previous": str, "body": str}
@@ -50,13 +50,13 @@ class Header:
     """The line that this was read from. It may have unknown keys, or no format. A changed copy does not inherit it."""
 
     @classmethod
-    def of(cls, line: bytes) -> Header:
+    def parse(cls, line: bytes) -> Header:
         """Parse a segment's first line. Raises ValueError, and Unsealable."""
         values = untrusted.load(line)
         if not isinstance(values, dict):
             raise Unsealable("has no valid header")
         format_name = values.get(formats.KEY, str(formats.SEGMENT))
-        if later_format := formats.SEGMENT.later(format_name):
+        if later_format := formats.SEGMENT.describe_if_later(format_name):
             raise LaterSegment(f"is {later_format}")
         if format_name != str(formats.SEGMENT) or any(type(values.get(key)) is not kind for key, kind in _KEYS.items()):
             raise Unsealable("is damaged")
@@ -90,13 +90,15 @@ class Segment:
 
     def is_signed(self, keys: Sequence[sshsig.PublicKey]) -> bool:
         """Return True if one of the keys has signed."""
-        return any(sshsig.verifies(key, self.signature, self.header.line, NAMESPACE) for key in keys)
+        return any(
+            sshsig.is_valid_signature(key, self.signature, self.header.line, SIGNATURE_NAMESPACE) for key in keys
+        )
 
     def entries(self, identities: Sequence[Any]) -> Iterator[bytes]:
         """Yield the data of each entry. Raises Unsealable."""
         try:
             packed = pyrage.decrypt(self.body, list(identities))
-            plain = zstandard.ZstdDecompressor().stream_reader(packed).read(MOST)
+            plain = zstandard.ZstdDecompressor().stream_reader(packed).read(MAX_SEGMENT_BYTES)
         except (pyrage.DecryptError, zstandard.ZstdError, OSError):
             raise Unsealable("cannot be decrypted and unpacked") from None
         end = 0
@@ -110,9 +112,9 @@ class Segment:
 
 def seal(header: Header, entries: Iterable[bytes], recipients: Sequence[str], key: sshsig.Key | None) -> Segment:
     """Encrypt the entries, complete the header, and sign it."""
-    body = b"".join(Sealed((len(data).to_bytes(4, "big") + data for data in entries), recipients))
+    body = b"".join(SealedStream((len(data).to_bytes(4, "big") + data for data in entries), recipients))
     header = replace(header, body=hashlib.sha256(body).hexdigest())
-    return Segment(header, key.sign(sshsig.message(header.line, NAMESPACE)) if key else b"", body)
+    return Segment(header, key.sign(sshsig.signed_message(header.line, SIGNATURE_NAMESPACE)) if key else b"", body)
 
 
 def read(store: Store, name: str) -> Segment:
@@ -121,10 +123,10 @@ def read(store: Store, name: str) -> Segment:
     try:
         for piece in store.read(name):
             data += piece
-            if len(data) > MOST:
+            if len(data) > MAX_SEGMENT_BYTES:
                 break
         line, _, rest = bytes(data).partition(b"\n")
-        header = Header.of(line)  # first: a later format may continue in another way
+        header = Header.parse(line)  # first: a later format may continue in another way
         signature, body = rest.split(b"\n", 1)
         segment = Segment(header, bytes.fromhex(signature.decode()), body)
     except NotThere:

@@ -9,32 +9,42 @@ from dataclasses import replace
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import BY_KUBEADM, Marks
+from runbook.cluster.identity import BY_KUBEADM, ClusterMarks
 from runbook.etcd_files.format import inventory, lease_clock
 from runbook.etcd_files.format.protobuf import varint
 from runbook.etcd_files.format.tally import place_of
 from runbook.etcd_files.wal import requests
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.history import events
+from runbook.members.recovery.history import read_events
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.moment import LEASES, lease_time
-from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.members.recovery.rebuild import LogToApply, open_database, refusing_damage, replay
 from runbook.members.remote_reader import Unreadable
-from runbook.sources.copies.copy import Copy, Evidence, Kind, Raft, State, Writes, believed, raft_of, without_kubeadm
+from runbook.sources.copies.copy import (
+    Copy,
+    CopyKind,
+    CopyState,
+    ObjectRevisions,
+    RaftPosition,
+    SetupEvidence,
+    plausible_time,
+    raft_of,
+    without_kubeadm,
+)
 from runbook.sources.foreign.belonging import public_keys
 
 _LAST_ENTRIES = 2000
 """Entries at the end of a log that are searched for a Lease."""
 
 
-def at_a_glance(source: str, kind: Kind, disk: Disk, log: Disk | None = None) -> Copy:
+def describe_disk(source: str, kind: CopyKind, disk: Disk, log: Disk | None = None) -> Copy:
     """Describe a database by what was read of it, and of the ``log`` that continues it. No host is asked."""
-    marks = disk.marks or Marks(set_up=True)
-    evidence = Evidence.WORKLOADS if marks.workloads or marks.set_up else Evidence.NAMESPACES
+    marks = disk.marks or ClusterMarks(set_up=True)
+    evidence = SetupEvidence.WORKLOADS if marks.workloads or marks.set_up else SetupEvidence.NAMESPACES
     if disk.setup == BY_KUBEADM and (marks.set_up or disk.candidate().is_set_up):
-        evidence = Evidence.KUBEADM
-    state = State.UNREAD if disk.skimmed else State.VERIFIED
+        evidence = SetupEvidence.KUBEADM
+    state = CopyState.UNREAD if disk.skimmed else CopyState.VERIFIED
     copy = Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
     raft = raft_of(disk.position)
     if disk.log:
@@ -49,7 +59,7 @@ def last_write(disk: Disk) -> int:
     for key, value in reversed(_read_last_writes(disk)):
         if key not in renewals:
             renewals[key] = lease_time(key[key.find(b"/leases/") :].replace(b"/leases/", LEASES, 1), value)
-    return believed(lease_clock.agreed(list(renewals.values())))
+    return plausible_time(lease_clock.agreed_time(list(renewals.values())))
 
 
 def is_just_restored(disk: Disk) -> bool:
@@ -62,7 +72,7 @@ def has_never_run(disk: Disk) -> bool:
     return bool(disk.log and disk.log.restored and disk.log.last_term == 1)
 
 
-def before_its_restore(copy: Copy) -> Copy:
+def describe_restore_source(copy: Copy) -> Copy:
     """Describe the source of a directory that has never run: the same objects, without the bump and the new log."""
     if not (writes := copy.writes):
         return replace(copy, doubt="no etcd has run on it, and the data that it was restored from cannot be compared")
@@ -71,7 +81,7 @@ def before_its_restore(copy: Copy) -> Copy:
         compacted = writes.compacted if writes.compacted < revision else 0
         revision = max([compacted, *(written for _, written in inventory.unpack(writes.live + writes.deleted))])
         writes = replace(writes, bumped_to=0, compacted=min(writes.compacted, revision))
-    return replace(copy, revision=revision, writes=writes, raft=Raft(addresses=copy.raft.addresses))
+    return replace(copy, revision=revision, writes=writes, raft=RaftPosition(addresses=copy.raft.addresses))
 
 
 def _read_last_writes(disk: Disk) -> list[tuple[bytes, bytes]]:
@@ -79,17 +89,17 @@ def _read_last_writes(disk: Disk) -> list[tuple[bytes, bytes]]:
     if log := disk.log:
         for _, data in disk.entries.between(max(log.first_index - 1, log.last_index - _LAST_ENTRIES), log.last_index):
             with contextlib.suppress(IndexError, ValueError):
-                writes = requests.possible_writes(*requests.request(data))
+                writes = requests.possible_writes(*requests.parse_request(data))
                 last_writes += [(write.get(requests.KEY, b""), write.get(requests.VALUE, b"")) for _, write in writes]
     return last_writes
 
 
 @contextlib.contextmanager
-def replayed(disk: Disk, log: Disk) -> Iterator[Keyspace]:
+def open_replayed(disk: Disk, log: Disk) -> Iterator[Keyspace]:
     """Copy a database, and apply a log to it. Raises Refused, Unreadable, SourceTrouble and OSError."""
-    with scratch.room(0) as file, scratch.room(0) as spool, readable():
+    with scratch.create_file(0) as file, scratch.create_file(0) as spool, refusing_damage():
         disk.copy_database(file)
-        keyspace = Keyspace(opened(file), spool)
+        keyspace = Keyspace(open_database(file), spool)
         if log.log:
             replay(keyspace, LogToApply(log.entries, 0))
         yield keyspace
@@ -100,9 +110,9 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
     if disk.skimmed or log.skimmed:
         return copy
     try:
-        with scratch.room(0) as file, scratch.room(0) as spool, readable():
+        with scratch.create_file(0) as file, scratch.create_file(0) as spool, refusing_damage():
             disk.copy_database(file)
-            return with_log(copy, Keyspace(opened(file), spool), log, prefix)
+            return with_log(copy, Keyspace(open_database(file), spool), log, prefix)
     except (Refused, Unreadable, SourceError):
         return copy
 
@@ -110,13 +120,13 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
 def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
     """Apply a disk's log, if it has one, and describe the result. Raises Refused, and what ``readable`` translates."""
     if not (log := disk.log):
-        return of_keyspace(copy, keyspace, prefix)
+        return with_keyspace(copy, keyspace, prefix)
     commit = max(keyspace.applied, min(log.known_commit, log.last_index))
     certain = replay(keyspace, LogToApply(disk.entries, commit)).certain
     raft = replace(copy.raft, term=max(copy.raft.term, log.last_term))
     if log.restored:
         raft = replace(raft, restored_at=_find_restored_revision(disk, keyspace))
-    copy = of_keyspace(replace(copy, raft=raft), keyspace, prefix)
+    copy = with_keyspace(replace(copy, raft=raft), keyspace, prefix)
     if certain == keyspace.revision:
         return copy
     writes, _ = _collect_writes(keyspace, prefix, certain)
@@ -125,29 +135,29 @@ def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
 
 def _find_restored_revision(disk: Disk, keyspace: Keyspace) -> int:
     """Return the revision at which a restore has begun this log; 1 if it is unknown."""
-    first_write = next(events(disk, uncertain=True), None)
+    first_write = next(read_events(disk, uncertain=True), None)
     if not first_write:
         return keyspace.revision
     return max(1, first_write.revision - 1 if first_write.exact else 0)
 
 
-def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
+def with_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
     """Add the objects, the position and the last write of a database whose log was applied."""
     writes, renewed = _collect_writes(keyspace, etcd_prefix, keyspace.revision)
     marks = keyspace.marks(BY_KUBEADM)
     return replace(
         copy,
         revision=keyspace.revision,
-        last_write=believed(renewed),
+        last_write=plausible_time(renewed),
         writes=writes,
         raft=replace(copy.raft, index=keyspace.applied),
         authorities=public_keys(marks.authorities),
-        evidence=Evidence.KUBEADM if marks.set_up else copy.evidence,
+        evidence=SetupEvidence.KUBEADM if marks.set_up else copy.evidence,
         committed=None,
     )
 
 
-def _collect_writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes, float]:
+def _collect_writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[ObjectRevisions, float]:
     """Return the objects at a revision, and the time that their Leases show."""
     prefix = f"{etcd_prefix.rstrip('/')}/".encode()
     usual_prefix = f"{ETCD_PREFIX}/".encode()
@@ -167,15 +177,15 @@ def _collect_writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tupl
             continue
         live.append(change.name[:8] + key)
         length, start = varint(change.stored, 1)
-        if creation := inventory.creation(change.stored, start + length, change.name):
+        if creation := inventory.creation_revision(change.stored, start + length, change.name):
             created.append(creation + key)
         if key.startswith(LEASES):
-            renewals.append((change.revision, lease_time(key, change.parsed().value)))
-    writes = Writes(
+            renewals.append((change.revision, lease_time(key, change.parse().value)))
+    writes = ObjectRevisions(
         live=(inventory.pack(live),),
         deleted=(inventory.pack(deleted),),
         compacted=keyspace.database.compacted(),
         created=(inventory.pack(created),),
         bumped_to=bumped_to,
     )
-    return writes, lease_clock.since_restore(renewals, bumped_to)
+    return writes, lease_clock.agreed_time_since_restore(renewals, bumped_to)

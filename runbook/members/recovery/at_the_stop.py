@@ -18,31 +18,31 @@ from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.format.identity_keys import prefix_of
-from runbook.etcd_files.format.object_names import RESTLESS
-from runbook.etcd_files.format.protobuf import job_ended
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
+from runbook.etcd_files.format.protobuf import has_job_ended
 from runbook.etcd_files.format.verification import verified_changes
-from runbook.etcd_files.wal.records import MOST
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.candidate import Candidate, started_empty
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
 from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import Election, Standing, has_every_write, undisputed, unstarted_hosts
-from runbook.members.recovery.keyspace import Change, Keyspace
-from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.members.recovery.election import Election, Standing, elect_undisputed, has_every_write, unstarted_hosts
+from runbook.members.recovery.keyspace import KeyChange, Keyspace
+from runbook.members.recovery.rebuild import LogToApply, open_database, refusing_damage, replay
 from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_report import RecoveryReport
 from runbook.stores.copying.on_host import shortened
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
 _UNDELETABLE = tuple(b"/registry/namespaces/" + name for name in (b"kube-system", b"kube-public", b"default"))
-IN_STEP = 5
+MAX_ENTRIES_APART = 5
 """Entries that the last member may apply after the first has stopped: elections, ends of leases."""
 OUTLINE_BUCKETS = ("key", "meta", "lease", "alarm", "auth", "cluster")
 """Those that a replay of the log reads."""
 
 
 @dataclass(frozen=True)
-class Beside:
+class OtherCluster:
     """A cluster that is not the snapshot's: its hosts, the writes that it took, and its keys at the end."""
 
     hosts: Sequence[str]
@@ -50,13 +50,13 @@ class Beside:
     keys: Sequence[bytes]
 
     @property
-    def set_up(self) -> bool:
+    def is_set_up(self) -> bool:
         """False for one that has started on empty disks, and was never set up."""
         return _is_set_up(self.keys)
 
 
 @dataclass
-class Loss:
+class LossAtStop:
     """``changes`` is None if no disk has data to compare. ``why`` says what is not counted; "" if everything is.
 
     ``member`` is the one whose data was compared, and ``revision`` its last. ``doubt`` says why the counts may be too
@@ -67,7 +67,7 @@ class Loss:
     member: str = ""
     revision: int = 0
     why: str = ""
-    beside: list[Beside] = field(default_factory=list)
+    other_clusters: list[OtherCluster] = field(default_factory=list)
     doubt: str = ""
     was_restored: bool = False
     """The data is itself from a later restore, so it does not show what was written between the snapshot and that."""
@@ -81,7 +81,7 @@ class Loss:
 
 
 @dataclass(frozen=True)
-class Keys:
+class LiveKeys:
     """The live keys at a revision, without Leases and events; and the Jobs among them that have not ended.
 
     ``index`` is the last entry of the log that they include; 0 if it is unknown. Only a snapshot has ``superseded``:
@@ -90,7 +90,7 @@ class Keys:
 
     revision: int
     stamps: dict[bytes, Stamp]
-    unfinished: set[bytes]
+    unfinished_jobs: set[bytes]
     index: int = 0
     superseded: set[tuple[bytes, Stamp]] = field(default_factory=set)
     compacted: int = 0
@@ -109,24 +109,24 @@ class _History:
     behind: Sequence[Disk]
 
 
-def count(
+def count_loss(
     disks: Sequence[Disk],
     snapshot: Callable[[], IO[bytes]],
     report: RecoveryReport | None = None,
     *,
     set_aside: bool = False,
-) -> Loss:
+) -> LossAtStop:
     """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
 
     ``snapshot`` opens the restored snapshot, and ``report`` is its own if it was built from a log. ``set_aside``:
     that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
     OSError.
     """
-    restored_keys = functools.cache(lambda: stored_keys(snapshot()))
+    restored_keys = functools.cache(lambda: read_stored_keys(snapshot()))
     other_clusters = []
     rest = list(disks)
     for hosts in _group_empty_clusters(disks):
-        if _is_in_report(hosts[0], report) or not (readable_member := last_keys(hosts)):
+        if _is_in_report(hosts[0], report) or not (readable_member := read_last_keys(hosts)):
             continue
         _, member_keys = readable_member
         if not _continues(member_keys, restored_keys()):
@@ -135,22 +135,22 @@ def count(
     source = report.member if report and set_aside else ""
     while history := _choose_history(disks, rest):
         counted = _count_in_history(history, restored_keys, report)
-        if isinstance(counted, Beside):
+        if isinstance(counted, OtherCluster):
             other_clusters.append(counted)
             rest = [disk for disk in rest if disk.name not in counted.hosts]
             continue
         gaps = _describe_gaps(disks, history, counted.member, report, source) if counted.changes else []
-        return replace(counted, beside=other_clusters, why=", and ".join(filter(None, [counted.why, *gaps])))
+        return replace(counted, other_clusters=other_clusters, why=", and ".join(filter(None, [counted.why, *gaps])))
     if source:
-        return Loss(
+        return LossAtStop(
             why=f"no host had any data of the old cluster but that which was set aside on {source}",
-            beside=other_clusters,
+            other_clusters=other_clusters,
         )
-    return Loss(why="no host had the old cluster's data any more", beside=other_clusters)
+    return LossAtStop(why="no host had the old cluster's data any more", other_clusters=other_clusters)
 
 
-def _describe_other_cluster(hosts: Sequence[Disk], keys: Keys) -> Beside:
-    return Beside([disk.name for disk in hosts], keys.revision - 1, sorted(keys.stamps))
+def _describe_other_cluster(hosts: Sequence[Disk], keys: LiveKeys) -> OtherCluster:
+    return OtherCluster([disk.name for disk in hosts], keys.revision - 1, sorted(keys.stamps))
 
 
 def _choose_history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | None:
@@ -164,47 +164,55 @@ def _choose_history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | N
     return _History(election, members, behind) if members else None
 
 
-def _count_in_history(history: _History, restored: Callable[[], Keys], report: RecoveryReport | None) -> Loss | Beside:
+def _count_in_history(
+    history: _History, restored: Callable[[], LiveKeys], report: RecoveryReport | None
+) -> LossAtStop | OtherCluster:
     """Read the first member that can be read, and compare it, unless it has another cluster than the snapshot."""
     newest = history.members[0]
     if report and _is_in_report(newest, report) and _is_unchanged(newest, report):
-        return Loss(Changes(), newest.name, report.revision)
-    readable_member = last_keys(history.members)
+        return LossAtStop(Changes(), newest.name, report.revision)
+    readable_member = read_last_keys(history.members)
     if not readable_member:
         reasons = "; ".join(f"{disk.name}: {disk.why}" for disk in history.members)
-        return Loss(why=f"the old data cannot be read: {reasons}")
+        return LossAtStop(why=f"the old data cannot be read: {reasons}")
     disk, last = readable_member
     if _is_another_cluster(last, restored()):
         return _describe_other_cluster(
             sorted([*history.members, *history.behind], key=lambda member: member.name), last
         )
     # The index in a snapshot that was built need not be that of its last write.
-    return compared(disk.name, last, replace(restored(), index=0) if report else restored())
+    return compare_keys(disk.name, last, replace(restored(), index=0) if report else restored())
 
 
-def compared(member: str, last: Keys, restored: Keys) -> Loss:
+def compare_keys(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
     """Return what the snapshot lacks of a member's last keys. It is "nothing" only with the proof."""
     if last.revision < restored.revision and changes.continues(restored.stamps, last.stamps, last.revision):
         return replace(_compare_lower_revision(member, last, restored), stamps=last.stamps)
-    undone = changes.compare(restored.stamps, last.stamps, restored.unfinished.__contains__)
-    return Loss(undone, member, last.revision, was_restored=_was_restored_since(last, restored), stamps=last.stamps)
+    undone = changes.compare(restored.stamps, last.stamps, restored.unfinished_jobs.__contains__)
+    return LossAtStop(
+        undone, member, last.revision, was_restored=_was_restored_since(last, restored), stamps=last.stamps
+    )
 
 
-def _compare_lower_revision(member: str, last: Keys, restored: Keys) -> Loss:
+def _compare_lower_revision(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
     """The member was behind, or has used revisions again after a restore without a bump. Its last write tells which."""
     newest = max(last.stamps, key=lambda key: last.stamps[key].changed, default=None)
     if newest is None or restored.has_write(newest, last.stamps[newest]):
-        return Loss(Changes(), member, last.revision)
+        return LossAtStop(Changes(), member, last.revision)
     unproven = [key for key, stamp in last.stamps.items() if not restored.has_write(key, stamp)]
     created = [key for key in unproven if key not in restored.stamps]
     changed = [key for key in unproven if key in restored.stamps]
-    loss = Loss(Changes.of(created, changed, (), restored.unfinished.__contains__, last.stamps), member, last.revision)
+    loss = LossAtStop(
+        Changes.from_keys(created, changed, (), restored.unfinished_jobs.__contains__, last.stamps),
+        member,
+        last.revision,
+    )
     if last.stamps[newest].changed <= restored.compacted:
         loss.doubt = f"if {member} was only behind, the cluster itself has deleted or changed these before the snapshot"
     return loss
 
 
-def _was_restored_since(last: Keys, restored: Keys) -> bool:
+def _was_restored_since(last: LiveKeys, restored: LiveKeys) -> bool:
     """Each revision needs an entry of the log. A restore breaks that rule, because it begins a new log."""
     return bool(last.index and restored.index) and last.index - restored.index < last.revision - restored.revision
 
@@ -243,8 +251,8 @@ def _describe_gap_on_other_members(
     return _describe_gap_beside_rival(missing, report) or other_side
 
 
-def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> Loss | None:
-    """Count the loss of members that were stopped in good order. Return None for all others: they need :func:`count`.
+def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> LossAtStop | None:
+    """Count the loss of members that were stopped in good order. Return None for all others: they need :func:`count_loss`.
 
     All members are of one cluster and stopped at about the same entry, the snapshot is of their history, and one
     database has every write of every log. Then there is nothing to elect or to replay, and no log has to travel.
@@ -254,25 +262,25 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
     if not all(_stopped_in_step(disk, best) for disk in disks):
         return None
     try:
-        ends = in_parallel(disks, log_end)
+        ends = in_parallel(disks, ask_log_end)
         for disk, end in zip(disks, ends, strict=True):
-            if end.cluster != ends[0].cluster or end.last < disk.applied or end.last_write > best.applied:
+            if end.cluster_id != ends[0].cluster_id or end.last_index < disk.applied or end.last_write > best.applied:
                 return None
-        with scratch.room(0) as copy, readable():
+        with scratch.create_file(0) as copy, refusing_damage():
             copy_outline(best, copy)
-            collections.deque(verified_changes(opened(copy)), 0)
-            last = stored_keys(copy, with_values=False)
+            collections.deque(verified_changes(open_database(copy)), 0)
+            last = read_stored_keys(copy, with_values=False)
     except (Refused, Unreadable, SourceError):
         return None
-    restored = stored_keys(snapshot())
+    restored = read_stored_keys(snapshot())
     if not _continues(last, restored):
         return None
-    return compared(best.name, last, restored)
+    return compare_keys(best.name, last, restored)
 
 
 def _stopped_in_step(disk: Disk, best: Disk) -> bool:
     """Return True if a database is only a few entries behind the best one, and these explain its lower revision."""
-    return bool(disk.applied) and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= IN_STEP
+    return bool(disk.applied) and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= MAX_ENTRIES_APART
 
 
 def _describe_uncounted(missing: Sequence[str], source: str) -> str:
@@ -320,7 +328,7 @@ def _hold_election(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | No
     best = max(rest, key=lambda disk: disk.revision, default=None)
     for member in (), (best.name,) if best else ():
         try:
-            return undisputed(candidates, *member)
+            return elect_undisputed(candidates, *member)
         except Refused:
             continue
     return None
@@ -351,7 +359,7 @@ def _is_set_up(keys: Iterable[bytes]) -> bool:
     return any(is_kubeadm_config(key) or is_workload(key) for key in keys)
 
 
-def _is_another_cluster(member_keys: Keys, restored: Keys) -> bool:
+def _is_another_cluster(member_keys: LiveKeys, restored: LiveKeys) -> bool:
     """An outline has no UIDs. But in one cluster, these namespaces are created once, and a revision has one content."""
     if _is_set_up(member_keys.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
         return False
@@ -365,7 +373,7 @@ def _is_another_cluster(member_keys: Keys, restored: Keys) -> bool:
     return any(now.created != then.created or now.changed == then.changed for now, then in pairs)
 
 
-def _continues(member_keys: Keys, restored: Keys) -> bool:
+def _continues(member_keys: LiveKeys, restored: LiveKeys) -> bool:
     """An etcd that is not kubeadm's looks like an empty cluster, but the snapshot is of its history."""
     shares_write = any(restored.stamps.get(key) == stamp for key, stamp in member_keys.stamps.items())
     return (
@@ -375,19 +383,20 @@ def _continues(member_keys: Keys, restored: Keys) -> bool:
     )
 
 
-def last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, Keys] | None:
+def read_last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, LiveKeys] | None:
     """Return the first member whose data can be read, and its keys at the end of its log."""
     for disk in history:
         try:
-            with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+            with scratch.create_file(0) as copy, scratch.create_file(0) as spool, refusing_damage():
                 if may_run:  # an outline is read from the file, which must not change meanwhile
                     disk.copy_database(copy)
                 else:
                     copy_outline(disk, copy)
-                keyspace = Keyspace(opened(copy), spool)
+                keyspace = Keyspace(open_database(copy), spool)
                 replay(keyspace, LogToApply(disk.entries, disk.entries.last))
                 return disk, replace(
-                    _keys(keyspace.revision, keyspace.newest_first()), index=max(disk.entries.last, disk.applied)
+                    _collect_keys(keyspace.revision, keyspace.newest_first()),
+                    index=max(disk.entries.last, disk.applied),
                 )
         except Refused as error:
             disk.why = error.message
@@ -396,36 +405,36 @@ def last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, 
     return None
 
 
-def stored_keys(file: IO[bytes], *, with_values: bool = True) -> Keys:
+def read_stored_keys(file: IO[bytes], *, with_values: bool = True) -> LiveKeys:
     """Return the keys of a database or a snapshot. Raises Refused."""
-    with readable():
-        database = opened(file)
-        entries = (Change(name, stored) for name, stored, _, _ in database.newest_first(b"key", MOST))
-        keys = _keys(database.revision(), entries, with_values=with_values)
+    with refusing_damage():
+        database = open_database(file)
+        entries = (KeyChange(name, stored) for name, stored, _, _ in database.newest_first(b"key", MAX_RECORD_BYTES))
+        keys = _collect_keys(database.revision(), entries, with_values=with_values)
         return replace(keys, index=database.applied(), compacted=database.compacted())
 
 
-def _keys(revision: int, newest_first: Iterable[Change], *, with_values: bool = False) -> Keys:
-    keys, seen = Keys(revision, {}, set()), {b""}
+def _collect_keys(revision: int, newest_first: Iterable[KeyChange], *, with_values: bool = False) -> LiveKeys:
+    keys, seen = LiveKeys(revision, {}, set()), {b""}
     for change in newest_first:
         key = change.key
-        if key.startswith(RESTLESS):
+        if key.startswith(CONSTANTLY_WRITTEN_KEYS):
             continue
         if key in seen:
             if with_values and key and not change.deletes:
-                entry = change.parsed()
+                entry = change.parse()
                 keys.superseded.add((key, Stamp(entry.changed, entry.created, hash(shortened(entry.value)))))
             continue
         seen.add(key)
         if not change.deletes:
-            entry = change.parsed()
+            entry = change.parse()
             keys.stamps[key] = Stamp(entry.changed, entry.created, hash(shortened(entry.value)))
-            if with_values and b"/jobs/" in key and not job_ended(entry.value):
-                keys.unfinished.add(key)
+            if with_values and b"/jobs/" in key and not has_job_ended(entry.value):
+                keys.unfinished_jobs.add(key)
     return _move_below_registry(keys)
 
 
-def _move_below_registry(keys: Keys) -> Keys:
+def _move_below_registry(keys: LiveKeys) -> LiveKeys:
     """Put ``/registry`` in the place of a cluster's own prefix, so that its keys are known as objects."""
     cluster_prefix, usual_prefix = f"{prefix_of(keys.stamps)}/".encode(), f"{ETCD_PREFIX}/".encode()
     if cluster_prefix == usual_prefix:
@@ -436,8 +445,10 @@ def _move_below_registry(keys: Keys) -> Keys:
 
     return replace(
         keys,
-        stamps={move(key): stamp for key, stamp in keys.stamps.items() if not move(key).startswith(RESTLESS)},
-        unfinished=set(map(move, keys.unfinished)),
+        stamps={
+            move(key): stamp for key, stamp in keys.stamps.items() if not move(key).startswith(CONSTANTLY_WRITTEN_KEYS)
+        },
+        unfinished_jobs=set(map(move, keys.unfinished_jobs)),
         superseded={(move(key), stamp) for key, stamp in keys.superseded},
     )
 
@@ -451,7 +462,7 @@ def copy_outline(disk: Disk, out: IO[bytes]) -> None:
     if not isinstance(disk, HostDisk):
         disk.copy_database(out)
         return
-    rows = disk.files.task("outline", disk.database_path, *OUTLINE_BUCKETS)
+    rows = disk.files.run_task("outline", disk.database_path, *OUTLINE_BUCKETS)
 
     def read_bucket() -> Iterator[tuple[bytes, bytes]]:
         for name, head, rest in iter(lambda: next(rows, []), []):
@@ -460,7 +471,7 @@ def copy_outline(disk: Disk, out: IO[bytes]) -> None:
     try:
         write_snapshot(out, {name.encode(): read_bucket() for name in OUTLINE_BUCKETS})
         next(rows, None)  # the host may still report an error
-    except Failed:
+    except CannotSend:
         disk.copy_database(out)
 
 
@@ -468,12 +479,12 @@ def copy_outline(disk: Disk, out: IO[bytes]) -> None:
 class LogEnd:
     """The cluster of a log, and the indexes of its last entry and of the last one that may write."""
 
-    cluster: int
-    last: int
+    cluster_id: int
+    last_index: int
     last_write: int
 
 
-def log_end(disk: HostDisk) -> LogEnd:
+def ask_log_end(disk: HostDisk) -> LogEnd:
     """Ask the host. No checksum is verified. Raises SourceTrouble and Unreadable."""
-    (row,) = disk.files.task("log_end", *disk.log_paths()[-2:])
+    (row,) = disk.files.run_task("log_end", *disk.log_paths()[-2:])
     return LogEnd(*row)

@@ -13,29 +13,29 @@ from runbook.etcd_files.format.bolt import Database
 from runbook.hosts.upload import SourceError
 from runbook.members import remote_database, remote_reader
 from runbook.members.recovery.stored_values import StoredValues
-from runbook.members.remote_reader import STRIDE, Unanswered, Unreadable
+from runbook.members.remote_reader import PIECE_BYTES, Unanswered, Unreadable
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 from runbook.stores.copying.host_files import HostFile, HostFiles
 from runbook.stores.copying.on_host import BLOCK
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
-AT_ONCE = 4
+PIECES_PER_ROUND_TRIP = 4
 """Pieces in one round trip."""
-MOST_BYTES = 16 << 30
+MAX_FILE_BYTES = 16 << 30
 """Of one file. That is twice etcd's largest quota."""
 
 
 class ByteSource(ABC):
     """The methods raise Unreadable and SourceTrouble, and OSError for this machine's disk."""
 
-    parallel = True
+    allows_threads = True
     """Whether it may be read in another thread."""
     sends_zeros = False
     """Whether the zeros that etcd preallocates would have to travel."""
 
     @abstractmethod
-    def logs(self, directory: str) -> dict[str, int]:
+    def list_wal_files(self, directory: str) -> dict[str, int]:
         """Return the size of each file of a log, by its name."""
 
     @abstractmethod
@@ -43,31 +43,31 @@ class ByteSource(ABC):
         """Return a short part of a file; less if the file ends before."""
 
     @abstractmethod
-    def blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
         """Yield all of a file."""
 
     @abstractmethod
-    def database(self, path: str) -> Database:
+    def open_database(self, path: str) -> Database:
         """Open a database, whose pages are read when they are needed. Also raises NotBolt."""
 
-    def one_look(self) -> contextlib.AbstractContextManager[None]:
+    def cache_reads(self) -> contextlib.AbstractContextManager[None]:
         """Return a context in which a file that is read again need not travel again."""
         return contextlib.nullcontext()
 
 
-def is_silence(error: Exception) -> bool:
+def is_host_lost(error: Exception) -> bool:
     """Return True if the host was lost. That must not count as unusable data, or an older member's would be taken."""
-    return isinstance(error, Unanswered | SourceError) and not isinstance(error, Failed)
+    return isinstance(error, Unanswered | SourceError) and not isinstance(error, CannotSend)
 
 
-class OnThisMachine(ByteSource):
+class LocalSource(ByteSource):
     """Local files."""
 
-    def logs(self, directory: str) -> dict[str, int]:
+    def list_wal_files(self, directory: str) -> dict[str, int]:
         """See :class:`ByteSource`."""
         sizes = {}
         for path in Path(directory).glob("*.wal"):
-            if remote_reader.NAME.fullmatch(path.name):
+            if remote_reader.WAL_FILE_NAME.fullmatch(path.name):
                 with contextlib.suppress(FileNotFoundError):  # a running etcd removes old files
                     sizes[path.name] = path.stat().st_size
         return sizes
@@ -78,13 +78,13 @@ class OnThisMachine(ByteSource):
             file.seek(offset)
             return file.read(length)
 
-    def blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
         """See :class:`ByteSource`."""
         with Path(path).open("rb") as file:
             while block := file.read(BLOCK):
                 yield block
 
-    def database(self, path: str) -> Database:
+    def open_database(self, path: str) -> Database:
         """See :class:`ByteSource`."""
         try:
             return Database(lambda offset, length: self.read(path, offset, length), Path(path).stat().st_size)
@@ -96,39 +96,39 @@ class _RemoteSource(ByteSource):
     @abstractmethod
     def _ask(self, command: Command) -> Result: ...
 
-    def logs(self, directory: str) -> dict[str, int]:
-        return remote_reader.sizes(self._ask(remote_reader.command(remote_reader.LIST, directory)), directory)
+    def list_wal_files(self, directory: str) -> dict[str, int]:
+        return remote_reader.parse_sizes(self._ask(remote_reader.command(remote_reader.LIST, directory)), directory)
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         answer = self._ask(remote_database.piece_command(path, offset, length))
-        return remote_database.parsed_piece(answer, length, path)[1]
+        return remote_database.parse_piece(answer, length, path)[1]
 
-    def database(self, path: str) -> Database:
-        return remote_database.remote_database(self._ask, path)
+    def open_database(self, path: str) -> Database:
+        return remote_database.open_remote_database(self._ask, path)
 
 
-class InAnswers(_RemoteSource):
+class CommandSource(_RemoteSource):
     """Pieces in the answers to a run's own questions. That needs no further login, and no room on this machine."""
 
-    parallel = False  # the run's sessions belong to the engine's thread
+    allows_threads = False  # the run's sessions belong to the engine's thread
     sends_zeros = True
 
     def __init__(self, hosts: Hosts, name: str) -> None:
         self._hosts, self._name = hosts, name
 
-    def blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
         """The first request is small, because many files are."""
-        offsets, count = range(0, MOST_BYTES, STRIDE), 1
+        offsets, count = range(0, MAX_FILE_BYTES, PIECE_BYTES), 1
         while offsets:
             for answer in self._ask_all(
-                remote_database.piece_command(path, offset, STRIDE) for offset in offsets[:count]
+                remote_database.piece_command(path, offset, PIECE_BYTES) for offset in offsets[:count]
             ):
-                _, data = remote_database.parsed_piece(answer, STRIDE, path)
+                _, data = remote_database.parse_piece(answer, PIECE_BYTES, path)
                 yield data
-                if len(data) < STRIDE:
+                if len(data) < PIECE_BYTES:
                     return
-            offsets, count = offsets[count:], AT_ONCE
-        raise Unreadable(f"{path} has more than {MOST_BYTES} bytes")
+            offsets, count = offsets[count:], PIECES_PER_ROUND_TRIP
+        raise Unreadable(f"{path} has more than {MAX_FILE_BYTES} bytes")
 
     def _ask(self, command: Command) -> Result:
         return self._ask_all([command])[0]
@@ -139,7 +139,7 @@ class InAnswers(_RemoteSource):
         return [*results, *[Result(None)] * (len(asked) - len(results))]
 
 
-class Streamed(_RemoteSource):
+class StreamedSource(_RemoteSource):
     """Compressed, over a connection of its own. The ``values`` that a database has already do not travel."""
 
     def __init__(self, files: HostFiles) -> None:
@@ -149,10 +149,10 @@ class Streamed(_RemoteSource):
         self._copied: HostFile | None = None
 
     @contextlib.contextmanager
-    def one_look(self) -> Iterator[None]:
+    def cache_reads(self) -> Iterator[None]:
         """Keep a copy of the file that was read last."""
         try:
-            with scratch.spooled() as self._copy:
+            with scratch.create_spooled_file() as self._copy:
                 yield
         finally:
             self._copy = self._copied = None
@@ -164,14 +164,14 @@ class Streamed(_RemoteSource):
         self._copy.seek(offset)
         return self._copy.read(length).ljust(min(length, self._copied.size - offset), b"\0")
 
-    def blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
         """See :class:`ByteSource`."""
         if not self._copy:
-            yield from self._files.whole(path)
+            yield from self._files.read_whole(path)
             return
         if not self._copied or self._copied.path != path:
             (file,) = self._files.measure([path])
-            self._files.copy(file, self._copy, self.values.in_log(self._files, file) if self.values else None)
+            self._files.copy(file, self._copy, self.values.find_in_log(self._files, file) if self.values else None)
             self._copied = file
         for offset in range(0, self._copied.size, BLOCK):
             yield self.read(path, offset, BLOCK)

@@ -12,9 +12,9 @@ from runbook.base.text import listed
 from runbook.cluster import identity
 from runbook.etcd_files.format.position import Position
 from runbook.etcd_files.wal import records, requests
-from runbook.etcd_files.wal.summary import Log, Tail
+from runbook.etcd_files.wal.summary import Log, LogTail
 
-COMPARED = 200
+COMPARED_ENTRIES = 200
 """Entries that are compared. Each request has a unique ID, so other histories differ at once."""
 
 
@@ -37,7 +37,7 @@ class Candidate:
     shortened: bool = False
     """The log may have been cut, so it is no part of a majority."""
     setup: identity.Setup = identity.BY_KUBEADM
-    marks: identity.Marks | None = None
+    marks: identity.ClusterMarks | None = None
     """None if the database's keys were not read."""
     serves: bool = False
     """Whether an etcd is known to run on this data, with a leader."""
@@ -47,13 +47,13 @@ class Candidate:
     """Whether other data shows that this is a real cluster."""
     continues: frozenset[str] = frozenset()
     """The members whose last request was found in the part of this log that was not read."""
-    copy: bool = False
+    is_copied: bool = False
     """Whether it was copied from another member, which may have acknowledged more since."""
 
     @property
     def is_set_up(self) -> bool:
         """Whether anything shows that its cluster was set up. A member that lost its log begins a new one."""
-        return bool(self.vouched or self.shows_setup or (self.marks and self.marks.set_up) or self.configured)
+        return bool(self.vouched or self.shows_setup or (self.marks and self.marks.set_up) or self.logs_setup)
 
     @property
     def takes_writes(self) -> bool:
@@ -61,7 +61,7 @@ class Candidate:
         return self.serves and not (self.log and self.log_end[1] < self.database.applied)
 
     @property
-    def reach(self) -> int:
+    def revision_bound(self) -> int:
         """An upper bound for its revision. Without a database, it holds only for a cluster that was never restored."""
         return self.highest_revision or self.log_end[1]
 
@@ -73,7 +73,7 @@ class Candidate:
     @property
     def intact(self) -> bool:
         """Whether the log has every entry that this member has acknowledged."""
-        return bool(self.log and self.log.tail is not Tail.CORRUPT)
+        return bool(self.log and self.log.tail is not LogTail.CORRUPT)
 
     @property
     def is_past_its_log(self) -> bool:
@@ -110,7 +110,7 @@ class Candidate:
         return database.revision and database.revision + max(0, self.log_end[1] - database.applied)
 
     @cached_property
-    def configured(self) -> bool:
+    def logs_setup(self) -> bool:
         """Whether the log has a write that shows the cluster's setup."""
         key_parts = self.setup.parts
         for _, data in self.entries.between(0, self.log_end[1]):
@@ -119,7 +119,7 @@ class Candidate:
         return False
 
     def _puts_setup(self, entry: bytes) -> bool:
-        writes = requests.possible_writes(*requests.request(entry))
+        writes = requests.possible_writes(*requests.parse_request(entry))
         return any(
             kind == requests.PUT and self.setup.is_shown_by(write.get(requests.KEY, b"")) for kind, write in writes
         )
@@ -128,7 +128,7 @@ class Candidate:
         """Return True if the database has entries that a log with this end lacks."""
         return (self.database.term or log_end[0], self.database.applied) > log_end
 
-    def described(self) -> str:
+    def describe(self) -> str:
         """Return the figures, for a person who must choose."""
         log, database = self.log, self.database
         stored = f"database at revision {database.revision}" if database.revision else ""
@@ -152,17 +152,17 @@ def started_empty(candidate: Candidate) -> bool:
     return not candidate.is_set_up
 
 
-def membership(candidate: Candidate) -> records.Members:
+def membership(candidate: Candidate) -> records.RaftMembers:
     """Return the members at the end of the log: those of the database, and then the log's later changes."""
     return memberships(candidate)[-1]
 
 
-def memberships(candidate: Candidate) -> list[records.Members]:
+def memberships(candidate: Candidate) -> list[records.RaftMembers]:
     """Return the members of the database, and those after each later change that etcd would accept."""
     log, database = candidate.log, candidate.database
     logged = log.members if log else None
     if not database.members or (log and database.applied < log.first_index - 1):
-        return [logged or records.Members()]
+        return [logged or records.RaftMembers()]
     # Up to 3.5.19, etcd does not write a promotion into the database. So the log must agree that a member is a learner.
     learners = frozenset(id_ for id_, peer in database.members.items() if peer.learner)
     if log:
@@ -170,7 +170,7 @@ def memberships(candidate: Candidate) -> list[records.Members]:
             change.node for change in log.changes if change.kind == records.ADD_NODE and change.index > database.applied
         }
         learners &= promoted | (logged.learners if logged else set())
-    history = [records.Members(frozenset(database.members) - learners, learners)]
+    history = [records.RaftMembers(frozenset(database.members) - learners, learners)]
     urls = {id_: peer.peer_urls for id_, peer in database.members.items()}
     for change in log.changes if log else ():
         # As in ValidateConfigurationChange of etcd's membership/cluster.go.
@@ -178,7 +178,7 @@ def memberships(candidate: Candidate) -> list[records.Members]:
         if change.index <= database.applied or change.node in database.removed or is_url_taken:
             continue
         urls[change.node] = frozenset() if change.kind == records.REMOVE_NODE else change.peer_urls
-        history.append(history[-1].changed(change.kind, change.node))
+        history.append(history[-1].after_change(change.kind, change.node))
     return history
 
 
@@ -205,7 +205,7 @@ def may_have_forced_out(candidate: Candidate, other: Candidate) -> bool:
     return candidate.is_past_its_log and bool(candidate.database.removed & membership(other).voters)
 
 
-class Relation(StrEnum):
+class LogRelation(StrEnum):
     """Whether two logs are of one history. Equal IDs prove nothing: a wiped or restored member keeps its IDs."""
 
     SAME = "same"
@@ -213,13 +213,13 @@ class Relation(StrEnum):
     UNKNOWN = "unknown"
 
 
-def relation(candidate: Candidate, other: Candidate) -> Relation:
+def relate_logs(candidate: Candidate, other: Candidate) -> LogRelation:
     """Compare two logs. They are of one history if they share a request, and no committed entries differ."""
     first, second = candidate.log, other.log
     if not first or not second:
-        return Relation.UNKNOWN
+        return LogRelation.UNKNOWN
     if first.cluster_id != second.cluster_id or _has_forked(first, second) or _has_forked(second, first):
-        return Relation.DIFFERENT
+        return LogRelation.DIFFERENT
     begin, end = max(first.first_index, second.first_index), min(first.last_index, second.last_index)
     committed = min(first.known_commit, second.known_commit, end)
 
@@ -228,17 +228,17 @@ def relation(candidate: Candidate, other: Candidate) -> Relation:
         return ((entry, other_entry) for (_, entry), (_, other_entry) in zip(*both, strict=False))
 
     share_request = candidate.name in other.continues or other.name in candidate.continues
-    for entry, other_entry in pair_entries(committed - COMPARED, committed):
+    for entry, other_entry in pair_entries(committed - COMPARED_ENTRIES, committed):
         if entry != other_entry:
-            return Relation.DIFFERENT
+            return LogRelation.DIFFERENT
         share_request |= bool(entry)
     if share_request or any(entry and entry == other_entry for entry, other_entry in pair_entries(committed, end)):
-        return Relation.SAME
+        return LogRelation.SAME
     # Members that were restored together, and have taken no request since.
     figures = [
         (member.log_end, member.database.revision, member.log and member.log.changes) for member in (candidate, other)
     ]
-    return Relation.SAME if first.restored and second.restored and figures[0] == figures[1] else Relation.UNKNOWN
+    return LogRelation.SAME if first.restored and second.restored and figures[0] == figures[1] else LogRelation.UNKNOWN
 
 
 def _has_forked(forced: Log, other: Log) -> bool:

@@ -11,8 +11,8 @@ from runbook.base.text import listed
 from runbook.members.recovery import databases, dissent, passed_over
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.election import Election, Standing
-from runbook.members.recovery.raft_order import figures
-from runbook.sources.copies.copy import Copy, Kind
+from runbook.members.recovery.raft_order import describe_figures
+from runbook.sources.copies.copy import Copy, CopyKind
 from runbook.sources.copies.ranking import rank
 
 _DATA_REFUSALS = ("members-disagree", "member-data-unreadable")
@@ -23,7 +23,9 @@ class Disputed(Refused):
     """Only a person can choose between the ``sides``, each of which lists its members."""
 
     def __init__(self, why: str, sides: Sequence[tuple[str, ...]], disks: Sequence[Disk]) -> None:
-        super().__init__(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
+        super().__init__(
+            f"{why}; {describe_figures([disk.candidate() for disk in disks])}", reference="members-disagree"
+        )
         self.why, self.sides = why, tuple(sides)
 
 
@@ -31,27 +33,28 @@ class Disputed(Refused):
 class Shortlist:
     """The ``usable`` databases of all ``disks``, after their election. Methods raise Refused.
 
-    ``named``: a person has chosen the winner, whose database is then only compared with the others. ``own_log``: the
-    database will get no other member's log. ``of_all`` is the election before any disk was ruled out, if one was.
+    ``is_named``: a person has chosen the winner, whose database is then only compared with the others.
+    ``keeps_own_log``: the database will get no other member's log. ``full_election`` is the election before any disk
+    was ruled out, if one was.
     """
 
     disks: Sequence[Disk]
     usable: Sequence[Disk]
     election: Election
-    named: bool = False
-    own_log: bool = False
-    of_all: Election | None = None
+    is_named: bool = False
+    keeps_own_log: bool = False
+    full_election: Election | None = None
 
     @property
     def winner(self) -> Disk:
         """The disk whose log is applied."""
         return next(disk for disk in self.disks if disk.name == self.election.winner)
 
-    def in_order(self) -> list[Disk]:
+    def rank_disks(self) -> list[Disk]:
         """Return the disks whose databases may fit the winner's log, the best first; of equal ones, the cheapest."""
         winner = self.winner
         fitting = [disk for disk in self.usable if disk is winner or self._may_fit_log(disk)] or list(self.usable)
-        fitting.sort(key=lambda disk: (disk.is_at_hand(), disk is winner, disk.applied), reverse=True)
+        fitting.sort(key=lambda disk: (disk.is_cached(), disk is winner, disk.applied), reverse=True)
         by_name = {disk.name: disk for disk in fitting}
         ranked = rank([self._as_copy(disk) for disk in fitting]).copies
         return [by_name[copy.source] for copy in sorted(ranked, key=lambda copy: bool(copy.withheld))]
@@ -64,7 +67,7 @@ class Shortlist:
         """Describe the state that a database has once the log is applied. One that is ahead of the log stays so."""
         end, obeyed, withheld = self.winner.candidate().log_end, "", ""
         is_ahead = disk.candidate().is_newer_than(end)
-        if disk is self.winner and (self.named or (self.own_log and self.election.complete)):
+        if disk is self.winner and (self.is_named or (self.keeps_own_log and self.election.complete)):
             obeyed = "it was named, or its own log has every write"
         elif is_ahead and self.election.complete:
             withheld = "it has entries that the logs of a majority lack"
@@ -73,22 +76,22 @@ class Shortlist:
                 withheld = "no log of its own vouches for it"
             if is_ahead:
                 end = (disk.position.term or end[0], disk.applied)
-        return Copy(disk.name, Kind.MEMBER, history=self.winner.name, log_end=end, obeyed=obeyed, withheld=withheld)
+        return Copy(disk.name, CopyKind.MEMBER, history=self.winner.name, log_end=end, obeyed=obeyed, withheld=withheld)
 
     @contextlib.contextmanager
-    def chosen(self) -> Iterator[databases.Choice]:
+    def open_best(self) -> Iterator[databases.ChosenDatabase]:
         """Yield the best database that is verified and not outvoted, with the log applied. Also raises OSError."""
-        ordered, only_first = self.in_order(), self.named or self.own_log
-        with databases.trusted(ordered, self.winner, self.election.committed, only_first=only_first) as choice:
-            if not self.named:
+        ordered, only_first = self.rank_disks(), self.is_named or self.keeps_own_log
+        with databases.open_trusted(ordered, self.winner, self.election.committed, only_first=only_first) as choice:
+            if not self.is_named:
                 self._weigh_dissent(choice)
                 self._require_undisputed(choice.disk)
             yield choice
 
-    def best(self) -> tuple[Disk, str]:
-        """Like :meth:`chosen`, for a caller that needs no copy. Also return why it could not be verified, or ""."""
+    def choose_best(self) -> tuple[Disk, str]:
+        """Like :meth:`open_best`, for a caller that needs no copy. Also return why it could not be verified, or ""."""
         try:
-            with self.chosen() as choice:
+            with self.open_best() as choice:
                 return choice.disk, ""
         except OSError as error:
             why = str(error)
@@ -96,17 +99,17 @@ class Shortlist:
             if error.reference not in _ONLY_ETCD_CAN_APPLY:
                 raise
             why = error.message
-        return self._require_undisputed(self.in_order()[0]), why
+        return self._require_undisputed(self.rank_disks()[0]), why
 
-    def best_of_verified(self) -> Disk:
-        """Like :meth:`chosen`, if each database was verified with its own log, and compared with the others.
+    def choose_among_verified(self) -> Disk:
+        """Like :meth:`open_best`, if each database was verified with its own log, and compared with the others.
 
         They are read again only where a member's own log cannot vouch for one. The only refusal is Disputed.
         """
-        ordered = self.in_order()
+        ordered = self.rank_disks()
         try:
             if self._needs_vote(ordered):
-                return self.best()[0]
+                return self.choose_best()[0]
         except Disputed:
             raise
         except Refused as error:
@@ -123,30 +126,32 @@ class Shortlist:
         voting = (disk for disk in ordered if _may_vote(disk, winner))
         return len(ordered) > 1 and any(passed_over.is_rival(disk, winner, self.election) for disk in voting)
 
-    def _weigh_dissent(self, choice: databases.Choice) -> None:
+    def _weigh_dissent(self, choice: databases.ChosenDatabase) -> None:
         """Let the larger side replace the smaller one only if its objects allow that."""
         agreeing, dissenting = (choice.disk.name, *choice.confirmed_by), tuple(disk.name for disk in choice.dissenters)
         difference = f"the database of {choice.disk.name} has other data than that of {listed(dissenting)}"
         for other in choice.dissenters:
-            chosen_holdings, other_holdings = dissent.compared(choice.disk, other, self.winner.entries)
+            chosen_holdings, other_holdings = dissent.read_both_holdings(choice.disk, other, self.winner.entries)
             if not choice.confirmed_by and len(dissenting) > 1 and other_holdings.outweighs(chosen_holdings):
                 raise Refused(difference, reference="member-data-unreadable")
             if not (choice.confirmed_by and chosen_holdings.outweighs(other_holdings)):
                 raise Disputed(
-                    f"{difference}: {dissent.described(chosen_holdings, other_holdings)}",
+                    f"{difference}: {dissent.describe_difference(chosen_holdings, other_holdings)}",
                     (agreeing, dissenting),
                     self.disks,
                 )
-            if lacks := chosen_holdings.lacks(other_holdings):
+            if lacks := chosen_holdings.describe_lack(other_holdings):
                 choice.gives_up[other.name] = lacks
 
     def _require_undisputed(self, used: Disk) -> Disk:
-        if not self.named and (why := passed_over.dispute(used, self.disks, self.of_all or self.election)):
+        if not self.is_named and (
+            why := passed_over.find_dispute(used, self.disks, self.full_election or self.election)
+        ):
             raise self._dispute(why)
         return used
 
     def _dispute(self, why: str) -> Disputed:
-        return Disputed(why, passed_over.histories(self.usable, self.disks, self.election), self.disks)
+        return Disputed(why, passed_over.group_histories(self.usable, self.disks, self.election), self.disks)
 
 
 def _may_vote(disk: Disk, winner: Disk) -> bool:

@@ -15,12 +15,19 @@ from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.summary import Log
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import comparison
-from runbook.members.recovery.byte_sources import is_silence
+from runbook.members.recovery.byte_sources import is_host_lost
 from runbook.members.recovery.disks import Disk, in_parallel
-from runbook.members.recovery.dissent import minority, point_of
+from runbook.members.recovery.dissent import find_minority, point_of
 from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
+from runbook.members.recovery.rebuild import (
+    LogToApply,
+    Replayed,
+    find_granted_leases,
+    open_database,
+    refusing_damage,
+    replay,
+)
 from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_report import RecoveryReport
 
@@ -42,7 +49,7 @@ class _DatabaseCopy:
 
 
 @dataclass
-class Choice:
+class ChosenDatabase:
     """The database of ``disk``, with the log applied. ``faults`` says for other members why theirs is not used."""
 
     disk: Disk
@@ -54,7 +61,7 @@ class Choice:
     gives_up: dict[str, str] = field(default_factory=dict)
     """Says for dissenters which of their objects this database lacks."""
 
-    def note(self, report: RecoveryReport) -> None:
+    def add_notes(self, report: RecoveryReport) -> None:
         """Say what was verified, and what was not."""
         name = self.disk.name
         for other, fault in self.faults.items():
@@ -73,14 +80,16 @@ class Choice:
 
 
 @contextlib.contextmanager
-def trusted(disks: Sequence[Disk], winner: Disk, committed: int, *, only_first: bool = False) -> Iterator[Choice]:
+def open_trusted(
+    disks: Sequence[Disk], winner: Disk, committed: int, *, only_first: bool = False
+) -> Iterator[ChosenDatabase]:
     """Yield the first database that is verified and not outvoted, with the log of ``winner`` applied.
 
     With ``only_first``, the other disks are only compared with it. Raises Refused and OSError.
     """
     with contextlib.ExitStack() as stack:
-        copies = [_DatabaseCopy(disk, stack.enter_context(scratch.room(0))) for disk in disks]
-        yield stack.enter_context(contextlib.closing(_Vote(copies, winner, committed, only_first))).choice()
+        copies = [_DatabaseCopy(disk, stack.enter_context(scratch.create_file(0))) for disk in disks]
+        yield stack.enter_context(contextlib.closing(_Vote(copies, winner, committed, only_first))).choose()
 
 
 class _Vote:
@@ -98,10 +107,10 @@ class _Vote:
         self._loaded = None
         self._held.close()
 
-    def choice(self) -> Choice:
+    def choose(self) -> ChosenDatabase:
         first_two = {copy.disk: copy for copy in self.copies[:2]}
         in_parallel(list(first_two), lambda disk: self._fetch(first_two[disk]))
-        in_minority = minority([copy.disk for copy in self.copies])
+        in_minority = find_minority([copy.disk for copy in self.copies])
         self._horizon = max(self._read_compacted(copy) for copy in self.copies if copy.disk.name not in in_minority)
         for copy in (*reversed(first_two.values()), *self.copies[2:]):
             if (
@@ -126,7 +135,9 @@ class _Vote:
         faults = {copy.disk.name: copy.fault for copy in self.copies if copy.damaged}
         if agree:
             faults |= {copy.disk.name: f"its data differs from that of {chosen.disk.name}" for copy in differ}
-        return Choice(chosen.disk, replayed, [copy.disk.name for copy in agree], [copy.disk for copy in differ], faults)
+        return ChosenDatabase(
+            chosen.disk, replayed, [copy.disk.name for copy in agree], [copy.disk for copy in differ], faults
+        )
 
     def _fetch(self, copy: _DatabaseCopy) -> None:
         if not copy.fetched:
@@ -137,7 +148,7 @@ class _Vote:
     def _read_compacted(self, copy: _DatabaseCopy) -> int:
         with contextlib.suppress(NotBolt):
             if copy.fetched and not copy.fault:
-                return opened(copy.file).compacted()
+                return open_database(copy.file).compacted()
         return copy.disk.compacted
 
     def _examine(self, copy: _DatabaseCopy, *, with_values: bool = False) -> None:
@@ -156,19 +167,19 @@ class _Vote:
         if self._loaded and self._loaded[0] is copy and not landmarks and not again:
             return self._loaded[1]
         self.close()
-        with readable():
+        with refusing_damage():
             horizon = self._horizon if len(self.copies) > 1 and not copy.fingerprint else None
-            keyspace = Keyspace(opened(copy.file), self._held.enter_context(scratch.room(0)), horizon)
-            comparison.has_a_logged_term(keyspace.database, copy.disk.log)
+            keyspace = Keyspace(open_database(copy.file), self._held.enter_context(scratch.create_file(0)), horizon)
+            comparison.require_logged_term(keyspace.database, copy.disk.log)
             entries, log = self.winner.entries, self.winner.log
             if not log or keyspace.database.term() > log.last_term:  # the log is of a leader that was deposed
                 entries = self._held.enter_context(contextlib.closing(Entries()))
-            fits = comparison.ends_as_the_log(keyspace, entries, grown=copy.disk.has_grown(keyspace.applied))
+            fits = comparison.verify_end_against_log(keyspace, entries, grown=copy.disk.has_grown(keyspace.applied))
             if not (fits or copy.disk.log or copy.disk is self.winner):
                 raise Unreadable("nothing shows that its database belongs to this log")
             if copy.logged:
                 _require_agreement_with_log(keyspace, entries, log, has_fitting_end=fits)
-                keyspace.ttls |= granted(entries)  # the log has checksums
+                keyspace.ttls |= find_granted_leases(entries)  # the log has checksums
             replayed = replay(keyspace, LogToApply(entries, min(self.committed, entries.last), landmarks))
         self._loaded = copy, replayed
         return replayed
@@ -176,11 +187,11 @@ class _Vote:
     @contextlib.contextmanager
     def _recording_faults(self, copy: _DatabaseCopy) -> Iterator[None]:
         try:
-            with readable():
+            with refusing_damage():
                 yield
         except (Unreadable, SourceError) as error:
             copy.fault = str(error)
-            copy.disk.silent |= is_silence(error)
+            copy.disk.silent |= is_host_lost(error)
         except Refused as error:
             if error.reference not in _TRY_ANOTHER:
                 raise
@@ -218,7 +229,7 @@ class _Vote:
         if verified := [copy for copy in self._verified_copies() if copy in self.wanted]:
             members = listed(copy.disk.name for copy in verified)
             message = f"the databases of {members} have different data, and nothing shows "
-            figures = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in verified]
+            figures = [f"{copy.disk.name}: {copy.disk.candidate().describe()}" for copy in verified]
             return Refused("; ".join([f"{message}which is right", *figures, *faults]), reference="members-disagree")
         return Refused("; ".join(faults), reference="member-data-unreadable")
 
@@ -227,13 +238,13 @@ def _require_agreement_with_log(
     keyspace: Keyspace, entries: Entries, log: Log | None, *, has_fitting_end: bool
 ) -> None:
     """Compare a database's values with the log, before any replay. Raises NotBolt and OSError."""
-    comparison.has_the_logged_values(keyspace, entries)
-    comparison.has_its_leases(keyspace)
+    comparison.require_logged_values(keyspace, entries)
+    comparison.require_leases(keyspace)
     if not has_fitting_end:
-        comparison.explains_its_last_revision(keyspace, entries)
-        comparison.is_not_ahead_of_its_index(keyspace, entries)
+        comparison.require_explained_last_revision(keyspace, entries)
+        comparison.require_not_ahead_of_index(keyspace, entries)
     if log and not log.restored:
-        comparison.equals_the_whole_log(keyspace, entries)
+        comparison.require_equal_to_whole_log(keyspace, entries)
 
 
 def _have_diverged(copy: _DatabaseCopy, other: _DatabaseCopy) -> bool:

@@ -17,7 +17,7 @@ from typing import IO, TypeVar
 from urllib.parse import urlsplit
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
 from runbook.cluster import identity
 from runbook.cluster.clients import etcdctl
@@ -28,26 +28,26 @@ from runbook.etcd_files.format.verification import verified_changes
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.log_end import end_of_next_record, judge_holes
-from runbook.etcd_files.wal.reader import Reader
-from runbook.etcd_files.wal.summary import Log, Tail
+from runbook.etcd_files.wal.reader import WalReader
+from runbook.etcd_files.wal.summary import Log, LogTail
 from runbook.hosts.address import Address
 from runbook.hosts.connection import WINDOW_SIZE, Link
 from runbook.hosts.upload import SourceError
 from runbook.members import remote_reader
 from runbook.members.recovery import comparison
-from runbook.members.recovery.byte_sources import ByteSource, OnThisMachine, Streamed, is_silence
+from runbook.members.recovery.byte_sources import ByteSource, LocalSource, StreamedSource, is_host_lost
 from runbook.members.recovery.candidate import Candidate, started_empty
 from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.recovery.stored_values import StoredValues
-from runbook.members.remote_database import position_at_once, position_in
+from runbook.members.remote_database import ask_position, parse_position
 from runbook.members.remote_reader import Unanswered, Unreadable
 from runbook.model.host_paths import is_within
 from runbook.model.step import Command, Result, Target
 from runbook.stores.copying import shared_copy
 from runbook.stores.copying.host_files import HostFiles
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
 BLOCK = 1 << 20
 _ZEROS = bytes(BLOCK)
@@ -62,7 +62,7 @@ T = TypeVar("T")
 D = TypeVar("D", bound="Disk")
 
 
-class Changing(Unreadable):
+class DatabaseChanging(Unreadable):
     """A running etcd wrote to the database while it was read. That is no sign of damage."""
 
 
@@ -70,7 +70,7 @@ class _NoEntries(Unreadable):
     """The log has no valid entry before its end, or before its first damage."""
 
 
-class State(StrEnum):
+class DiskState(StrEnum):
     """What is known about a member's data."""
 
     VERIFIED = "verified"
@@ -79,10 +79,10 @@ class State(StrEnum):
 
 
 @dataclass(frozen=True)
-class Verdict:
+class DiskVerdict:
     """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
 
-    state: State
+    state: DiskState
     fault: str = ""
     why: str = ""
     fingerprint: Fingerprint | None = None
@@ -104,13 +104,13 @@ class Disk:
 
     def __init__(self, name: str, source: ByteSource, snap: str, logs: str) -> None:
         self._source, self._snap, self._logs = source, snap, logs
-        self.parallel = source.parallel
+        self.allows_threads = source.allows_threads
         self.name, self.why, self.silent = name, "", False
         self.position, self.settled, self.changing = Position(), False, False
         self.log: Log | None = None
         self.entries = Entries()
         self.old_damage, self.shortened = "", False
-        self.marks: identity.Marks | None = None
+        self.marks: identity.ClusterMarks | None = None
         self.serves = False
         self.detached = False
         """Whether no running etcd uses these files, so that none may be asked about them."""
@@ -162,7 +162,7 @@ class Disk:
         """Return what was read, for the election."""
         candidate = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
         return replace(
-            candidate, marks=self.marks, serves=self.serves, continues=self.continues, copy=bool(self.copied_from)
+            candidate, marks=self.marks, serves=self.serves, continues=self.continues, is_copied=bool(self.copied_from)
         )
 
     def read_marks(self) -> None:
@@ -194,9 +194,9 @@ class Disk:
 
     @contextlib.contextmanager
     def _open_keyspace(self) -> Iterator[Keyspace]:
-        with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+        with scratch.create_file(0) as copy, scratch.create_file(0) as spool, refusing_damage():
             self._copy_without_quorum(copy)
-            yield Keyspace(opened(copy), spool)
+            yield Keyspace(open_database(copy), spool)
 
     def has_grown(self, applied: int) -> bool:
         """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
@@ -209,12 +209,12 @@ class Disk:
                 self.position, self.settled, self.changing, self.why = position, True, False, ""
                 return
             for _ in range(ATTEMPTS):
-                database, fault = self._database(), ""
+                database, fault = self._open_database(), ""
                 try:
                     self.position = position_of(database)
                 except NotBolt as error:
                     fault = f"the database {error}"
-                unchanged = self._database().meta.txid == database.meta.txid
+                unchanged = self._open_database().meta.txid == database.meta.txid
                 self.settled, self.changing = unchanged and not fault, not unchanged and not self.revision
                 self.why = "the database changed while it was read" if self.changing else fault * unchanged
                 if unchanged:
@@ -238,7 +238,7 @@ class Disk:
     def is_blank(self) -> bool:
         """Return True if there is no usable log, and a database that has never held anything. Both were read."""
         try:
-            return not (self.silent or self.log or self.applied) and is_blank(self._database())
+            return not (self.silent or self.log or self.applied) and is_blank(self._open_database())
         except (NotBolt, Unreadable):
             return False
 
@@ -256,15 +256,15 @@ class Disk:
                 names = sorted(self._wal_files())
                 begun = [number for number, name in enumerate(names) if remote_reader.first_index(name) <= after]
                 skipped = names[: max(begun, default=0)]
-                log = self._read(names[len(skipped) :])
-                if log.tail is Tail.CORRUPT and not after:
+                log = self._read_log_files(names[len(skipped) :])
+                if log.tail is LogTail.CORRUPT and not after:
                     # It may be in a file that the database does not need, or be a record that etcd was just writing.
                     after, damage, damaged_after = self.applied, log.why, log.last_index
-                if log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
+                if log.tail is not LogTail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
                     self.old_damage = damage if skipped and damaged_after < log.first_index else ""
                     return
             except (Unreadable, SourceError) as error:
-                self.log, self.silent = None, is_silence(error)
+                self.log, self.silent = None, is_host_lost(error)
                 replaces_reason = self.applied or self.silent or not self.why
                 self.why = str(error) if replaces_reason else self.why
                 if isinstance(error, Unanswered):
@@ -273,16 +273,16 @@ class Disk:
                     after, damage = self.applied, str(error)
 
     def scan_log(self, upto: int | None = None, known: int | None = None) -> Log:
-        """Return the figures of the log, and keep no entry. The arguments are those of :class:`Reader`.
+        """Return the figures of the log, and keep no entry. The arguments are those of :class:`WalReader`.
 
         Raises Unreadable and SourceTrouble.
         """
         names = sorted(self._wal_files())
         for attempts_left in reversed(range(ATTEMPTS)):
             try:
-                log, _ = self._parsed(names, Reader(upto, known))
+                log, _ = self._parse_log_files(names, WalReader(upto, known))
             except Unreadable as error:
-                if is_silence(error) or not attempts_left or names == (names := sorted(self._wal_files())):
+                if is_host_lost(error) or not attempts_left or names == (names := sorted(self._wal_files())):
                     raise
             else:  # a running etcd begins new files, and removes old ones
                 if names[-1:] == (names := sorted(self._wal_files()))[-1:]:
@@ -296,13 +296,13 @@ class Disk:
 
         Its last file has at least ``size`` bytes. Raises Unreadable.
         """
-        self.shortened = log.tail is not Tail.CORRUPT and (
+        self.shortened = log.tail is not LogTail.CORRUPT and (
             size <= log.end.offset or size < self._find_end_of_torn_record(log)
         )
         if log.snapshot_index > self.applied:
             self._take_leaders_snapshot(log.snapshot_index)
         if log.last_index < self.applied:
-            log = replace(log, tail=Tail.CORRUPT, why=log.why or "the log ends before the database does")
+            log = replace(log, tail=LogTail.CORRUPT, why=log.why or "the log ends before the database does")
         self.log = log
         return log
 
@@ -314,80 +314,85 @@ class Disk:
         if self.applied < index:
             self._file, self.position, self.settled, self.changing, self.why, self.silent = before
 
-    def verify(self, horizon: int | None = None) -> Verdict:
+    def verify(self, horizon: int | None = None) -> DiskVerdict:
         """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk.
 
         With the members' last compaction as ``horizon``, a verified database gets a fingerprint.
         """
         if self.skimmed and not self.silent:
-            return Verdict(State.UNKNOWN)
+            return DiskVerdict(DiskState.UNKNOWN)
         try:
             if self.silent:
                 raise Unanswered(self.why)
             applied, fingerprint = self._verify_database(horizon)
-        except Changing as error:
-            return Verdict(State.UNKNOWN, "changed-while-read", str(error))
+        except DatabaseChanging as error:
+            return DiskVerdict(DiskState.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceError) as error:
-            return Verdict(State.UNKNOWN, "not-read", str(error))
+            return DiskVerdict(DiskState.UNKNOWN, "not-read", str(error))
         except Refused as error:
-            return Verdict(State.DAMAGED, "database-damaged", error.message)
+            return DiskVerdict(DiskState.DAMAGED, "database-damaged", error.message)
         return self.judge_log(applied, fingerprint)
 
-    def judge_log(self, applied: int, fingerprint: Fingerprint | None = None) -> Verdict:
+    def judge_log(self, applied: int, fingerprint: Fingerprint | None = None) -> DiskVerdict:
         """Judge what was read of the log, beside a sound database that ends at the entry ``applied``."""
         log = self.log
         if not log:
-            return Verdict(State.DAMAGED, "no-log", self.why)
-        if log.tail is Tail.CORRUPT:
-            return Verdict(State.DAMAGED, "log-damaged", log.why)
+            return DiskVerdict(DiskState.DAMAGED, "no-log", self.why)
+        if log.tail is LogTail.CORRUPT:
+            return DiskVerdict(DiskState.DAMAGED, "log-damaged", log.why)
         if self.old_damage:
-            return Verdict(State.DAMAGED, "old-log-damaged", self.old_damage)
+            return DiskVerdict(DiskState.DAMAGED, "old-log-damaged", self.old_damage)
         if applied < log.snapshot_index:
             why = f"the database ends at entry {applied}, but the member has a snapshot of entry {log.snapshot_index}"
-            return Verdict(State.DAMAGED, "database-behind-snap-file", why)
-        return Verdict(State.VERIFIED, fingerprint=fingerprint)
+            return DiskVerdict(DiskState.DAMAGED, "database-behind-snap-file", why)
+        return DiskVerdict(DiskState.VERIFIED, fingerprint=fingerprint)
 
     def _verify_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
         """Return the index of its last entry and its fingerprint, and keep its marks. Raises Refused for damage."""
-        with scratch.room(0) as copy, scratch.room(0) as spool, readable(), contextlib.ExitStack() as stack:
+        with (
+            scratch.create_file(0) as copy,
+            scratch.create_file(0) as spool,
+            refusing_damage(),
+            contextlib.ExitStack() as stack,
+        ):
             self.copy_database(copy)
             stack.enter_context(_ONE_KEYSPACE)
-            database = opened(copy)
-            comparison.has_a_logged_term(database, self.log)
-            if database.asks_for_a_login():  # then the log does not show which requests were refused
+            database = open_database(copy)
+            comparison.require_logged_term(database, self.log)
+            if database.has_auth_enabled():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
                 return database.applied(), None
             keyspace = Keyspace(database, spool, horizon)
             if self.log and database.term() <= self.log.last_term:
-                comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
-                comparison.has_the_logged_values(keyspace, self.entries)
+                comparison.verify_end_against_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
+                comparison.require_logged_values(keyspace, self.entries)
             self._fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
             self.marks = keyspace.marks(self.setup)
             return database.applied(), self._fingerprint
 
-    def _read(self, names: Sequence[str]) -> Log:
+    def _read_log_files(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)
-        with self._source.one_look():
-            log, size = self._parsed(names, Reader(sink=self.entries))
+        with self._source.cache_reads():
+            log, size = self._parse_log_files(names, WalReader(sink=self.entries))
             if not log.last_index:
                 raise _NoEntries(log.why or "there is no write-ahead log")
-            if log.tail is not Tail.WHOLE or not self._source.sends_zeros:
-                log = judge_holes(log, self._wal(log.end.file))
+            if log.tail is not LogTail.WHOLE or not self._source.sends_zeros:
+                log = judge_holes(log, self._read_wal_file(log.end.file))
             return self.take_log(log, size)
 
-    def _parsed(self, names: Sequence[str], reader: Reader) -> tuple[Log, int]:
+    def _parse_log_files(self, names: Sequence[str], reader: WalReader) -> tuple[Log, int]:
         """Feed these files to a reader, up to any damage. Also return the bytes that it has needed of the last one."""
         size = 0
         for name in names:
             reader.begin(name)
             size = 0
-            with contextlib.closing(self._wal(name)) as blocks:
+            with contextlib.closing(self._read_wal_file(name)) as blocks:
                 for block in blocks:
                     size += len(block)
                     if not reader.feed(block):
                         break
             reader.finish()
-            if reader.broken:
+            if reader.is_broken:
                 break
         try:
             return reader.log(names), size
@@ -396,7 +401,7 @@ class Disk:
 
     def _find_end_of_torn_record(self, log: Log) -> int:
         """Return where the torn record would end; 0 if there is none."""
-        if log.tail is not Tail.TORN:
+        if log.tail is not LogTail.TORN:
             return 0
         return end_of_next_record(
             log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER)
@@ -406,7 +411,7 @@ class Disk:
         """Remove the copy of the log."""
         self.entries.close()
 
-    def is_at_hand(self) -> bool:
+    def is_cached(self) -> bool:
         """Return True if most of its database need not travel again."""
         return False
 
@@ -421,14 +426,14 @@ class Disk:
     def copy_database(self, out: IO[bytes]) -> None:
         """Write a consistent copy of the database. Raises Unreadable, SourceTrouble, NotBolt and OSError."""
         for _ in range(ATTEMPTS):
-            before = self._database().meta.txid
+            before = self._open_database().meta.txid
             out.truncate(out.seek(0))
-            self.copy_as_it_is(out)
-            if before == self._database().meta.txid:
+            self.copy_raw_database(out)
+            if before == self._open_database().meta.txid:
                 return
-        raise Changing(f"a running etcd writes to {self.database_path}")
+        raise DatabaseChanging(f"a running etcd writes to {self.database_path}")
 
-    def log_files(self) -> Iterator[tuple[str, bytes]]:
+    def read_log_files(self) -> Iterator[tuple[str, bytes]]:
         """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceTrouble and OSError."""
         try:
             names = sorted(self._wal_files())
@@ -437,26 +442,26 @@ class Disk:
         except Unreadable:
             return
         for name in names:
-            with self._source.one_look():
-                blocks = [_ZEROS if block == _ZEROS else block for block in self._wal(name)]
+            with self._source.cache_reads():
+                blocks = [_ZEROS if block == _ZEROS else block for block in self._read_wal_file(name)]
             while len(blocks) > 1 and blocks[-2] is _ZEROS and blocks[-1] == _ZEROS[: len(blocks[-1])]:
                 blocks.pop()  # most of what etcd has preallocated
             yield name, b"".join(blocks)
 
-    def copy_as_it_is(self, out: IO[bytes]) -> None:
+    def copy_raw_database(self, out: IO[bytes]) -> None:
         """Write the database's file, however damaged; nothing if there is none. Raises SourceTrouble and OSError."""
         with contextlib.suppress(FileNotFoundError):
-            out.writelines(self._source.blocks(self.database_path))
+            out.writelines(self._source.read_blocks(self.database_path))
         out.flush()
 
-    def _database(self) -> Database:
-        return self._source.database(self.database_path)
+    def _open_database(self) -> Database:
+        return self._source.open_database(self.database_path)
 
     def _wal_files(self) -> list[str]:
-        return list(self._source.logs(self._logs))
+        return list(self._source.list_wal_files(self._logs))
 
-    def _wal(self, name: str) -> Generator[bytes, None, None]:
-        return self._source.blocks(f"{self._logs}/{name}")
+    def _read_wal_file(self, name: str) -> Generator[bytes, None, None]:
+        return self._source.read_blocks(f"{self._logs}/{name}")
 
 
 class CopiedDisk(Disk):
@@ -464,7 +469,7 @@ class CopiedDisk(Disk):
 
     def __init__(self, directory: Path, name: str = "") -> None:
         logs = directory / ("wal" if (directory / "wal").is_dir() else "member/wal")
-        super().__init__(name or str(directory), OnThisMachine(), str(directory / "member/snap"), str(logs))
+        super().__init__(name or str(directory), LocalSource(), str(directory / "member/snap"), str(logs))
 
 
 class HostDisk(Disk):
@@ -478,7 +483,7 @@ class HostDisk(Disk):
         self._target, self._paths, self._no_quorum = target, target.node.paths, False
         self._link = Link(Address.from_ssh(target.name, target.node.host, target.node.ssh), window)
         self.files = HostFiles(self._link)
-        self.stream = Streamed(self.files)
+        self.stream = StreamedSource(self.files)
         member = member_dir or f"{self._paths.data_dir}/member"
         logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
         super().__init__(target.name, self.stream, f"{member}/snap", logs)
@@ -502,14 +507,14 @@ class HostDisk(Disk):
     def _position_at_once(self) -> Position | None:
         path = self.database_path
         with contextlib.suppress(SourceError):
-            return position_at_once(self.ask, path) or position_in(self.files.task("position", path))
+            return ask_position(self.ask, path) or parse_position(self.files.run_task("position", path))
         return None
 
-    def is_at_hand(self) -> bool:
+    def is_cached(self) -> bool:
         """See :class:`Disk`."""
         return shared_copy.has_database(self._link.address.host)
 
-    def copy_beside(self, out: IO[bytes], *, if_serving: bool) -> None:
+    def copy_over_second_link(self, out: IO[bytes], *, if_serving: bool) -> None:
         """Copy the database over a second connection, while another thread uses this disk."""
         with contextlib.closing(self._open_twin()) as twin:
             twin.detached = self.detached
@@ -530,9 +535,9 @@ class HostDisk(Disk):
     def download_keys(self, path: str, prefix: str, out: IO[bytes]) -> None:
         """Like :meth:`download`, for a database of which only the current keys with this prefix are needed."""
         try:
-            rows = self.files.task("newest", path, prefix)
+            rows = self.files.run_task("newest", path, prefix)
             write_snapshot(out, {b"key": ((base64.b64decode(name), base64.b64decode(stored)) for name, stored in rows)})
-        except Failed:
+        except CannotSend:
             self.download(path, out)
 
     def copy_database(self, out: IO[bytes]) -> None:
@@ -541,28 +546,30 @@ class HostDisk(Disk):
         Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
         """
         methods = (
-            (self._copied, self._try_etcd_snapshot) if self._no_quorum else (self._try_etcd_snapshot, self._copied)
+            (self._try_file_copy, self._try_etcd_snapshot)
+            if self._no_quorum
+            else (self._try_etcd_snapshot, self._try_file_copy)
         )
-        is_copied = self._copied(out) if self.detached else any(method(out) for method in methods)
+        is_copied = self._try_file_copy(out) if self.detached else any(method(out) for method in methods)
         if not is_copied:
-            raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+            raise DatabaseChanging("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
         shared_copy.note_database(self._link.address.host)
 
     def _copy_without_quorum(self, out: IO[bytes]) -> None:
-        if not self._copied(out):
+        if not self._try_file_copy(out):
             self.copy_database(out)
 
-    def copy_as_it_is(self, out: IO[bytes]) -> None:
+    def copy_raw_database(self, out: IO[bytes]) -> None:
         """See :class:`Disk`."""
         if not self.ask(Command(("test", "!", "-s", self.database_path), changes=False)).ok:
             self.download(self.database_path, out)
         out.flush()
 
-    def _copied(self, out: IO[bytes]) -> bool:
+    def _try_file_copy(self, out: IO[bytes]) -> bool:
         """Each commit changes one of the first two pages. One before these were read may have made the file longer."""
         for _ in range(ATTEMPTS):
             file = self.files.download(self.database_path, out)
-            length = min(2 * opened(out).meta.page_size, file.size)
+            length = min(2 * open_database(out).meta.page_size, file.size)
             unchanged = self.files.read(file.path, 0, length) == os.pread(out.fileno(), length, 0)
             if unchanged and self.files.measure([file.path]) == [file]:
                 return True
@@ -582,7 +589,7 @@ class HostDisk(Disk):
     def _wal_files(self) -> list[str]:
         for directory in self._other_logs:
             with contextlib.suppress(Unreadable):
-                if names := list(self.stream.logs(directory)):
+                if names := list(self.stream.list_wal_files(directory)):
                     self._logs = directory
                     return names
         return super()._wal_files()
@@ -590,9 +597,9 @@ class HostDisk(Disk):
 
 def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
     """Return the result for each disk."""
-    if not all(disk.parallel for disk in disks):
+    if not all(disk.allows_threads for disk in disks):
         return [work(disk) for disk in disks]
-    futures = [beside(partial(work, disk)) for disk in disks]
+    futures = [run_in_thread(partial(work, disk)) for disk in disks]
     wait(futures)  # after an error, the caller may use the disks again
     return [future.result() for future in futures]
 
@@ -605,8 +612,8 @@ def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool
     remote = [disk for disk in disks if isinstance(disk, HostDisk)]
     with contextlib.ExitStack() as stack:
         if stored := [disk for disk in remote if disk.applied]:
-            best = max(stored, key=lambda disk: (disk.name == member, disk.is_at_hand(), disk.applied))
-            values = StoredValues(partial(best.copy_beside, if_serving=if_serving))
+            best = max(stored, key=lambda disk: (disk.name == member, disk.is_cached(), disk.applied))
+            values = StoredValues(partial(best.copy_over_second_link, if_serving=if_serving))
             stack.callback(values.close)
             for disk in remote:
                 disk.stream.values = values
@@ -615,7 +622,9 @@ def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool
 
 
 @contextlib.contextmanager
-def host_disks(nodes: Sequence[Target], window: int = WINDOW_SIZE, member_dir: str = "") -> Iterator[list[HostDisk]]:
+def open_host_disks(
+    nodes: Sequence[Target], window: int = WINDOW_SIZE, member_dir: str = ""
+) -> Iterator[list[HostDisk]]:
     """Yield the disks of these nodes, with the positions of their databases."""
     with contextlib.ExitStack() as stack:
         disks = [

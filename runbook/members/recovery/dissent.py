@@ -10,19 +10,19 @@ from typing import NamedTuple
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import listed, plural
-from runbook.cluster.divergence import Point, sides
-from runbook.etcd_files.format.object_names import ROUTINE
+from runbook.cluster.divergence import RevisionPoint, group_into_sides
+from runbook.etcd_files.format.object_names import ROUTINE_KEYS
 from runbook.etcd_files.wal.entries import Entries
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.account import names
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.note_texts import printable_names
+from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.remote_reader import Unreadable
 from runbook.sources.copies.lineage import spans_a_bump
 
-IN_ONE_PAGE = 30
+MAX_OBJECTS_IN_PAGE = 30
 """The most deleted objects that a page with its earlier content brings back."""
 _MAX_NAMED = 3
 _NOT_READ = (Refused, Unreadable, SourceError)
@@ -43,23 +43,23 @@ class Version(NamedTuple):
 
 @dataclass(frozen=True)
 class Holdings:
-    """What one member has. ``objects`` is None if they could not be read. ``set_up`` is as in ``Marks``."""
+    """What one member has. ``objects`` is None if they could not be read. ``is_set_up`` is as in ``ClusterMarks``."""
 
     name: str
-    point: Point
+    point: RevisionPoint
     objects: Mapping[bytes, Version] | None = None
-    set_up: bool = False
+    is_set_up: bool = False
 
     @property
     def lacks_setup(self) -> bool:
         """Whether it is known not to be set up."""
-        return self.objects is not None and not self.set_up
+        return self.objects is not None and not self.is_set_up
 
     def has_written_more(self, other: Holdings) -> bool:
         """Return True if it is ahead, and no restore's bump explains that."""
         return self.point.is_ahead_of(other.point) and not spans_a_bump(self.point.revision, other.point.revision)
 
-    def beyond(self, other: Holdings) -> list[bytes]:
+    def find_objects_beyond(self, other: Holdings) -> list[bytes]:
         """Return the objects that the other member lacks, or has with an older content, apart from routine ones."""
         if self.objects is None or other.objects is None:
             return []
@@ -77,63 +77,63 @@ class Holdings:
             return False
         if self.objects is None or other.objects is None:
             return self.has_written_more(other) or not self.point.differs_from(other.point)
-        kept, lost = len(self.beyond(other)), len(other.beyond(self))
+        kept, lost = len(self.find_objects_beyond(other)), len(other.find_objects_beyond(self))
         if not self.point.differs_from(other.point):  # both have taken the same writes, so one is damaged
-            return lost <= kept + IN_ONE_PAGE
+            return lost <= kept + MAX_OBJECTS_IN_PAGE
         # An older state also has objects of its own: those that were deleted since.
         if self._may_have_missed_deletions(other):
             return False
         return not lost or (self.point.is_ahead_of(other.point) and kept > lost)
 
     def _may_have_missed_deletions(self, other: Holdings) -> bool:
-        is_emptied = self.set_up and other.lacks_setup
-        if is_emptied or not (self.objects and (extra := self.beyond(other))):
+        is_emptied = self.is_set_up and other.lacks_setup
+        if is_emptied or not (self.objects and (extra := self.find_objects_beyond(other))):
             return False
         if self.point.is_ahead_of(other.point) and not self.has_written_more(other):
             # A bump hides who is further. An older state would lack only what was written after its revision.
             return all(self.objects[key].revision <= other.point.revision for key in extra)
         return other.has_written_more(self)
 
-    def lacks(self, other: Holdings) -> str:
+    def describe_lack(self, other: Holdings) -> str:
         """Say which of the other member's objects or deletions this one lacks; "" if it is proven to lack none."""
         if self.objects is None or other.objects is None:
             return f"{self.name} may lack objects of {other.name}"
-        if not (keys := other.beyond(self)):
+        if not (keys := other.find_objects_beyond(self)):
             if self._may_have_missed_deletions(other):
-                extra = plural(len(self.beyond(other)), "object")
+                extra = plural(len(self.find_objects_beyond(other)), "object")
                 return f"{self.name} still has {extra} that {other.name} may have deleted"
             return ""
         more = " and more" if len(keys) > _MAX_NAMED else ""
-        examples = listed(names(keys[:_MAX_NAMED]))
+        examples = listed(printable_names(keys[:_MAX_NAMED]))
         return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({examples}{more})"
 
 
 def _is_routine(key: bytes) -> bool:
     """A cluster may have another prefix."""
     _, _, below_prefix = key[1:].partition(b"/")
-    return (b"/registry/" + below_prefix).startswith(ROUTINE)
+    return (b"/registry/" + below_prefix).startswith(ROUTINE_KEYS)
 
 
-def described(holdings: Holdings, other: Holdings) -> str:
+def describe_difference(holdings: Holdings, other: Holdings) -> str:
     """Say what each of two members lacks."""
-    lacking = [lack for lack in (holdings.lacks(other), other.lacks(holdings)) if lack]
+    lacking = [lack for lack in (holdings.describe_lack(other), other.describe_lack(holdings)) if lack]
     return ", and ".join(lacking) or f"neither {holdings.name} nor {other.name} lacks an object"
 
 
-def point_of(disk: Disk) -> Point:
+def point_of(disk: Disk) -> RevisionPoint:
     """Return where a database is in its log. That is unknown unless the log has its last entry."""
     if not disk.settled or disk.candidate().is_past_its_log:
-        return Point()
-    return Point(disk.applied, disk.revision)
+        return RevisionPoint()
+    return RevisionPoint(disk.applied, disk.revision)
 
 
-def minority(disks: Sequence[Disk]) -> set[str]:
+def find_minority(disks: Sequence[Disk]) -> set[str]:
     """Return the members whose revisions differ from those of a larger side. Their compactions say nothing of it."""
-    largest_first = sides({disk.name: point_of(disk) for disk in disks})
+    largest_first = group_into_sides({disk.name: point_of(disk) for disk in disks})
     return {name for side in largest_first if len(side) < len(largest_first[0]) for name in side}
 
 
-def compared(disk: Disk, other: Disk, log: Entries) -> tuple[Holdings, Holdings]:
+def read_both_holdings(disk: Disk, other: Disk, log: Entries) -> tuple[Holdings, Holdings]:
     """Read both databases at the same entry, as far as the log allows. Raises OSError for this machine's disk."""
     index = max(disk.applied, other.applied)
     return _read_holdings(disk, log, index), _read_holdings(other, log, index)
@@ -149,21 +149,21 @@ def fingerprint_at(disk: Disk, log: Entries, index: int, horizon: int) -> Finger
 
 def _read_holdings(disk: Disk, log: Entries, index: int) -> Holdings:
     with contextlib.suppress(*_NOT_READ), _open_at_index(disk, log, index) as keyspace:
-        point = Point(keyspace.applied, keyspace.revision)
+        point = RevisionPoint(keyspace.applied, keyspace.revision)
         if keyspace.applied > index and disk.settled and disk.revision >= keyspace.database.compacted():
-            point = Point(disk.applied, disk.revision)  # it runs, and all positions were read at one moment
-        changes = (change for change, _ in keyspace.compacted(point.revision, point.revision))
+            point = RevisionPoint(disk.applied, disk.revision)  # it runs, and all positions were read at one moment
+        changes = (change for change, _ in keyspace.surviving_changes(point.revision, point.revision))
         live = (change for change in changes if change.stored and not change.deletes)
-        objects = {change.key: Version(change.revision, hash(change.parsed().value)) for change in live}
+        objects = {change.key: Version(change.revision, hash(change.parse().value)) for change in live}
         return Holdings(disk.name, point, objects, any(map(disk.setup.is_shown_by, objects)))
     return Holdings(disk.name, point_of(disk))
 
 
 @contextlib.contextmanager
 def _open_at_index(disk: Disk, log: Entries, index: int) -> Iterator[Keyspace]:
-    with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+    with scratch.create_file(0) as copy, scratch.create_file(0) as spool, refusing_damage():
         disk.copy_database(copy)
-        keyspace = Keyspace(opened(copy), spool)
+        keyspace = Keyspace(open_database(copy), spool)
         if keyspace.applied >= log.first - 1:
             for _, data in log.between(keyspace.applied, min(index, log.last)):
                 keyspace.apply(data)

@@ -15,9 +15,9 @@ from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.members.remote_reader import Unreadable
 from runbook.stores.copying import progress
 
-LARGE = 32_000_000
+LARGE_BYTES = 32_000_000
 """Bytes from which the copies of a recovery take about a minute on a slow line."""
-COMPACTED = ("deletion-not-found", "moment-outside-window")
+COMPACTION_REFUSALS = ("deletion-not-found", "moment-outside-window")
 """The refusals that a compaction can cause."""
 _COPIES = 5
 """This one, two databases for the comparison, the logs, and the snapshot."""
@@ -32,7 +32,11 @@ def take(disk: Disk, out: IO[bytes], members: int = 1) -> bool:
         return False
     with contextlib.suppress(SourceError, Unreadable, NotBolt, OSError):
         size = disk.files.measure([disk.database_path])[0].used
-        if (size >= LARGE or size + members * _measure_log(disk) >= LARGE) and disk.has_quorum() and _has_room(size):
+        if (
+            (size >= LARGE_BYTES or size + members * _measure_log(disk) >= LARGE_BYTES)
+            and disk.has_quorum()
+            and _has_room(size)
+        ):
             disk.copy_database(out)
             return True
     out.truncate(0)
@@ -44,12 +48,12 @@ def _measure_log(disk: HostDisk) -> int:
     try:
         return sum(file.used for file in disk.files.measure(disk.log_paths()))
     except (SourceError, Unreadable):
-        return LARGE
+        return LARGE_BYTES
 
 
 def _has_room(size: int) -> bool:
     try:
-        scratch.require_room(scratch.place(), _COPIES * size)
+        scratch.require_room(scratch.directory(), _COPIES * size)
     except OSError as error:
         risk = "if etcd compacts during the copies, that moment is lost"
         progress.warn(f"{risk}. A first copy would prevent that, if you start again with more room. {error}")

@@ -12,22 +12,32 @@ from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed
-from runbook.cluster.identity import BY_KUBEADM, Marks
+from runbook.cluster.identity import BY_KUBEADM, ClusterMarks
 from runbook.members.recovery import emptiness
-from runbook.members.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
+from runbook.members.recovery.candidate import Candidate, LogRelation, may_have_forced_out, membership, relate_logs
 from runbook.members.recovery.disks import Disk, in_parallel
-from runbook.members.recovery.raft_order import Election, Standing, count, figures
+from runbook.members.recovery.raft_order import Election, Standing, describe_figures, elect_by_logs
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
-__all__ = ["APART", "NO_SNAPSHOT", "Election", "Standing", "choose", "elect", "field_of", "gather", "undisputed"]
+__all__ = [
+    "NO_SNAPSHOT",
+    "OUTSIDE_HISTORY",
+    "Election",
+    "Standing",
+    "choose",
+    "elect",
+    "elect_undisputed",
+    "gather_evidence",
+    "make_ballot",
+]
 
-APART = (Standing.EMPTY, Standing.OTHER)
-NO_SNAPSHOT = Marks()
+OUTSIDE_HISTORY = (Standing.EMPTY, Standing.OTHER)
+NO_SNAPSHOT = ClusterMarks()
 
 
 @dataclass(frozen=True)
-class Field:
+class Ballot:
     """The candidates, and the names of those that look like an empty cluster: with proof, and without."""
 
     candidates: Sequence[Candidate]
@@ -41,25 +51,25 @@ class Field:
 
     def count(self, member: str) -> Election:
         """Choose by the figures alone. Raises Refused if there is no data."""
-        return count(self.candidates, member, self.emptied)
+        return elect_by_logs(self.candidates, member, self.emptied)
 
 
-def field_of(candidates: Sequence[Candidate], snapshot: Marks = NO_SNAPSHOT) -> Field:
+def make_ballot(candidates: Sequence[Candidate], snapshot: ClusterMarks = NO_SNAPSHOT) -> Ballot:
     """Tell the empty clusters from the others. A snapshot of the cluster is further evidence."""
     candidates = emptiness.with_witnesses(candidates, snapshot)
     suspects = [candidate for candidate in candidates if emptiness.looks_empty(candidate, candidates)]
     emptied = frozenset(
         candidate.name for candidate in suspects if emptiness.is_proven(candidate, candidates, snapshot)
     )
-    return Field(candidates, emptied, frozenset(candidate.name for candidate in suspects) - emptied)
+    return Ballot(candidates, emptied, frozenset(candidate.name for candidate in suspects) - emptied)
 
 
-def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Marks = NO_SNAPSHOT) -> Election:
+def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: ClusterMarks = NO_SNAPSHOT) -> Election:
     """Choose among all members, also those that could not be read. ``member``: a name, or ``freshest``. Pure.
 
     A member that is named wins without a dispute. Raises Refused (``member-data-unreadable``) if there is no data.
     """
-    ballot = field_of(candidates, snapshot)
+    ballot = make_ballot(candidates, snapshot)
     election = ballot.count(member)
     if member == FRESHEST and election.dispute:
         election = _find_prevailing(ballot) or _find_database_ahead(ballot, election) or election
@@ -75,17 +85,17 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Mar
     return replace(election, standing=standing, dispute=dispute, histories=_group_histories(ballot) if dispute else ())
 
 
-def undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
+def elect_undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
     """Like :func:`elect`, for those who act on the result. Raises Refused (``members-disagree``) after a dispute."""
     election = elect(candidates, member)
     if election.dispute:
-        raise Refused(f"{election.dispute}; {figures(candidates)}", reference="members-disagree")
+        raise Refused(f"{election.dispute}; {describe_figures(candidates)}", reference="members-disagree")
     return election
 
 
-def gather(disks: Sequence[Disk]) -> None:
+def gather_evidence(disks: Sequence[Disk]) -> None:
     """Ask what each member serves and holds, unless the logs, which were read, already show one history."""
-    ballot = field_of([disk.candidate() for disk in disks])
+    ballot = make_ballot([disk.candidate() for disk in disks])
     rivals = {candidate.name for candidate in ballot.running if candidate.log or candidate.database.applied}
     if len(rivals) < 2:
         return
@@ -101,14 +111,14 @@ def _ask_member(disk: Disk) -> None:
 
 def choose(disks: Sequence[Disk], member: str, report: RecoveryReport) -> Election:
     """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
-    gather(disks)
+    gather_evidence(disks)
     candidates = [disk.candidate() for disk in disks]
-    election = undisputed(candidates, member)
+    election = elect_undisputed(candidates, member)
     report.member, report.complete = election.winner, has_every_write(election, candidates)
     return election
 
 
-def _find_prevailing(ballot: Field) -> Election | None:
+def _find_prevailing(ballot: Ballot) -> Election | None:
     """Choose the history that prevails over the others, if one does."""
     for candidate in ballot.running:
         if candidate.log and _prevails(election := ballot.count(candidate.name), ballot):
@@ -116,10 +126,10 @@ def _find_prevailing(ballot: Field) -> Election | None:
     return None
 
 
-def _prevails(election: Election, ballot: Field) -> bool:
+def _prevails(election: Election, ballot: Ballot) -> bool:
     """Return True if most hosts serve this history or were restored to it, and none serves another."""
     half = len(ballot.candidates) // 2
-    fitting = [candidate for candidate in ballot.running if election.standing[candidate.name] not in APART]
+    fitting = [candidate for candidate in ballot.running if election.standing[candidate.name] not in OUTSIDE_HISTORY]
     supporters = [
         candidate
         for candidate in fitting
@@ -131,7 +141,10 @@ def _prevails(election: Election, ballot: Field) -> bool:
     if sum(candidate.takes_writes for candidate in supporters) > half:
         return True
     revision = max(candidate.database.revision for candidate in supporters)
-    if any(candidate.database.revision > max(member.reach for member in supporters) for candidate in ballot.running):
+    if any(
+        candidate.database.revision > max(member.revision_bound for member in supporters)
+        for candidate in ballot.running
+    ):
         return False
     was_restored = any(candidate.log and candidate.log.restored for candidate in supporters)
     return was_restored and all(_is_left_from_before_restore(candidate, revision) for candidate in others)
@@ -143,7 +156,7 @@ def _is_left_from_before_restore(candidate: Candidate, restored_revision: int) -
     return was_never_restored and len(database.members) > 1 and database.revision < restored_revision
 
 
-def _find_database_ahead(ballot: Field, by_logs: Election) -> Election | None:
+def _find_database_ahead(ballot: Ballot, by_logs: Election) -> Election | None:
     """Choose a database without a log, if no member takes writes and all other data is an earlier state of it.
 
     The logs of a majority have every committed entry of their history, so a database that is ahead of them has left it.
@@ -187,7 +200,7 @@ def _precedes(candidate: Candidate, later: Candidate) -> bool:
         is_whole_log = (
             bool(candidate.log and candidate.log.first_index == 1) and candidate.intact and not candidate.shortened
         )
-        is_earlier = is_whole_log and len(ids) > 1 and candidate.configured
+        is_earlier = is_whole_log and len(ids) > 1 and candidate.logs_setup
     return (
         is_earlier
         and not (candidate.log and candidate.log.restored)
@@ -198,7 +211,7 @@ def _precedes(candidate: Candidate, later: Candidate) -> bool:
     )
 
 
-def _doubt_serving_cluster(ballot: Field) -> str:
+def _doubt_serving_cluster(ballot: Ballot) -> str:
     """Return why the cluster that serves must not overrule another disk; "" if it may.
 
     A cluster that started empty may have purged the log that shows it, and anybody may write a Deployment into it.
@@ -211,15 +224,19 @@ def _doubt_serving_cluster(ballot: Field) -> str:
         return ""
     was_restored = any(candidate.log and candidate.log.restored for candidate in serving_members)
     for candidate in (candidate for candidate in ballot.running if not candidate.serves):
-        relations = {relation(candidate, other) for other in serving_members}
-        is_ahead = (candidate.database.revision or candidate.log_end[1]) > max(other.reach for other in serving_members)
-        if Relation.SAME not in relations and (is_ahead or (Relation.DIFFERENT in relations and not was_restored)):
+        relations = {relate_logs(candidate, other) for other in serving_members}
+        is_ahead = (candidate.database.revision or candidate.log_end[1]) > max(
+            other.revision_bound for other in serving_members
+        )
+        if LogRelation.SAME not in relations and (
+            is_ahead or (LogRelation.DIFFERENT in relations and not was_restored)
+        ):
             serving = listed(other.name for other in serving_members)
             return f"{candidate.name} has diverged from the cluster on {serving}, which may have started empty"
     return ""
 
 
-def _cluster_uids(ballot: Field) -> dict[str, str]:
+def _cluster_uids(ballot: Ballot) -> dict[str, str]:
     return {
         candidate.name: candidate.marks.real_uid
         for candidate in ballot.running
@@ -227,7 +244,7 @@ def _cluster_uids(ballot: Field) -> dict[str, str]:
     }
 
 
-def _find_other_clusters(ballot: Field, election: Election) -> list[str]:
+def _find_other_clusters(ballot: Ballot, election: Election) -> list[str]:
     """Return the members whose figures fit the winner's, although they hold another Kubernetes cluster.
 
     A cluster that is built anew has the old IDs, and any figures in time. Only the data shows that it is another.
@@ -237,11 +254,11 @@ def _find_other_clusters(ballot: Field, election: Election) -> list[str]:
     return [
         name
         for name, uid in uids.items()
-        if winner_uids and uid not in winner_uids and election.standing[name] not in APART
+        if winner_uids and uid not in winner_uids and election.standing[name] not in OUTSIDE_HISTORY
     ]
 
 
-def _describe_two_clusters(ballot: Field, election: Election, of_other_clusters: Sequence[str]) -> str:
+def _describe_two_clusters(ballot: Ballot, election: Election, of_other_clusters: Sequence[str]) -> str:
     """Return the dispute between two Kubernetes clusters; "" if there is one, or if a restore shows the choice."""
     if not of_other_clusters or any(
         candidate.name == election.winner and candidate.log and candidate.log.restored for candidate in ballot.running
@@ -251,7 +268,7 @@ def _describe_two_clusters(ballot: Field, election: Election, of_other_clusters:
     return f"the databases are of different Kubernetes clusters: kube-system has the UID {uids}"
 
 
-def _group_histories(ballot: Field) -> tuple[tuple[str, ...], ...]:
+def _group_histories(ballot: Ballot) -> tuple[tuple[str, ...], ...]:
     """Group the members whose logs show one history. A database that may hide a fork stands alone."""
     remaining = sorted(
         (candidate for candidate in ballot.running if candidate.log or candidate.database.applied),
@@ -270,7 +287,7 @@ def _group_histories(ballot: Field) -> tuple[tuple[str, ...], ...]:
             ),
         ]
         histories.extend(
-            as_sources(same, [candidate for candidate in same if candidate.database.applied or candidate.serves])
+            group_as_sources(same, [candidate for candidate in same if candidate.database.applied or candidate.serves])
         )
         remaining = [candidate for candidate in rest if candidate not in same]
     return tuple(histories)
@@ -284,7 +301,7 @@ def _may_have_diverged(candidate: Candidate, other: Candidate) -> bool:
     return (candidate.may_hide_a_fork or other.may_hide_a_fork) and not began_a_new_log_together
 
 
-def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate]) -> list[tuple[str, ...]]:
+def group_as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate]) -> list[tuple[str, ...]]:
     """Group the members of one history, so that the first of each group has all writes of that group.
 
     A named member gets no other member's log. So a log that goes beyond all those ``with_database`` stands apart.
@@ -317,7 +334,7 @@ def has_every_write(election: Election, candidates: Sequence[Candidate]) -> bool
         return False
     if not all(
         candidate.intact
-        and not (candidate.shortened or candidate.copy)
+        and not (candidate.shortened or candidate.is_copied)
         and election.standing[candidate.name] is Standing.SAME
         for candidate in ran
     ):

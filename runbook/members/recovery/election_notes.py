@@ -7,11 +7,11 @@ from typing import IO
 
 from runbook.base.text import listed, plural
 from runbook.etcd_files import changes
-from runbook.etcd_files.format.object_names import ROUTINE
-from runbook.etcd_files.wal.summary import Tail
-from runbook.members.recovery.at_the_stop import Keys, last_keys, stored_keys
-from runbook.members.recovery.candidate import Relation, relation
-from runbook.members.recovery.databases import Choice
+from runbook.etcd_files.format.object_names import ROUTINE_KEYS
+from runbook.etcd_files.wal.summary import LogTail
+from runbook.members.recovery.at_the_stop import LiveKeys, read_last_keys, read_stored_keys
+from runbook.members.recovery.candidate import LogRelation, relate_logs
+from runbook.members.recovery.databases import ChosenDatabase
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.election import Election, Standing, elect
 from runbook.model.recovery_report import RecoveryReport
@@ -20,7 +20,9 @@ from runbook.model.recovery_url import FRESHEST
 _ANOTHER_DISK = "if another member's disk can be brought back, do that first"
 
 
-def note(election: Election, database: Choice, disks: Sequence[Disk], member: str, report: RecoveryReport) -> None:
+def note_election(
+    election: Election, database: ChosenDatabase, disks: Sequence[Disk], member: str, report: RecoveryReport
+) -> None:
     """Note each disk's figures, the data that is used, and what is left out. ``member``: a name, or ``freshest``."""
     for disk in disks:
         _note_disk(disk, election.standing[disk.name], report)
@@ -30,7 +32,7 @@ def note(election: Election, database: Choice, disks: Sequence[Disk], member: st
         if election.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
             saw = f"{disk.name} has diverged, up to revision {disk.revision}; its writes are not restored"
             report.add_note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
-    if election.empty and len(disks) > 1:
+    if election.is_empty and len(disks) > 1:
         saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"
         report.add_note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
     if winner.shortened and not election.complete:
@@ -45,12 +47,12 @@ def note(election: Election, database: Choice, disks: Sequence[Disk], member: st
     if (used := database.disk.name) != winner.name:
         usage = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
         report.add_note("database", f"{usage} the database of {used}", name=used)
-    database.note(report)
+    database.add_notes(report)
 
 
 def note_damage(disk: Disk, report: RecoveryReport) -> None:
     """Warn if the log that is used was cut."""
-    if disk.log and disk.log.tail is Tail.CORRUPT:
+    if disk.log and disk.log.tail is LogTail.CORRUPT:
         saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
         report.add_note("damaged", saw, _ANOTHER_DISK)
 
@@ -61,7 +63,9 @@ def _note_no_log(used: Disk, report: RecoveryReport) -> None:
     report.add_note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
 
 
-def _note_log(election: Election, database: Choice, disks: Sequence[Disk], member: str, report: RecoveryReport) -> None:
+def _note_log(
+    election: Election, database: ChosenDatabase, disks: Sequence[Disk], member: str, report: RecoveryReport
+) -> None:
     winner = next(disk for disk in disks if disk.name == election.winner)
     why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
@@ -82,7 +86,7 @@ def _note_log(election: Election, database: Choice, disks: Sequence[Disk], membe
         report.add_note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
 
 
-def _advise_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: Choice) -> tuple[str, str]:
+def _advise_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: ChosenDatabase) -> tuple[str, str]:
     """Return the source that takes the log of ``best``, or "", and the advice. The databases may still refuse it."""
     first = best.log.first_index if best.log else 0
     usable = [disk for disk in disks if disk.applied and disk.applied + 1 >= first and disk.name not in database.faults]
@@ -104,7 +108,7 @@ def _note_disk(disk: Disk, standing: Standing, report: RecoveryReport) -> None:
     if log := disk.log:
         facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}
         facts |= {"cluster_id": f"{log.cluster_id:x}", "end": [log.end.file, log.end.offset, log.end.crc]}
-    report.add_note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)
+    report.add_note("disk", f"{disk.name}: {disk.candidate().describe()}", "", **facts)
 
 
 # Name the writes of the histories that a restore gives up. Triage has shown them too, but a cluster that serves goes on
@@ -114,10 +118,10 @@ def note_given_up(others: Sequence[Disk], snapshot: IO[bytes], report: RecoveryR
     if not others:
         return
     snapshot.flush()
-    restored = stored_keys(snapshot)
+    restored = read_stored_keys(snapshot)
     for history in _group_histories(others):
         hosts = sorted(disk.name for disk in history)
-        if readable_member := last_keys(history, may_run=True):
+        if readable_member := read_last_keys(history, may_run=True):
             disk, diverged = readable_member
             _note_diverged_writes(hosts, disk.name, diverged, restored, report)
         else:
@@ -130,13 +134,13 @@ def _group_histories(disks: Sequence[Disk]) -> Iterator[list[Disk]]:
     rest = sorted(disks, key=lambda disk: disk.candidate().log_end, reverse=True)
     while rest:
         first, *rest = rest
-        same = [disk for disk in rest if relation(first.candidate(), disk.candidate()) is Relation.SAME]
+        same = [disk for disk in rest if relate_logs(first.candidate(), disk.candidate()) is LogRelation.SAME]
         rest = [disk for disk in rest if disk not in same]
         yield [first, *same]
 
 
 def _note_diverged_writes(
-    hosts: list[str], member: str, diverged: Keys, restored: Keys, report: RecoveryReport
+    hosts: list[str], member: str, diverged: LiveKeys, restored: LiveKeys, report: RecoveryReport
 ) -> None:
     """Only the content counts, because the revisions of two histories cannot be compared."""
     restored_stamps = restored.stamps
@@ -145,16 +149,16 @@ def _note_diverged_writes(
         for key, stamp in diverged.stamps.items()
         if key not in restored_stamps or restored_stamps[key].digest != stamp.digest
     ]
-    own_writes.sort(key=lambda key: (key.startswith(ROUTINE), -diverged.stamps[key].changed))
+    own_writes.sort(key=lambda key: (key.startswith(ROUTINE_KEYS), -diverged.stamps[key].changed))
     named, lacks = (
-        changes.named(own_writes),
-        changes.named([key for key in restored_stamps if key not in diverged.stamps]),
+        changes.count_and_name(own_writes),
+        changes.count_and_name([key for key in restored_stamps if key not in diverged.stamps]),
     )
     saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(own_writes), 'object')} with writes of its own"
     if own_writes:
-        saw += f", which are given up; the latest first: {changes.some(named)}"
+        saw += f", which are given up; the latest first: {changes.format_names(named)}"
     if lacks["count"]:
-        saw += f"; it has deleted, or never had: {changes.some(lacks)}"
+        saw += f"; it has deleted, or never had: {changes.format_names(lacks)}"
     do = (
         f"save what you need first, with `runbook snapshot extract` from member://{member}; "
         "while that cluster serves, it takes further writes"

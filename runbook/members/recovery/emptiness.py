@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.cluster.identity import BY_KUBEADM, KUBE_SYSTEM, Marks
-from runbook.members.recovery.candidate import Candidate, Relation, relation, started_empty
+from runbook.cluster.identity import BY_KUBEADM, KUBE_SYSTEM, ClusterMarks
+from runbook.members.recovery.candidate import Candidate, LogRelation, relate_logs, started_empty
 
 _FIRST_KEYS = (KUBE_SYSTEM.encode(), b"/masterleases/")
 """What an API server writes into an empty etcd at once: at its start, or because it has kept running."""
@@ -24,7 +24,7 @@ def is_wiped(candidate: Candidate) -> bool:
     return started_empty(candidate)
 
 
-def with_witnesses(candidates: Sequence[Candidate], snapshot: Marks) -> list[Candidate]:
+def with_witnesses(candidates: Sequence[Candidate], snapshot: ClusterMarks) -> list[Candidate]:
     """Mark those that seem to have started empty, but that a peer or the snapshot shows to be a real cluster."""
 
     def is_real(candidate: Candidate) -> bool:
@@ -50,14 +50,14 @@ def looks_empty(candidate: Candidate, candidates: Sequence[Candidate]) -> bool:
     return any(key in data for _, data in candidate.entries.between(0, candidate.log_end[1]) for key in _FIRST_KEYS)
 
 
-def is_proven(candidate: Candidate, candidates: Sequence[Candidate], snapshot: Marks) -> bool:
+def is_proven(candidate: Candidate, candidates: Sequence[Candidate], snapshot: ClusterMarks) -> bool:
     """Return True if data that looks empty cannot be a young cluster that never had the object of its setup."""
     peers = _find_peers(candidate, candidates)
     peer_marks = [peer.marks for peer in peers if peer.marks]
     in_use = any(marks.workloads for marks in peer_marks)
     if (candidate.setup is BY_KUBEADM and not in_use) or _is_apart_or_unused(candidate, candidates):
         return True
-    uids, reach = {marks.uid for marks in peer_marks if marks.uid}, max(peer.reach for peer in peers)
+    uids, reach = {marks.uid for marks in peer_marks if marks.uid}, max(peer.revision_bound for peer in peers)
     others = [other for other in candidates if other not in peers and not (other.marks and other.marks.uid in uids)]
     behind_snapshot = snapshot.uid not in uids and snapshot.revision > reach
     is_another = behind_snapshot or bool(
@@ -77,4 +77,4 @@ def _is_apart_or_unused(candidate: Candidate, candidates: Sequence[Candidate]) -
 
 
 def _find_peers(candidate: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:
-    return [other for other in candidates if other is candidate or relation(candidate, other) is Relation.SAME]
+    return [other for other in candidates if other is candidate or relate_logs(candidate, other) is LogRelation.SAME]

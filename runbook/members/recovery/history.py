@@ -15,12 +15,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.protobuf import terminating
+from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.wal import requests as pb
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.moment import lease_time
 
-DELETIONS = ("delete", "delete-range", "terminate")
+DELETION_VERBS = ("delete", "delete-range", "terminate")
 _TABLES = """
 PRAGMA cache_size = -1000;
 CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease) WITHOUT ROWID;
@@ -36,7 +36,7 @@ _GUESSED = -1
 
 
 @dataclass(frozen=True)
-class Event:
+class LogEvent:
     """One change. ``time`` is that of the last Lease renewal before it, in seconds since 1970; ``size`` is in bytes.
 
     ``time`` and ``revision`` are 0 if unknown. ``end`` is the end of a deleted range.
@@ -51,7 +51,7 @@ class Event:
     size: int
 
 
-def newest_log(disks: Sequence[Disk]) -> Disk:
+def read_newest_log(disks: Sequence[Disk]) -> Disk:
     """Read the log of the member with the highest revision that has one. Raises Refused and OSError."""
     for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
         disk.read_log()
@@ -60,7 +60,7 @@ def newest_log(disks: Sequence[Disk]) -> Disk:
     raise Refused("; ".join(f"{disk.name}: {disk.why}" for disk in disks), reference="member-data-unreadable")
 
 
-def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
+def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
     """Yield the committed changes in a log that was read, oldest first.
 
     ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
@@ -71,7 +71,7 @@ def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
         tracker = _Tracker(db)
         for index, data in disk.entries.between(0, last):
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
-                tracker.take(*pb.request(data))
+                tracker.take(*pb.parse_request(data))
             if index == disk.applied and disk.settled:
                 tracker.hint(tracker.writes, tracker.guesses, disk.revision)
         _confirm_hints(db)
@@ -79,7 +79,7 @@ def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
 
 
 @dataclass(frozen=True)
-class Picked:
+class ExcerptEntry:
     """An entry of an excerpt. Before it came ``writes`` requests that may have written, and a renewal at ``time``.
 
     ``lasting`` counts the puts before it that the excerpt leaves out, without Leases and events.
@@ -91,8 +91,8 @@ class Picked:
     time: int
 
 
-def events_of_excerpt(entries: Sequence[Picked], revisions: Mapping[int, int]) -> Iterator[Event]:
-    """Like :func:`events`. ``revisions`` has those of some writes; the outcome of every other write is a guess.
+def read_events_of_excerpt(entries: Sequence[ExcerptEntry], revisions: Mapping[int, int]) -> Iterator[LogEvent]:
+    """Like :func:`read_events`. ``revisions`` has those of some writes; the outcome of every other write is a guess.
 
     Each lasting put that was left out is an event without a key. So is the log's first write.
     """
@@ -104,7 +104,7 @@ def events_of_excerpt(entries: Sequence[Picked], revisions: Mapping[int, int]) -
             tracker.writes = tracker.guesses = entry.writes
             tracker.time, lasting = entry.time, entry.lasting
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
-                tracker.take(*pb.request(entry.data))
+                tracker.take(*pb.parse_request(entry.data))
         for write, revision in revisions.items():
             tracker.hint(write, write, revision)
         _confirm_hints(db)
@@ -131,7 +131,7 @@ def _confirm_hints(db: sqlite3.Connection) -> None:
         later, doubted = (guesses, shift), None
 
 
-def _number_events(db: sqlite3.Connection) -> Iterator[Event]:
+def _number_events(db: sqlite3.Connection) -> Iterator[LogEvent]:
     anchors = db.execute("SELECT * FROM anchors ORDER BY write")
     before, after = None, anchors.fetchone()
     for write, guesses, guessed, *rest in db.execute("SELECT * FROM events ORDER BY rowid"):
@@ -140,18 +140,18 @@ def _number_events(db: sqlite3.Connection) -> Iterator[Event]:
         if before and after and write < after[0] and before[2] < after[2]:
             # The log lacks writes around here. A moment that is too early is better than one after the accident.
             may_have_failed = guesses - guessed - before[1]
-            yield Event(max(0, write + before[2] - may_have_failed), False, *rest)
+            yield LogEvent(max(0, write + before[2] - may_have_failed), False, *rest)
             continue
         near = sorted(filter(None, (after, before)), key=lambda anchor: abs(anchor[1] - guesses))
         exact = bool(near) and (
             (near[0][1] == guesses and not guessed) or (len(near) == 2 and near[0][2] == near[1][2])
         )
-        yield Event(max(0, write + near[0][2]) if near else 0, exact, *rest)
+        yield LogEvent(max(0, write + near[0][2]) if near else 0, exact, *rest)
 
 
 def _name_put(value: bytes, existed: int | None) -> str:
     """Return the verb of a put. ``existed`` is None if nothing shows whether its key did."""
-    if terminating(value):
+    if is_terminating(value):
         return "terminate"
     if existed is None:
         return "put"
@@ -187,12 +187,12 @@ class _Tracker:
         self.compared, self.guessed = {}, False
         if kind == pb.ALARM:
             pb.change_alarms(self.alarms, body)
-        elif pb.refused(self.alarms, kind, body):
+        elif pb.is_refused(self.alarms, kind, body):
             return
         elif kind == pb.GRANT:
-            self.granted.add(pb.message(body).get(2, 0))
+            self.granted.add(pb.parse_message(body).get(2, 0))
         elif kind == pb.REVOKE:
-            self.writes += self._revoke(pb.message(body).get(1, 0))
+            self.writes += self._revoke(pb.parse_message(body).get(1, 0))
         elif kind in (pb.PUT, pb.DELETE, pb.TXN):
             operations = [pair for pair in pb.operations(kind, body, self._holds) if pair[0] != pb.RANGE]
             wrote = [

@@ -19,11 +19,11 @@ from runbook.etcd_files.format.object_names import matches
 from runbook.etcd_files.format.position import position_of
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
-from runbook.members.recovery.early_copy import COMPACTED
-from runbook.members.recovery.history import DELETIONS, events
+from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
+from runbook.members.recovery.history import DELETION_VERBS, read_events
 from runbook.members.recovery.rebuild import LogToApply, rebuild
-from runbook.members.recovery.sources import from_snapshot
-from runbook.members.remote_database import remote_database
+from runbook.members.recovery.sources import build_from_snapshot
+from runbook.members.remote_database import open_remote_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
@@ -32,7 +32,7 @@ from runbook.model.recovery_url import parse_deleted_object
 from runbook.model.step import Target
 from runbook.sources.copies import search
 
-_FORGOTTEN = (*COMPACTED, "wal-of-other-cluster", "wal-gap")
+_FORGOTTEN = (*COMPACTION_REFUSALS, "wal-of-other-cluster", "wal-gap")
 Build = Callable[[Sequence[HostDisk]], RecoveryReport]
 """Writes the snapshot from these disks. Raises Refused."""
 
@@ -51,18 +51,18 @@ class _KeptData:
         return f"{self.path} on {self.disk.name}"
 
 
-def first_revision(nodes: Sequence[Target], disks: Sequence[HostDisk], logged: int) -> int | None:
+def find_first_revision(nodes: Sequence[Target], disks: Sequence[HostDisk], logged: int) -> int | None:
     """Return the oldest revision in the saved databases that a log from revision ``logged`` continues, if any."""
     revisions = []
-    for kept in (kept for kept in _find(nodes, disks) if kept.is_database):
+    for kept in (kept for kept in _find_kept_data(nodes, disks) if kept.is_database):
         with contextlib.suppress(NotBolt, Unreadable):
-            position = position_of(remote_database(kept.disk.ask, kept.path))
+            position = position_of(open_remote_database(kept.disk.ask, kept.path))
             if position.revision + 1 >= logged:
                 revisions.append(position.compacted)
     return min(revisions, default=None)
 
 
-def reaching_back(
+def build_with_kept_history(
     build: Build, nodes: Sequence[Target], disks: Sequence[HostDisk], recovery: Recovery, out: IO[bytes]
 ) -> RecoveryReport:
     """Return ``build(disks)``. If those disks have forgotten the deletion, try what was kept, the newest first.
@@ -75,7 +75,7 @@ def reaching_back(
         name = parse_deleted_object(recovery.until)
         if not name or recovery.member_dir or refusal.reference not in _FORGOTTEN:
             raise
-        kept = _find(nodes, disks)
+        kept = _find_kept_data(nodes, disks)
         if kept and (report := _build_from_kept(build, kept, nodes, disks, name, recovery, out)):
             return report
         raise
@@ -112,10 +112,10 @@ def _build_from_database(
 ) -> RecoveryReport | None:
     """Build from the first database that has the moment: with one of these logs, or alone if there is none."""
     for kept in databases:
-        with contextlib.suppress(Refused, NotBolt), scratch.room(0) as file:
+        with contextlib.suppress(Refused, NotBolt), scratch.create_file(0) as file:
             kept.disk.download(kept.path, file)
             if logs:
-                report = from_snapshot(file, logs, recovery, out)
+                report = build_from_snapshot(file, logs, recovery, out)
                 report.add_note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
                 return report
             report = RecoveryReport(kept.disk.name)
@@ -135,19 +135,24 @@ def _note_later_changes_lost(report: RecoveryReport, source: str) -> RecoveryRep
 def _shows_deletion(disks: Sequence[Disk], name: ObjectName) -> bool:
     in_parallel(disks, Disk.read_log)
     return any(
-        event.verb in DELETIONS and matches(name, event.key) for disk in disks if disk.log for event in events(disk)
+        event.verb in DELETION_VERBS and matches(name, event.key)
+        for disk in disks
+        if disk.log
+        for event in read_events(disk)
     )
 
 
-def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_KeptData]:
+def _find_kept_data(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_KeptData]:
     """Return what the hosts have, the newest first."""
     kept_data = []
     for target, disk in zip(nodes, disks, strict=True):
         if not disk.silent:
-            hits = search.Listing.of(disk.ask(search.question("of_runs", target.node.paths))).every(
+            hits = search.Listing.parse(disk.ask(search.search_command("of_runs", target.node.paths))).hits_of_kind(
                 "kept", "history", "old"
             )
-            kept_data += [_KeptData(disk, hit.path, hit.at) for hit in hits if not hit.path.endswith("/snapshot.db")]
+            kept_data += [
+                _KeptData(disk, hit.path, hit.modified_at) for hit in hits if not hit.path.endswith("/snapshot.db")
+            ]
     return sorted(kept_data, key=lambda kept: -kept.time)
 
 

@@ -17,13 +17,13 @@ from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.cluster.identity import HASHED, KUBE_SYSTEM, PUBLISHED, Marks, Setup, is_workload
+from runbook.cluster.identity import HASHED_UID_PREFIX, KUBE_SYSTEM, PUBLISHED_CAS_KEY, ClusterMarks, Setup, is_workload
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.identity_keys import authorities_of, identity_of
 from runbook.etcd_files.format.protobuf import varint
 from runbook.etcd_files.format.verification import verified_changes
 from runbook.etcd_files.wal import requests as pb
-from runbook.etcd_files.wal.records import MOST, sparse
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message
 from runbook.members.recovery.fingerprint import Checksums, Fingerprint
 
 ENCRYPTED = b"k8s:enc:"
@@ -36,7 +36,7 @@ _LEASE_AT_END = re.compile(rb"\x30[\x80-\xff]*[\x00-\x7f]\Z")
 _REVISION = struct.Struct(">QcQ")
 
 
-class Change(NamedTuple):
+class KeyChange(NamedTuple):
     """One entry of the bucket ``key``. ``name`` is its revision as stored, and ``stored`` its ``mvccpb.KeyValue``."""
 
     name: bytes
@@ -61,15 +61,15 @@ class Change(NamedTuple):
     @property
     def lease(self) -> int:
         """The key's lease, or 0. It is the last field, so most entries need no parsing."""
-        return self.parsed().lease if _LEASE_AT_END.search(self.stored[-11:]) else 0
+        return self.parse().lease if _LEASE_AT_END.search(self.stored[-11:]) else 0
 
-    def parsed(self) -> KeyValue:
+    def parse(self) -> KeyState:
         """Return everything but the key."""
-        get = pb.message(self.stored).get
-        return KeyValue(get(4, 0), get(2, 0), get(3, 0), get(5, b""), get(6, 0))
+        get = pb.parse_message(self.stored).get
+        return KeyState(get(4, 0), get(2, 0), get(3, 0), get(5, b""), get(6, 0))
 
 
-class KeyValue(NamedTuple):
+class KeyState(NamedTuple):
     """In the order of a comparison's targets."""
 
     version: int = 0
@@ -107,27 +107,27 @@ class Keyspace:
         if horizon is not None and horizon <= self.revision:
             self._checksums = Checksums(max(horizon, database.compacted()), database.finished_compaction())
         self._load()
-        if database.asks_for_a_login():
-            raise no_auth()
+        if database.has_auth_enabled():
+            raise auth_refusal()
 
-    def newest_first(self) -> Iterator[Change]:
+    def newest_first(self) -> Iterator[KeyChange]:
         """Yield all changes, without applying the log's compactions."""
-        yield from self._applied()
-        for name, stored, _, _ in self.database.newest_first(b"key", MOST):
-            yield Change(name, stored)
+        yield from self._applied_changes()
+        for name, stored, _, _ in self.database.newest_first(b"key", MAX_RECORD_BYTES):
+            yield KeyChange(name, stored)
 
     def fingerprint(self, horizon: int) -> Fingerprint:
         """Return the checksums. Members compact at different moments, so they agree on a ``horizon``."""
         horizon = max(horizon, self.database.compacted())
         stored = self._checksums if self._checksums and self._checksums.horizon == horizon else None
         rest = Checksums(horizon)
-        for change in self._applied() if stored else self.newest_first():
+        for change in self._applied_changes() if stored else self.newest_first():
             rest.add(change.revision, *change, change.key)
         revisions = (rest.revisions + stored.revisions if stored else rest.revisions)[::-1]
         leases = hash(frozenset((lease, max(ttl, _SHORT_TTL)) for lease, ttl in self.leases().items()))
         return Fingerprint(horizon, self.applied, self.revision, (stored or rest).settled, revisions, leases)
 
-    def compacted(self, to: int, last: int) -> Iterator[tuple[Change, bool]]:
+    def surviving_changes(self, to: int, last: int) -> Iterator[tuple[KeyChange, bool]]:
         """Yield the changes up to ``last`` that a compaction leaves, and whether each is the newest of its key."""
         settled: dict[bytes, bool] = {}
         for change in self.newest_first():
@@ -141,9 +141,9 @@ class Keyspace:
     def apply(self, data: bytes) -> None:
         """Apply the next entry. A request that etcd would refuse changes nothing. Raises Refused."""
         self.applied += 1
-        kind, body = pb.request(data)
+        kind, body = pb.parse_request(data)
         if kind == pb.ENABLE_AUTH:
-            raise no_auth()
+            raise auth_refusal()
         if kind == pb.ALARM:
             self._apply_alarm(body)
         elif kind not in _CHANGING_REQUESTS or self._is_stopped_by_alarm(kind, body):
@@ -167,11 +167,12 @@ class Keyspace:
             return bool(self._attached.get(_parse_pair(body)[0]))
         operations = list(pb.operations(kind, body, self._holds)) if kind in (pb.PUT, pb.DELETE, pb.TXN) else []
         return all(self._is_allowed(*operation) for operation in operations) and any(
-            kind == pb.PUT or (kind == pb.DELETE and self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")))
+            kind == pb.PUT
+            or (kind == pb.DELETE and self._keys_in_range(request.get(pb.KEY, b""), request.get(pb.END, b"")))
             for kind, request in operations
         )
 
-    def marks(self, setup: Setup) -> Marks:
+    def marks(self, setup: Setup) -> ClusterMarks:
         """Return what identifies the cluster.
 
         An encrypted kube-system that was written only once has the same bytes in every copy of its cluster, and in no
@@ -182,10 +183,12 @@ class Keyspace:
         namespace = self._get(key)
         uid = identity_of({key: namespace.value}).uid
         if namespace.value.startswith(ENCRYPTED) and namespace.version == 1:
-            uid = f"{HASHED}{hashlib.sha256(namespace.value).hexdigest()[:16]}"
+            uid = f"{HASHED_UID_PREFIX}{hashlib.sha256(namespace.value).hexdigest()[:16]}"
         set_up, workloads = any(map(setup.is_shown_by, self._live)), any(map(is_workload, self._live))
-        published = key.removesuffix(end) + PUBLISHED.encode()
-        return Marks(uid, set_up, workloads, self.revision, authorities_of({published: self._get(published).value}))
+        published = key.removesuffix(end) + PUBLISHED_CAS_KEY.encode()
+        return ClusterMarks(
+            uid, set_up, workloads, self.revision, authorities_of({published: self._get(published).value})
+        )
 
     def leases(self) -> dict[int, int]:
         """Return the seconds of each lease that exists now."""
@@ -209,8 +212,8 @@ class Keyspace:
         """
         if not self.alarms:
             return False
-        stopped = pb.refused(self.alarms, kind, body)
-        if stopped != pb.refused(self._obeyed, kind, body):
+        stopped = pb.is_refused(self.alarms, kind, body)
+        if stopped != pb.is_refused(self._obeyed, kind, body):
             why = "follows two kinds of alarm, and etcd 3.5 obeys both only after a restart"
         elif not stopped and pb.has_put(kind, body):
             # Applied by 3.5.16, 3.6.5 and 3.7.0; refused by 3.5.37, 3.6.16 and 3.7.5. The data names only the series.
@@ -232,13 +235,13 @@ class Keyspace:
             if lease:
                 self._attached[lease].add(key)
 
-    def _get(self, key: bytes) -> KeyValue:
+    def _get(self, key: bytes) -> KeyState:
         if key not in self._live:
-            return KeyValue()
+            return KeyState()
         offset, size = self._live[key]
-        return (self._read_spooled(size) if offset < 0 else Change(b"", self.database.read(offset, size))).parsed()
+        return (self._read_spooled(size) if offset < 0 else KeyChange(b"", self.database.read(offset, size))).parse()
 
-    def _keys(self, start: bytes, end: bytes) -> list[bytes]:
+    def _keys_in_range(self, start: bytes, end: bytes) -> list[bytes]:
         if not end:
             return [start] if start in self._live else []
         return sorted(key for key in self._live if pb.in_range(key, start, end))
@@ -249,7 +252,7 @@ class Keyspace:
         relation: Callable[..., bool] = _RELATIONS.get(compare.get(pb.RELATION, 0), lambda *_: True)
         if target > pb.BY_LEASE:
             return relation(0, 0)
-        keys = self._keys(compare.get(pb.COMPARED_KEY, b""), compare.get(pb.COMPARED_END, b""))
+        keys = self._keys_in_range(compare.get(pb.COMPARED_KEY, b""), compare.get(pb.COMPARED_END, b""))
         if target == pb.BY_VALUE:  # never true of a missing key
             value = compare.get(pb.OPERANDS + target, b"")
             return bool(keys) and all(relation(self._get(key).value, value) for key in keys)
@@ -276,10 +279,10 @@ class Keyspace:
             if kind == pb.PUT:
                 self._put(request)
             elif kind == pb.DELETE:
-                for key in self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")):
+                for key in self._keys_in_range(request.get(pb.KEY, b""), request.get(pb.END, b"")):
                     self._attached[self._get(key).lease].discard(key)
                     del self._live[key]
-                    self._append(b"t", sparse(key))
+                    self._append(b"t", encode_message(key))
         self.revision += bool(self._written)
 
     def _put(self, request: pb.Message) -> None:
@@ -291,27 +294,27 @@ class Keyspace:
         if lease:
             self._attached[lease].add(key)
         self._live[key] = (-1, len(self._ends) - 1)
-        self._append(b"", sparse(key, old.created or revision, revision, old.version + 1, value, lease))
+        self._append(b"", encode_message(key, old.created or revision, revision, old.version + 1, value, lease))
 
     def _append(self, mark: bytes, stored: bytes) -> None:
         name = _REVISION.pack(self.revision + 1, b"_", self._written) + mark
         self._written += 1
         self._ends.append(self._ends[-1] + self._spool.write(bytes([len(name)]) + name + stored))
 
-    def _applied(self) -> Iterator[Change]:
+    def _applied_changes(self) -> Iterator[KeyChange]:
         """Yield the changes from the log, newest first."""
         return map(self._read_spooled, reversed(range(len(self._ends) - 1)))
 
-    def _read_spooled(self, number: int) -> Change:
+    def _read_spooled(self, number: int) -> KeyChange:
         self._spool.flush()
         start, end = self._ends[number : number + 2]
         data = os.pread(self._spool.fileno(), end - start, start)
-        return Change(data[1 : data[0] + 1], data[data[0] + 1 :])
+        return KeyChange(data[1 : data[0] + 1], data[data[0] + 1 :])
 
 
 def _parse_pair(data: bytes) -> tuple[int, int]:
     """Return the first two fields of a message."""
-    message = pb.message(data)
+    message = pb.parse_message(data)
     return message.get(1, 0), message.get(2, 0)
 
 
@@ -319,6 +322,6 @@ def _to_signed(number: int) -> int:
     return number - (number >> 63 << 64)
 
 
-def no_auth() -> Refused:
+def auth_refusal() -> Refused:
     """Return the error for a log that does not show which requests were refused."""
     return Refused("etcd's own authentication is enabled in this data", reference="wal-needs-auth")

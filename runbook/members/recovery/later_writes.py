@@ -13,28 +13,28 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.cluster.identity import BY_KUBEADM, Setup
-from runbook.etcd_files.format.object_names import RESTLESS, name_of
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, name_of
 from runbook.etcd_files.wal import records, requests
-from runbook.etcd_files.wal.reader import AHEAD, Reader
-from runbook.etcd_files.wal.summary import Cut, Tail
-from runbook.etcd_files.wal.writes import shown
+from runbook.etcd_files.wal.reader import ZEROS_AFTER_END, WalReader
+from runbook.etcd_files.wal.summary import Cut, LogTail
+from runbook.etcd_files.wal.writes import printable_key
 from runbook.members import remote_reader
-from runbook.members.recovery.byte_sources import InAnswers
+from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import ALL_FILES, Disk
 from runbook.members.recovery.election import Standing
-from runbook.members.remote_reader import STRIDE, Unanswered, Unreadable
+from runbook.members.remote_reader import PIECE_BYTES, Unanswered, Unreadable
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 
 _WRITING_REQUESTS = (requests.PUT, requests.DELETE, requests.TXN, requests.REVOKE)
-_FIRST_PIECE_BYTES = 2 * AHEAD
+_FIRST_PIECE_BYTES = 2 * ZEROS_AFTER_END
 """Bytes in the first request."""
 
 
 @dataclass(frozen=True)
-class Later:
+class LaterWrites:
     """One member's writes since. ``names`` are the first objects. ``silent``: why its host did not answer."""
 
     writes: int = 0
@@ -53,7 +53,7 @@ class _ReportedDisks:
     setup: Setup
 
     @classmethod
-    def of(cls, report: RecoveryReport, setup: Setup) -> _ReportedDisks:
+    def from_report(cls, report: RecoveryReport, setup: Setup) -> _ReportedDisks:
         """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
         notes = report.notes
         others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
@@ -71,9 +71,9 @@ class _WriteCollector:
     """The writing entries after ``end``, by index, each with its first key. A sink for a reader."""
 
     end: tuple[int, int]
-    found: list[tuple[int, bytes]] = field(default_factory=list)
+    entries: list[tuple[int, bytes]] = field(default_factory=list)
 
-    def add(self, entry: records.Entry) -> None:
+    def add(self, entry: records.RaftEntry) -> None:
         if entry.kind != records.NORMAL:
             # With --force-new-cluster, a member that was behind goes on from its own last entry.
             self.end = min(self.end, (entry.term, entry.index))
@@ -82,29 +82,29 @@ class _WriteCollector:
 
     def take(self, index: int, data: bytes) -> None:
         with contextlib.suppress(IndexError, ValueError, RecursionError):  # etcd could not apply it either
-            kind, body = requests.request(data)
+            kind, body = requests.parse_request(data)
             if kind in _WRITING_REQUESTS:
                 keys = (write.get(requests.KEY, b"") for _, write in requests.possible_writes(kind, body))
-                self.found.append((index, next(keys, b"")))
+                self.entries.append((index, next(keys, b"")))
 
     def truncate(self, last: int) -> None:
-        while self.found and self.found[-1][0] > last:
-            self.found.pop()
+        while self.entries and self.entries[-1][0] > last:
+            self.entries.pop()
 
-    def later(self, least: int = 0) -> Later:
-        keys = dict.fromkeys(key for _, key in self.found if key and not key.startswith(RESTLESS))
-        return Later(max(least, len(self.found)), tuple(shown(name_of(key)) for key in list(keys)[:3]))
+    def summarize(self, least: int = 0) -> LaterWrites:
+        keys = dict.fromkeys(key for _, key in self.entries if key and not key.startswith(CONSTANTLY_WRITTEN_KEYS))
+        return LaterWrites(max(least, len(self.entries)), tuple(printable_key(name_of(key)) for key in list(keys)[:3]))
 
 
-def later_writes(
+def find_later_writes(
     hosts: Hosts, places: Mapping[str, tuple[str, str]], report: RecoveryReport, setup: Setup = BY_KUBEADM
-) -> dict[str, Later]:
+) -> dict[str, LaterWrites]:
     """Return the members of the account's history that have later writes, and those whose hosts do not answer.
 
     ``places`` has each member's data directory and the directory of its log. A write counts once it is in a log: etcd
     does not record in time whether it has acknowledged one. Raises OSError for this machine's disk.
     """
-    reported = _ReportedDisks.of(report, setup)
+    reported = _ReportedDisks.from_report(report, setup)
     noted = {name: reported.disks.get(name, {}) for name in places}
     asked = {name: data for name, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
     ends = {name: Cut(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
@@ -116,7 +116,7 @@ def later_writes(
         try:
             by_member[name] = _find_on_member(hosts, name, places[name], answers, ends.get(name), reported)
         except Unanswered as error:
-            by_member[name] = Later(silent=str(error))
+            by_member[name] = LaterWrites(silent=str(error))
     return {name: later for name, later in by_member.items() if later.writes or later.silent}
 
 
@@ -127,23 +127,23 @@ def _find_on_member(
     answers: Sequence[Result],
     end: Cut | None,
     reported: _ReportedDisks,
-) -> Later:
+) -> LaterWrites:
     """Raises Unanswered."""
     writes = _WriteCollector(reported.end)
     try:
-        files = sorted(remote_reader.sizes(answers[0], place[1]))
+        files = sorted(remote_reader.parse_sizes(answers[0], place[1]))
         if end and end.file in files and _read_continuation(hosts, name, place[1], files, end, answers[1], writes):
-            return writes.later()
+            return writes.summarize()
     except Unanswered:
         raise
     except Unreadable as error:
-        if end and answers[0].code != remote_reader.NO_DIRECTORY and not writes.found:
-            return Later(silent=str(error))  # it had a log, which may have grown
+        if end and answers[0].code != remote_reader.NO_DIRECTORY and not writes.entries:
+            return LaterWrites(silent=str(error))  # it had a log, which may have grown
         files = []
-    if writes.found or not files:
-        return writes.later()
+    if writes.entries or not files:
+        return writes.summarize()
     data, logs = place
-    with contextlib.closing(Disk(name, InAnswers(hosts, name), f"{data}/member/snap", logs)) as disk:
+    with contextlib.closing(Disk(name, CommandSource(hosts, name), f"{data}/member/snap", logs)) as disk:
         disk.setup = reported.setup
         return _find_on_whole_disk(disk, reported)
 
@@ -156,30 +156,30 @@ def _read_continuation(
     hosts: Hosts, name: str, directory: str, files: Sequence[str], end: Cut, first: Result, writes: _WriteCollector
 ) -> bool:
     """Read the log after ``end``. Return False if something else follows there. Raises Unreadable."""
-    reader = Reader(sink=writes)
+    reader = WalReader(sink=writes)
     reader.resume(end)
     answer, offset, length = first, end.offset, _FIRST_PIECE_BYTES
     for file in files[files.index(end.file) :]:
         if file != end.file:
             reader.begin(file)
-            offset, length = 0, STRIDE
+            offset, length = 0, PIECE_BYTES
             (answer,) = hosts.ask({name: [_piece_command(directory, file, offset, length)]})[name]
         while _feed_piece(reader, answer, file, length):
-            offset, length = offset + length, STRIDE
+            offset, length = offset + length, PIECE_BYTES
             (answer,) = hosts.ask({name: [_piece_command(directory, file, offset, length)]})[name]
         reader.finish()
-        if reader.broken:
+        if reader.is_broken:
             break
-    return reader.log(files).tail is not Tail.CORRUPT
+    return reader.log(files).tail is not LogTail.CORRUPT
 
 
-def _feed_piece(reader: Reader, answer: Result, file: str, length: int) -> bool:
+def _feed_piece(reader: WalReader, answer: Result, file: str, length: int) -> bool:
     """Return True if the reader needs more, and the file may have more. Raises Unreadable."""
-    data = remote_reader.piece(remote_reader.checked(answer, file), file)
+    data = remote_reader.decode_piece(remote_reader.require_output(answer, file), file)
     return reader.feed(data) and len(data) == length
 
 
-def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> Later:
+def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> LaterWrites:
     """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
     disk.read_position()
     disk.read_log(ALL_FILES)
@@ -187,15 +187,15 @@ def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> Later:
         raise Unanswered(disk.why)
     noted, candidate, writes = reported.disks.get(disk.name, {}), disk.candidate(), _WriteCollector(reported.end)
     if disk.log and reported.cluster_id not in ("", f"{disk.log.cluster_id:x}"):
-        return Later()
+        return LaterWrites()
     if "end" in noted or "index" not in noted:
         if started_empty(candidate):
-            return Later()
+            return LaterWrites()
     elif candidate.intact and candidate.log_end < (noted["term"], noted["index"]):
-        return Later()
+        return LaterWrites()
     if candidate.log_end > reported.end:
         for index, data in disk.entries.between(reported.end[1], disk.entries.last):
             writes.take(index, data)
     # A later leader has replaced the end of the log that the snapshot was built from, so its entries are all new.
     is_replaced = candidate.log_end > reported.end and candidate.log_end[1] <= reported.end[1]
-    return writes.later(max(int(is_replaced), disk.revision - max(reported.revision, noted.get("revision", 0))))
+    return writes.summarize(max(int(is_replaced), disk.revision - max(reported.revision, noted.get("revision", 0))))

@@ -7,19 +7,21 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from runbook.base.shell import load
-from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.members.recovery import history
 from runbook.members.recovery.disks import HostDisk
 from runbook.members.recovery.moment import lease_time
 from runbook.members.remote_reader import command
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
 FIND = load(__file__, "find_deletion", "log_search.FIND")
 _CLOCK_SKEW_SECONDS = 3600
 """Seconds by which a host's clock may be behind."""
 
 
-def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counted: bool) -> Iterator[history.Event]:
+def search_events(
+    disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counted: bool
+) -> Iterator[history.LogEvent]:
     """Return the committed puts and deletes of keys that begin so. The deletion of any range counts too.
 
     Times and revisions are right only if all entries are ``counted``, which takes the host ten times as long. Raises
@@ -28,7 +30,7 @@ def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counte
     order = {
         "put": put,
         "deleted": deleted,
-        "restless": [key.decode() for key in RESTLESS],
+        "restless": [key.decode() for key in CONSTANTLY_WRITTEN_KEYS],
         "counted": counted,
         "last": max(disk.applied, disk.log.known_commit if disk.log else 0),
         "applied": disk.applied if disk.settled else 0,
@@ -36,15 +38,15 @@ def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counte
     }
     entries, revisions = [], {}
     with contextlib.suppress(ValueError, TypeError, IndexError):
-        for kind, *row in disk.files.task("excerpt", *disk.log_paths(), order=order):
+        for kind, *row in disk.files.run_task("excerpt", *disk.log_paths(), order=order):
             if kind == "revision":
                 revisions[int(row[0])] = int(row[1])
             else:
                 _, writes, lasting, *encoded = row
                 data, key, value = map(base64.b64decode, encoded)
-                entries.append(history.Picked(data, int(writes), int(lasting), lease_time(key, value)))
-        return history.events_of_excerpt(entries, revisions)
-    raise Failed("the host's answer is damaged")
+                entries.append(history.ExcerptEntry(data, int(writes), int(lasting), lease_time(key, value)))
+        return history.read_events_of_excerpt(entries, revisions)
+    raise CannotSend("the host's answer is damaged")
 
 
 def may_have_deleted(disk: HostDisk, prefixes: Sequence[str], since: float) -> bool:

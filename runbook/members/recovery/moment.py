@@ -10,24 +10,24 @@ from datetime import UTC, datetime
 
 from runbook.base.errors import NotFound, Refused
 from runbook.base.text import listed, revisions, visible
-from runbook.etcd_files.format.object_names import RESTLESS, matches, namespace_of
-from runbook.etcd_files.format.protobuf import renewed, terminating
-from runbook.etcd_files.format.similar_names import similar
-from runbook.members.recovery import hidden_marks
-from runbook.members.recovery.keyspace import ENCRYPTED, Change, Keyspace
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, matches, namespace_of
+from runbook.etcd_files.format.protobuf import is_terminating, parse_renew_time
+from runbook.etcd_files.format.similar_names import find_similar
+from runbook.members.recovery import encrypted_deletion
+from runbook.members.recovery.keyspace import ENCRYPTED, KeyChange, Keyspace
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE, parse_deleted_object
 from runbook.model.times import parse_time
 
-LEASES, NAMESPACES = b"/registry/leases/", hidden_marks.NAMESPACES
+LEASES, NAMESPACES = b"/registry/leases/", encrypted_deletion.NAMESPACES
 _YEAR_3000 = 32_503_680_000
 
 
 def lease_time(key: bytes, value: bytes) -> int:
     """Return when a Lease was renewed, in seconds since 1970; 0 for other keys. A log has no other clock."""
-    seconds = int(renewed(value)) if key.startswith(LEASES) else 0
+    seconds = int(parse_renew_time(value)) if key.startswith(LEASES) else 0
     return seconds if 0 < seconds < _YEAR_3000 else 0
 
 
@@ -37,7 +37,7 @@ def rfc3339(seconds: int) -> str:
 
 
 @dataclass(frozen=True)
-class Window:
+class RevisionWindow:
     """The revisions that can be restored. ``clock`` has revision and time of each Lease renewal, oldest first."""
 
     first: int
@@ -49,7 +49,7 @@ class Window:
         """The most seconds by which the time goes back from one renewal to the next."""
         return max((earlier - later for (_, earlier), (_, later) in itertools.pairwise(self.clock)), default=0)
 
-    def around(self, revision: int) -> tuple[str, str]:
+    def times_around(self, revision: int) -> tuple[str, str]:
         """Return the times of the renewals before and after a revision; "" if there is none."""
         before = next((renewed_at for written, renewed_at in reversed(self.clock) if written <= revision), 0)
         return rfc3339(before), rfc3339(
@@ -63,22 +63,24 @@ class Window:
         return revisions(self.first, self.last) + times
 
 
-def window_of(keyspace: Keyspace, first: int) -> Window:
+def find_window(keyspace: Keyspace, first: int) -> RevisionWindow:
     """Return the window from the revision ``first`` to the end."""
     clock = []
     for change in keyspace.newest_first():
-        if change.key.startswith(LEASES) and (renewed_at := lease_time(change.key, change.parsed().value)):
+        if change.key.startswith(LEASES) and (renewed_at := lease_time(change.key, change.parse().value)):
             clock.append((change.revision, renewed_at))
             if change.revision <= first:
                 break
-    return Window(first, keyspace.revision, tuple(reversed(clock)))
+    return RevisionWindow(first, keyspace.revision, tuple(reversed(clock)))
 
 
-def find(keyspace: Keyspace, window: Window, wanted: Recovery, report: RecoveryReport) -> tuple[int, str]:
+def find_revision(
+    keyspace: Keyspace, window: RevisionWindow, recovery: Recovery, report: RecoveryReport
+) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
-    until = wanted.until
+    until = recovery.until
     if name := parse_deleted_object(until):
-        revision, precision = _find_revision_before_delete(keyspace, window, name, wanted, report)
+        revision, precision = _find_revision_before_delete(keyspace, window, name, recovery, report)
     elif until.isdecimal():
         revision, precision = int(until), "exactly the requested revision"
     elif until:
@@ -92,21 +94,21 @@ def find(keyspace: Keyspace, window: Window, wanted: Recovery, report: RecoveryR
     return revision, precision
 
 
-def nearest(window: Window, until: str) -> int | None:
+def find_nearest_revision(window: RevisionWindow, until: str) -> int | None:
     """Return the last revision that is certainly not after a moment outside the window; None if there is none."""
     if until.isdecimal():
         return window.last if int(until) > window.last else None
     return max(window.clock[-1][0], window.first) if _find_revision_at_time(window, until) > window.last else None
 
 
-def _suggest_alternative(window: Window, until: str) -> str:
+def _suggest_alternative(window: RevisionWindow, until: str) -> str:
     """A point after the moment is never suggested, because it may include the accident."""
-    if revision := nearest(window, until):
+    if revision := find_nearest_revision(window, until):
         return f"the nearest point is until={revision}"
     return "it has nothing from before that moment, so use an older snapshot"
 
 
-def _find_revision_at_time(window: Window, until: str) -> int:
+def _find_revision_at_time(window: RevisionWindow, until: str) -> int:
     """The fastest clock decides, because a moment after the accident is worse than one that is too early."""
     if not window.clock:
         message = f"until={until}: no Lease shows the time in {window}; give a revision"
@@ -120,10 +122,10 @@ def _find_revision_at_time(window: Window, until: str) -> int:
 
 
 def _find_revision_before_delete(
-    keyspace: Keyspace, window: Window, name: ObjectName, recovery: Recovery, report: RecoveryReport
+    keyspace: Keyspace, window: RevisionWindow, name: ObjectName, recovery: Recovery, report: RecoveryReport
 ) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
-    start: Change | None = None
+    start: KeyChange | None = None
     is_encrypted = False
     precision = f"the last revision before the deletion of {name} began"
     for change in keyspace.newest_first():
@@ -131,16 +133,16 @@ def _find_revision_before_delete(
         is_of_object = change.key == exact_key if exact_key else matches(name, change.key)
         if not is_of_object:
             continue
-        value = change.parsed().value
+        value = change.parse().value
         if recovery.decrypt:
             with contextlib.suppress(Refused):
                 value = recovery.decrypt(change.key, value)
         is_encrypted = value.startswith(ENCRYPTED)
-        if (change.deletes and not start) or terminating(value):
+        if (change.deletes and not start) or is_terminating(value):
             start = change
         elif start:
             if is_encrypted:
-                start = hidden_marks.first_step(keyspace, start, window.first, name, report)
+                start = encrypted_deletion.find_first_step(keyspace, start, window.first, name, report)
             break
     if start is None:
         raise _not_deleted_error(keyspace, window, name, encrypted=is_encrypted)
@@ -149,10 +151,12 @@ def _find_revision_before_delete(
     return start.revision - 1, precision
 
 
-def _not_deleted_error(keyspace: Keyspace, window: Window, name: ObjectName, *, encrypted: bool) -> NotFound:
+def _not_deleted_error(keyspace: Keyspace, window: RevisionWindow, name: ObjectName, *, encrypted: bool) -> NotFound:
     recent = itertools.takewhile(lambda change: change.revision > window.first, keyspace.newest_first())
-    lasting = (change for change in recent if not change.key.startswith(RESTLESS))
-    near = similar(name, (change.key for change in lasting if change.deletes or terminating(change.parsed().value)))
+    lasting = (change for change in recent if not change.key.startswith(CONSTANTLY_WRITTEN_KEYS))
+    near = find_similar(
+        name, (change.key for change in lasting if change.deletes or is_terminating(change.parse().value))
+    )
     message = f"{name} {name.fault}" if name.fault else f"{name} was not deleted in {window}"
     if near:
         message += visible(f"; the nearest names that were deleted: {listed(near)}")
@@ -161,11 +165,11 @@ def _not_deleted_error(keyspace: Keyspace, window: Window, name: ObjectName, *, 
     return NotFound(message, reference="deletion-not-found", wanted=str(name), nearest=near)
 
 
-def _find_revision_before_emptying(keyspace: Keyspace, deletion: Change) -> int:
+def _find_revision_before_emptying(keyspace: Keyspace, deletion: KeyChange) -> int:
     """A namespace without a mark was deleted directly in etcd. Include the deletions in it that came just before."""
     revision, namespace = deletion.revision, deletion.key.removeprefix(NAMESPACES)
     for change in keyspace.newest_first():
-        if change.revision < revision and not change.key.startswith(RESTLESS):
+        if change.revision < revision and not change.key.startswith(CONSTANTLY_WRITTEN_KEYS):
             if not change.deletes or namespace_of(change.key) != namespace:
                 break
             revision = change.revision
@@ -177,9 +181,9 @@ def changes_between(keyspace: Keyspace, after: int, last: int) -> Iterator[tuple
     exists: dict[bytes, bool] = {}
     existed: dict[bytes, bool] = {}
     for change in itertools.takewhile(lambda change: change.revision > after, keyspace.newest_first()):
-        if change.revision <= last and not change.key.startswith(RESTLESS):
+        if change.revision <= last and not change.key.startswith(CONSTANTLY_WRITTEN_KEYS):
             exists.setdefault(change.key, not change.deletes)
-            existed[change.key] = change.parsed().version != 1
+            existed[change.key] = change.parse().version != 1
     for key in sorted(exists):
         if exists[key] or existed[key]:
             yield _name_change(existed=existed[key], exists=exists[key]), key

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base.text import listed
-from runbook.members.recovery.account import PassedOver
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.election import APART, Election, Standing, as_sources
+from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, group_as_sources
+from runbook.members.recovery.note_texts import PassedOver
 from runbook.model.recovery_report import RecoveryReport
 
 _NEWER = "the data of {names} has entries that the {source} lacks; they are not restored"
@@ -19,7 +19,7 @@ _DOUBTFUL = "if any member was started with --force-new-cluster, the last writes
 _NAME_IT = "if --force-new-cluster was used, make sure that this is the data you want; member://NODE takes another's"
 
 
-def by(used: Disk, disks: Sequence[Disk], election: Election) -> PassedOver:
+def find_passed_over(used: Disk, disks: Sequence[Disk], election: Election) -> PassedOver:
     """Return what a restore from the database of ``used`` may lose, although another disk has it.
 
     A database that is past its own log is read for that, if its figures do not decide.
@@ -41,14 +41,14 @@ def by(used: Disk, disks: Sequence[Disk], election: Election) -> PassedOver:
     return PassedOver((*newer, *doubtful), "; ".join(loses))
 
 
-def note(used: Disk, disks: Sequence[Disk], election: Election, report: RecoveryReport) -> None:
+def note_passed_over(used: Disk, disks: Sequence[Disk], election: Election, report: RecoveryReport) -> None:
     """Warn of the writes that the database of ``used`` may lack."""
-    others = by(used, disks, election)
+    others = find_passed_over(used, disks, election)
     if others.names:
         report.add_note("passed-over", others.loses, _NAME_IT, names=list(others.names))
 
 
-def dispute(used: Disk, disks: Sequence[Disk], election: Election) -> str:
+def find_dispute(used: Disk, disks: Sequence[Disk], election: Election) -> str:
     """Return why a person must choose, if the best database has left the history of a majority's logs; else ""."""
     if election.complete and _is_ahead(used, _winner(disks, election)):
         return f"the only usable database, that of {used.name}, has entries that the logs of a majority lack"
@@ -67,11 +67,11 @@ def is_rival(disk: Disk, winner: Disk, election: Election) -> bool:
     return not winner.log or disk.applied < winner.log.first_index or disk.may_contradict(winner)
 
 
-def histories(usable: Sequence[Disk], disks: Sequence[Disk], election: Election) -> tuple[tuple[str, ...], ...]:
-    """Group the members for a :func:`dispute`. A ``usable`` database that is past its own log stands alone."""
+def group_histories(usable: Sequence[Disk], disks: Sequence[Disk], election: Election) -> tuple[tuple[str, ...], ...]:
+    """Group the members for a :func:`find_dispute`. A ``usable`` database that is past its own log stands alone."""
     alone = [disk for disk in usable if disk.candidate().is_past_its_log]
     logged = [disk.candidate() for disk in _disks_of_history(disks, election) if disk.log and disk not in alone]
-    return (*((disk.name,) for disk in alone), *as_sources(logged, [disk.candidate() for disk in usable]))
+    return (*((disk.name,) for disk in alone), *group_as_sources(logged, [disk.candidate() for disk in usable]))
 
 
 def _winner(disks: Sequence[Disk], election: Election) -> Disk:
@@ -79,7 +79,9 @@ def _winner(disks: Sequence[Disk], election: Election) -> Disk:
 
 
 def _disks_of_history(disks: Sequence[Disk], election: Election) -> list[Disk]:
-    return [disk for disk in disks if (disk.log or disk.applied) and election.standing[disk.name] not in APART]
+    return [
+        disk for disk in disks if (disk.log or disk.applied) and election.standing[disk.name] not in OUTSIDE_HISTORY
+    ]
 
 
 def _is_ahead(disk: Disk, winner: Disk) -> bool:

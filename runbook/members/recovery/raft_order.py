@@ -15,11 +15,11 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.wal.summary import Log
 from runbook.members.recovery.candidate import (
     Candidate,
-    Relation,
+    LogRelation,
     may_have_forced_out,
     membership,
     memberships,
-    relation,
+    relate_logs,
 )
 from runbook.members.recovery.emptiness import is_wiped
 from runbook.model.recovery_url import FRESHEST
@@ -41,8 +41,8 @@ class Standing(StrEnum):
 class Election:
     """``winner`` and ``best`` are names; they differ if a member was named whose log is not the newest of its history.
 
-    ``complete``: the winner's log has every acknowledged write. Entries above ``committed`` are uncertain. ``empty``:
-    the winner itself is an empty cluster. ``voters`` and ``learners`` are member IDs.
+    ``complete``: the winner's log has every acknowledged write. Entries above ``committed`` are uncertain.
+    ``is_empty``: the winner itself is an empty cluster. ``voters`` and ``learners`` are member IDs.
     """
 
     winner: str
@@ -52,14 +52,14 @@ class Election:
     learners: frozenset[int]
     complete: bool
     committed: int
-    empty: bool
+    is_empty: bool
     dispute: str = ""
     """Why the evidence supports no choice. The winner is then only one of the rivals, and must not be used."""
     histories: tuple[tuple[str, ...], ...] = ()
     """In a dispute, the members of each history, with the best one first."""
 
 
-def count(candidates: Sequence[Candidate], member: str, emptied: frozenset[str]) -> Election:
+def elect_by_logs(candidates: Sequence[Candidate], member: str, emptied: frozenset[str]) -> Election:
     """Choose by the figures. Those in ``emptied`` lose to any other data. Raises Refused if there is no data."""
     named = [candidate for candidate in candidates if member in (candidate.name, FRESHEST)]
     usable = _with_data([candidate for candidate in named if candidate.name not in emptied])
@@ -67,7 +67,9 @@ def count(candidates: Sequence[Candidate], member: str, emptied: frozenset[str])
         among_others = member == FRESHEST and len(candidates) > 1
         usable = _with_data([candidate for candidate in named if not (among_others and is_wiped(candidate))])
     if not usable:
-        raise Refused(f"found no usable data of a member; {figures(candidates)}", reference="member-data-unreadable")
+        raise Refused(
+            f"found no usable data of a member; {describe_figures(candidates)}", reference="member-data-unreadable"
+        )
     winner = _pick_best(usable)
     later = [candidate for candidate in named if _continues(candidate, winner, candidates)]
     passed = _find_history(winner, candidates) if later else []
@@ -101,9 +103,9 @@ def _with_data(candidates: Sequence[Candidate]) -> list[Candidate]:
     ]
 
 
-def figures(candidates: Sequence[Candidate]) -> str:
+def describe_figures(candidates: Sequence[Candidate]) -> str:
     """Return each host's figures."""
-    return "; ".join(f"{candidate.name}: {candidate.described()}" for candidate in candidates)
+    return "; ".join(f"{candidate.name}: {candidate.describe()}" for candidate in candidates)
 
 
 def _pick_best(candidates: Sequence[Candidate]) -> Candidate:
@@ -134,7 +136,7 @@ def _continues(candidate: Candidate, logged: Candidate, candidates: Sequence[Can
             if member.log
         )
         and database.applied - database.revision >= logged_database.applied - logged_database.revision
-        and candidate.configured >= logged.configured
+        and candidate.logs_setup >= logged.logs_setup
         and not _has_majority(history, logged)
     )
 
@@ -145,9 +147,9 @@ def _find_history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Ca
     for known in history:
         for other in candidates:
             relations = (
-                {} if other in history else {candidate.name: relation(candidate, other) for candidate in history}
+                {} if other in history else {candidate.name: relate_logs(candidate, other) for candidate in history}
             )
-            if relations.get(known.name) is Relation.SAME and Relation.DIFFERENT not in relations.values():
+            if relations.get(known.name) is LogRelation.SAME and LogRelation.DIFFERENT not in relations.values():
                 history.append(other)
     return history
 
@@ -157,7 +159,7 @@ def _judge_standing(candidate: Candidate, history: Sequence[Candidate], emptied:
         return Standing.SAME
     if candidate.name in emptied:
         return Standing.EMPTY
-    if any(relation(candidate, known) is Relation.DIFFERENT for known in history):
+    if any(relate_logs(candidate, known) is LogRelation.DIFFERENT for known in history):
         return Standing.OTHER
     if not (log := candidate.log if candidate.intact else None):
         return Standing.NO_LOG
@@ -254,7 +256,7 @@ def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
     intact = {
         candidate.log.node_id
         for candidate in history
-        if candidate.log and candidate.intact and not (candidate.shortened or candidate.copy)
+        if candidate.log and candidate.intact and not (candidate.shortened or candidate.is_copied)
     }
     informed = [candidate for candidate in history if candidate.log_end == winner.log_end and candidate.intact] or [
         winner

@@ -16,19 +16,19 @@ from runbook.etcd_files import changes
 from runbook.etcd_files.changes import JOBS, Changes, mirroring_node
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
-from runbook.etcd_files.format.protobuf import job_ended
+from runbook.etcd_files.format.protobuf import has_job_ended
 from runbook.etcd_files.wal import requests
 from runbook.etcd_files.wal.entries import Entries
-from runbook.etcd_files.wal.records import MOST, numbers, sparse
-from runbook.etcd_files.wal.writes import shown
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message, parse_numbers
+from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery import moment
-from runbook.members.recovery.account import NAMES, by_kind_and_name, names
 from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.note_texts import MAX_NAMES, describe_by_kind, printable_names
 from runbook.model.counted_loss import VERBS
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 
-CLOCKS_AGREE = 15
+MAX_CLOCK_SKEW = 15
 """Seconds. A renewal may take this long to arrive."""
 UNKNOWN_TTL = 60
 """Seconds for a lease that neither the database nor the log has any more. Without a lease, its keys would stay."""
@@ -51,7 +51,7 @@ class LogToApply:
     landmarks: tuple[tuple[int, int], ...] = ()
 
 
-def opened(file: IO[bytes]) -> Database:
+def open_database(file: IO[bytes]) -> Database:
     """Open a database or a snapshot. Raises NotBolt."""
     size = os.fstat(file.fileno()).st_size
     return Database(file.fileno(), size - size % 512)
@@ -68,7 +68,7 @@ class Replayed:
 
 
 @contextlib.contextmanager
-def readable() -> Iterator[None]:
+def refusing_damage() -> Iterator[None]:
     """Raise Refused for damage that is found in the block."""
     try:
         yield
@@ -81,12 +81,12 @@ def readable() -> Iterator[None]:
 
 def rebuild(base: IO[bytes], log: LogToApply, recovery: Recovery, out: IO[bytes], report: RecoveryReport) -> None:
     """Apply a log to the snapshot ``base``, and continue as :func:`write_moment`. Raises Refused and OSError."""
-    with readable(), scratch.room(0) as spool:
-        write_moment(replay(Keyspace(opened(base), spool), log), recovery, out, report)
+    with refusing_damage(), scratch.create_file(0) as spool:
+        write_moment(replay(Keyspace(open_database(base), spool), log), recovery, out, report)
 
 
 def replay(keyspace: Keyspace, log: LogToApply) -> Replayed:
-    """Apply all of the log. Raises Refused, and what :func:`readable` translates."""
+    """Apply all of the log. Raises Refused, and what :func:`refusing_damage` translates."""
     base = keyspace.revision
     _require_landmarks(keyspace, log)
     _replay_up_to(keyspace, log, log.committed)
@@ -102,9 +102,9 @@ def write_moment(replayed: Replayed, recovery: Recovery, out: IO[bytes], report:
     since its last compaction.
     """
     keyspace, certain = replayed.keyspace, replayed.certain
-    with readable():
-        window = moment.window_of(keyspace, replayed.base if recovery.base else max(1, keyspace.database.compacted()))
-        revision, precision = moment.find(keyspace, window, recovery, report)
+    with refusing_damage():
+        window = moment.find_window(keyspace, replayed.base if recovery.base else max(1, keyspace.database.compacted()))
+        revision, precision = moment.find_revision(keyspace, window, recovery, report)
         if revision > certain:
             _note_uncertain(keyspace, certain, revision, recovery.drop_uncertain, report)
             if recovery.drop_uncertain:
@@ -112,7 +112,7 @@ def write_moment(replayed: Replayed, recovery: Recovery, out: IO[bytes], report:
         report.revision, report.last_index = revision, keyspace.applied
         _note_moment(keyspace, window, precision, recovery, report)
         if revision < window.last and not recovery.base:  # at the end of the log, every lease that is in use is known
-            keyspace.ttls |= granted(replayed.entries)
+            keyspace.ttls |= find_granted_leases(replayed.entries)
         report.objects_sha256 = write_at(keyspace, revision, out)
 
 
@@ -135,11 +135,12 @@ def _require_landmarks(keyspace: Keyspace, log: LogToApply) -> None:
             keyspace.confirmed = revision
 
 
-def granted(entries: Entries) -> dict[int, int]:
+def find_granted_leases(entries: Entries) -> dict[int, int]:
     """Return the seconds of all leases in the log: a member's database has forgotten those that have expired."""
-    logged_requests = (requests.request(data) for _, data in entries.between(0, entries.last))
+    logged_requests = (requests.parse_request(data) for _, data in entries.between(0, entries.last))
     return {
-        lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in logged_requests if kind == requests.GRANT)
+        lease: ttl
+        for ttl, lease in (parse_numbers(body, 1, 2) for kind, body in logged_requests if kind == requests.GRANT)
     }
 
 
@@ -149,7 +150,7 @@ def _note_uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, rep
         if change.revision <= certain:
             break
         if change.revision <= last:
-            keys[shown(change.key)] = None
+            keys[printable_key(change.key)] = None
     saw = f"{revisions(certain + 1, last)} may or may not have been acknowledged to clients"
     saw += f", and will be {'dropped' if drop else 'kept'}; written there: {', '.join(reversed(keys))}"
     other = "to keep them, remove uncertain=drop from" if drop else "to drop them, add the option uncertain=drop to"
@@ -157,10 +158,10 @@ def _note_uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, rep
 
 
 def _note_moment(
-    keyspace: Keyspace, window: moment.Window, precision: str, recovery: Recovery, report: RecoveryReport
+    keyspace: Keyspace, window: moment.RevisionWindow, precision: str, recovery: Recovery, report: RecoveryReport
 ) -> None:
     revision = report.revision
-    before, after = window.around(revision)
+    before, after = window.times_around(revision)
     when = f"; the next Lease renewal is at {after}" if after else ""
     report.add_note(
         "moment", f"restores revision {revision}: {precision}{when}", revision=revision, times=[before, after]
@@ -168,27 +169,33 @@ def _note_moment(
     if recovery.base and keyspace.confirmed <= window.first < revision:
         saw = "no member and no client confirms the revisions after the snapshot"
         report.add_note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
-    if window.skew > CLOCKS_AGREE:
+    if window.skew > MAX_CLOCK_SKEW:
         saw = f"the nodes' clocks differ by {window.skew} s; until=TIME goes by the fastest one"
         report.add_note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
     if recovery.until:
         report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
     if recovery.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
-        report.add_note("kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept))
-    _note_undone_changes(undone(keyspace, revision), report)
+        report.add_note("kept", f"changes that the log adds to the snapshot: {describe_by_kind(kept)}", count=len(kept))
+    _note_undone_changes(find_undone_changes(keyspace, revision), report)
     if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not recovery.base:
         saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"
         report.add_note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
 
 
 def _note_undone_changes(lost: Changes, report: RecoveryReport) -> None:
-    report.add_note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
+    report.add_note(
+        "changes", changes.describe_effects(lost.summary()) or "the log has no later change", **lost.summary()
+    )
     for verb, keys in lost.keys().items():
         message, report.lost[verb] = _LOST[verb], len(keys)
         if keys:
             do = "" if verb == "deleted" else "save what you need first; `runbook history` lists every change"
             report.add_note(
-                verb, f"{message}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES])
+                verb,
+                f"{message}: {describe_by_kind(keys)}",
+                do,
+                count=len(keys),
+                names=printable_names(keys[:MAX_NAMES]),
             )
 
 
@@ -203,18 +210,18 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
     objects = hashlib.sha256()
 
     def history() -> Iterator[Pair]:
-        for change, is_newest in keyspace.compacted(compacted, revision):
+        for change, is_newest in keyspace.surviving_changes(compacted, revision):
             if is_newest and change.stored and not change.deletes:  # the entry of a bump is empty
                 leases.add(change.lease)
                 objects.update(len(change.stored).to_bytes(8, "big") + change.stored)
             yield change
 
     def copy_bucket(bucket: bytes) -> Iterator[Pair]:
-        return ((key, value) for key, value, _, _ in database.newest_first(bucket, MOST))
+        return ((key, value) for key, value, _, _ in database.newest_first(bucket, MAX_RECORD_BYTES))
 
     def leases_in_use() -> Iterator[Pair]:
         for lease in sorted(leases - {0}, reverse=True):
-            yield lease.to_bytes(8, "big"), sparse(lease, keyspace.ttls.get(lease, UNKNOWN_TTL))
+            yield lease.to_bytes(8, "big"), encode_message(lease, keyspace.ttls.get(lease, UNKNOWN_TTL))
 
     meta = dict(copy_bucket(b"meta"))
     meta |= {name: (1).to_bytes(8, "big") for name in (b"consistent_index", b"term") if name in meta}
@@ -228,7 +235,7 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
     return objects.hexdigest()
 
 
-def undone(keyspace: Keyspace, revision: int) -> Changes:
+def find_undone_changes(keyspace: Keyspace, revision: int) -> Changes:
     """Return the changes after this revision. Older entries are read only to find a Job or a Node."""
     verbs = {key: verb for verb, key in moment.changes_between(keyspace, revision, keyspace.revision)}
     changed = {key for key, verb in verbs.items() if verb == "changed"}
@@ -245,9 +252,9 @@ def undone(keyspace: Keyspace, revision: int) -> Changes:
             break
         elif change.key in jobs:
             jobs.remove(change.key)
-            if job_ended(change.parsed().value):
+            if has_job_ended(change.parse().value):
                 ended.add(change.key)
     created, _, deleted = ({key for key, verb in verbs.items() if verb == wanted_verb} for wanted_verb in VERBS)
-    return Changes.of(
+    return Changes.from_keys(
         created | replaced, changed - replaced, deleted | replaced, lambda key: key not in ended, nodes - unseen
     )

@@ -13,12 +13,12 @@ from dataclasses import dataclass, replace
 
 from runbook.base.shell import load
 from runbook.cluster.identity import KUBE_SYSTEM
-from runbook.etcd_files.format.protobuf import fields, origin
+from runbook.etcd_files.format.protobuf import fields, parse_uid_and_creation
 from runbook.etcd_files.wal import log_end, records, requests
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.candidate import Relation, relation, started_empty
-from runbook.members.recovery.disks import ATTEMPTS, HostDisk, State
+from runbook.members.recovery.candidate import LogRelation, relate_logs, started_empty
+from runbook.members.recovery.disks import ATTEMPTS, DiskState, HostDisk
 from runbook.members.remote_reader import Unanswered, Unreadable, command, first_index
 from runbook.stores.copying.host_files import HostFile
 
@@ -29,7 +29,7 @@ _SEARCH_TIMEOUT = 600.0
 
 
 @dataclass(frozen=True)
-class Weight:
+class DiskSize:
     """The bytes in use, and whether they are too many to copy without a reason."""
 
     database: int
@@ -37,7 +37,7 @@ class Weight:
     is_large: bool
 
 
-def weigh(disk: HostDisk, small: int) -> Weight:
+def measure_disk(disk: HostDisk, small: int) -> DiskSize:
     """Measure a disk. It is large if log and database have at least ``small`` bytes after compression."""
     database: list[HostFile] = []
     log: list[HostFile] = []
@@ -46,9 +46,9 @@ def weigh(disk: HostDisk, small: int) -> Weight:
         with missing:
             database = disk.files.measure([disk.database_path], small)
         with missing:
-            log = disk.files.measure(disk.log_paths(), small - sum(file.packed for file in database))
-    packed = sum(file.packed for file in (*database, *log))
-    return Weight(sum(file.used for file in database), sum(file.used for file in log), packed >= small)
+            log = disk.files.measure(disk.log_paths(), small - sum(file.compressed_size for file in database))
+    packed = sum(file.compressed_size for file in (*database, *log))
+    return DiskSize(sum(file.used for file in database), sum(file.used for file in log), packed >= small)
 
 
 def skim(disk: HostDisk, *, serves: bool) -> bool:
@@ -67,21 +67,23 @@ def skim(disk: HostDisk, *, serves: bool) -> bool:
 
 def _is_ordinary(disk: HostDisk) -> bool:
     """Apply the rules for a whole log to the end of a stopped member's."""
-    return disk.judge_log(disk.applied).state is State.VERIFIED and not disk.shortened
+    return disk.judge_log(disk.applied).state is DiskState.VERIFIED and not disk.shortened
 
 
 def _read_end(disk: HostDisk, serves: bool) -> bool:
     """A member that serves has gone on since its position was read, so its log need not reach back that far."""
     files = {posixpath.basename(file.path): file for file in disk.files.measure(disk.log_paths()[-2:])}
     lengths = {name: file.used for name, file in files.items()}
-    for log in log_end.longer_ends(lengths, lambda name, *part: disk.files.read(files[name].path, *part), disk.entries):
-        if log.tail is Tail.CORRUPT:
+    for log in log_end.read_longer_ends(
+        lengths, lambda name, *part: disk.files.read(files[name].path, *part), disk.entries
+    ):
+        if log.tail is LogTail.CORRUPT:
             return False
         if _find_last_request(disk, log.last_index) and (serves or log.first_index <= disk.applied + 1):
             if not serves and _may_have_hole(disk, files[log.end.file].path, log.end.offset):
                 return False
             taken = disk.take_log(log, files[log.end.file].size)
-            return taken.tail is not Tail.CORRUPT and disk.position.term <= log.last_term
+            return taken.tail is not LogTail.CORRUPT and disk.position.term <= log.last_term
     return False
 
 
@@ -112,7 +114,7 @@ def share_one_history(disks: Sequence[HostDisk]) -> bool:
             _continues(newer, older)
             for older, newer in pairs
             if newer.skimmed or older.skimmed
-            if relation(older.candidate(), newer.candidate()) is Relation.UNKNOWN
+            if relate_logs(older.candidate(), newer.candidate()) is LogRelation.UNKNOWN
         )
     except (Unreadable, SourceError):
         return False
@@ -126,7 +128,7 @@ def _continues(newer: HostDisk, older: HostDisk) -> bool:
     if not paths:  # purged: only the databases can show that both are of one Kubernetes cluster
         return bool(cluster := _read_kube_system(newer)) and cluster == _read_kube_system(older)
     # All bytes of a number but its last are above 127, so none of them ends a line.
-    if has_request := _file_contains(newer, records.written(request[1])[:-1], paths[-1]):
+    if has_request := _file_contains(newer, records.encode_varint(request[1])[:-1], paths[-1]):
         newer.continues |= {older.name}
     return has_request
 
@@ -148,7 +150,7 @@ def _read_kube_system(disk: HostDisk) -> object:
         offset = int(disk.ask(command(FIND, "offset", _escape_bytes(key + b"\x10"), disk.database_path)).out) + len(key)
         stored = fields(disk.files.read(disk.database_path, offset, offset + 8192), cut=True)
         value = next(value for number, value in stored if number == 5)
-        return origin(value)[0] or value
+        return parse_uid_and_creation(value)[0] or value
     return None
 
 

@@ -7,22 +7,22 @@ from typing import IO
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery import comparison, early_copy, election_notes, passed_over
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.members.recovery.election import Election, Standing, choose
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import LogToApply, opened, readable, rebuild, replay, write_moment
+from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild, refusing_damage, replay, write_moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 
-def from_members(disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
+def build_from_members(disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
-    first = max(disks, key=lambda disk: (disk.name == recovery.member, disk.is_at_hand(), disk.applied))
-    with scratch.room(0) as early:
+    first = max(disks, key=lambda disk: (disk.name == recovery.member, disk.is_cached(), disk.applied))
+    with scratch.create_file(0) as early:
         is_secured = recovery.until and early_copy.take(first, early, len(disks))
         return _build_from_members(disks, recovery, out, {first.name: early} if is_secured else {})
 
@@ -39,15 +39,15 @@ def _build_from_members(
     ]
     if not (recovery.until or recovery.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
-    used = _write(disks, election, recovery, out, early, report)
-    passed_over.note(used, disks, election, report)
+    used = _write_snapshot(disks, election, recovery, out, early, report)
+    passed_over.note_passed_over(used, disks, election, report)
     election_notes.note_given_up(
         [disk for disk in disks if election.standing[disk.name] is Standing.OTHER], out, report
     )
     return report
 
 
-def _write(
+def _write_snapshot(
     disks: Sequence[Disk],
     election: Election,
     recovery: Recovery,
@@ -58,21 +58,21 @@ def _write(
     """Write the snapshot, and return whose database it has. An ``early`` copy counts if its later one is trusted."""
     winner = next(disk for disk in disks if disk.name == election.winner)
     member = recovery.member or FRESHEST
-    with Shortlist(disks, disks, election, named=member != FRESHEST).chosen() as choice:
-        election_notes.note(election, choice, disks, member, report)
+    with Shortlist(disks, disks, election, is_named=member != FRESHEST).open_best() as choice:
+        election_notes.note_election(election, choice, disks, member, report)
         out.truncate(out.seek(0))
         try:
             write_moment(choice.replayed, recovery, out, report)
         except Refused as error:
             name = next((name for name in (choice.disk.name, *choice.confirmed_by) if name in early), "")
-            if not name or error.reference not in early_copy.COMPACTED:
+            if not name or error.reference not in early_copy.COMPACTION_REFUSALS:
                 raise
             log = LogToApply(winner.entries, min(election.committed, winner.entries.last))
-            with readable(), scratch.room(0) as spool:
-                keyspace = Keyspace(opened(early[name]), spool)
+            with refusing_damage(), scratch.create_file(0) as spool:
+                keyspace = Keyspace(open_database(early[name]), spool)
                 if keyspace.database.compacted() >= choice.replayed.keyspace.database.compacted():
                     raise
-                comparison.has_the_logged_values(keyspace, log.entries)
+                comparison.require_logged_values(keyspace, log.entries)
                 write_moment(replay(keyspace, log), recovery, out, report)
             saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"
             do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
@@ -80,9 +80,12 @@ def _write(
     return choice.disk
 
 
-def from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
-    """Like :func:`from_members`, for a verified snapshot. One log is enough, so the others are read only if needed."""
-    database = opened(base)
+def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
+    """Like :func:`build_from_members`, for a verified snapshot.
+
+    One log is enough, so the others are read only if needed.
+    """
+    database = open_database(base)
     members = {key for key, *_ in database.newest_first(b"members")}
     failures = []
     for disk in _read_logs_intact_first(disks, database.applied()):
@@ -92,7 +95,7 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, ou
             shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
-            report = RecoveryReport(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
+            report = RecoveryReport(disk.name, complete=disk.log.tail is not LogTail.CORRUPT)
             election_notes.note_damage(disk, report)
             report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
@@ -111,7 +114,7 @@ def _read_logs_intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]
     damaged = []
     for disk in sorted(disks, key=lambda disk: -disk.applied):
         disk.read_log(after)
-        if disk.log and disk.log.tail is Tail.CORRUPT:
+        if disk.log and disk.log.tail is LogTail.CORRUPT:
             damaged.append(disk)
         else:
             yield disk

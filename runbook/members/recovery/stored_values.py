@@ -14,15 +14,15 @@ from collections.abc import Callable
 from typing import IO
 
 from runbook.base import scratch
-from runbook.etcd_files.wal.records import MOST
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.keyspace import Change
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.keyspace import KeyChange
+from runbook.members.recovery.rebuild import open_database
 from runbook.members.remote_reader import Unreadable
-from runbook.stores.copying.host_files import LARGE, AtHand, HostFile, HostFiles
+from runbook.stores.copying.host_files import LARGE_FILE_BYTES, HostFile, HostFiles, LocalParts
 from runbook.stores.copying.on_host import LARGE_VALUE, value_name
 
-NEWEST = 400_000
+MAX_VALUES = 400_000
 """Values that are looked at. The five files that etcd keeps of its log have room for fewer."""
 
 
@@ -40,17 +40,17 @@ class StoredValues:
         if self._database:
             self._database.close()
 
-    def in_log(self, host: HostFiles, file: HostFile) -> AtHand | None:
+    def find_in_log(self, host: HostFiles, file: HostFile) -> LocalParts | None:
         """Return the parts of a log's file that need not be sent; None if all must be. Raises OSError."""
-        kept = host.kept(file.used)
-        if not kept.grows:  # the database would travel twice instead
+        kept = host.kept_blocks(file.used)
+        if not kept.keeps_new_blocks:  # the database would travel twice instead
             return None
         try:
-            rows = host.task("values", file.path, kept=kept)
+            rows = host.run_task("values", file.path, kept=kept)
             wanted = [(int(log_offset), int(length), int(name, 16)) for log_offset, length, name in rows]
         except (SourceError, ValueError, TypeError):
             return None
-        if sum(length for _, length, _ in wanted) < LARGE // 2:
+        if sum(length for _, length, _ in wanted) < LARGE_FILE_BYTES // 2:
             return None
         database = self._load_database().fileno()
         located = ((log_offset, length, self._offsets.get(name)) for log_offset, length, name in wanted)
@@ -59,12 +59,12 @@ class StoredValues:
             for log_offset, length, database_offset in located
             if database_offset and log_offset + length <= file.used
         ]
-        return AtHand(parts, lambda database_offset, length: os.pread(database, length, database_offset))
+        return LocalParts(parts, lambda database_offset, length: os.pread(database, length, database_offset))
 
     def _load_database(self) -> IO[bytes]:
         with self._lock:
             if not self._database:
-                self._database = scratch.room(0)
+                self._database = scratch.create_file(0)
                 # A damaged database is reported when it is verified.
                 with contextlib.suppress(SourceError, Unreadable, ValueError, IndexError, TypeError):
                     self._copy(self._database)
@@ -72,7 +72,11 @@ class StoredValues:
             return self._database
 
     def _index(self, database: IO[bytes]) -> None:
-        large = (entry for entry in opened(database).newest_first(b"key", MOST) if len(entry[1]) > LARGE_VALUE)
-        for name, stored, offset, _ in itertools.islice(large, NEWEST):
-            value = Change(name, stored).parsed().value
+        large = (
+            entry
+            for entry in open_database(database).newest_first(b"key", MAX_RECORD_BYTES)
+            if len(entry[1]) > LARGE_VALUE
+        )
+        for name, stored, offset, _ in itertools.islice(large, MAX_VALUES):
+            value = KeyChange(name, stored).parse().value
             self._offsets[int(value_name(value), 16)] = offset + stored.rindex(value)

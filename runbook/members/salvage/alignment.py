@@ -12,13 +12,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.etcd_files.wal.requests import in_range
-from runbook.members.salvage.database import Remains
-from runbook.members.salvage.log import Gap, Log, Request
-from runbook.members.salvage.pages import Stored
+from runbook.members.salvage.database import DatabaseRemains
+from runbook.members.salvage.log import Gap, LoggedRequest, LogRemains
+from runbook.members.salvage.pages import StoredEntry
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 from runbook.members.salvage.values import Value
 
-Steps = list[Request | Gap]
+Steps = list[LoggedRequest | Gap]
 
 
 @dataclass
@@ -28,7 +28,7 @@ class Stretch:
     steps: Steps
     start: int
     end: int
-    entries: list[Stored]
+    entries: list[StoredEntry]
     is_anchor: bool = False
 
     @property
@@ -37,12 +37,12 @@ class Stretch:
         return any(isinstance(step, Gap) for step in self.steps)
 
 
-def most_revisions(steps: Steps) -> int:
+def max_revisions(steps: Steps) -> int:
     """Return how many revisions these steps can have made."""
     return sum(step.size if isinstance(step, Gap) else 1 for step in steps)
 
 
-def align(remains: Remains, log: Log) -> list[Stretch]:
+def align(remains: DatabaseRemains, log: LogRemains) -> list[Stretch]:
     """Return all stretches. An entry that the log contradicts becomes a hole of ``remains``."""
     steps = list(log.steps)
     if log.lost_end or remains.applied > log.last:
@@ -76,17 +76,17 @@ def _add_missing_gaps(stretches: Sequence[Stretch], last_revision: int) -> None:
     for stretch in stretches:
         is_last = stretch is stretches[-1]
         end = last_revision if is_last else stretch.end
-        if most_revisions(stretch.steps) < end - stretch.start:
+        if max_revisions(stretch.steps) < end - stretch.start:
             gap = Gap(stretch.steps[0].index if stretch.steps else 0)
             stretch.steps.insert(len(stretch.steps) if is_last else 0, gap)
 
 
-def _find_anchors(entries: Sequence[Stored], steps: Steps) -> Iterator[tuple[int, int]]:
+def _find_anchors(entries: Sequence[StoredEntry], steps: Steps) -> Iterator[tuple[int, int]]:
     """Yield the number of a step, and its revision."""
     stored = Counter[tuple[bytes, Value | None]]((entry.key, entry.value) for entry in entries if entry.value)
-    puts: dict[tuple[bytes, Value | None], list[tuple[int, Request]]] = {}
+    puts: dict[tuple[bytes, Value | None], list[tuple[int, LoggedRequest]]] = {}
     for step_number, step in enumerate(steps):
-        if isinstance(step, Request):
+        if isinstance(step, LoggedRequest):
             for write in step.writes:
                 if (write.key, write.value) in stored:
                     puts.setdefault((write.key, write.value), []).append((step_number, step))
@@ -119,7 +119,7 @@ def _refute(stretch: Stretch) -> Iterator[int]:
     """Drop or mark the entries that no request has written, and yield the revisions of those in the tree."""
     if all(entry.logged for entry in stretch.entries):
         return
-    requests = [step for step in stretch.steps if isinstance(step, Request)]
+    requests = [step for step in stretch.steps if isinstance(step, LoggedRequest)]
     writes = [write for request in requests for write in request.writes]
     deleted, ranges = {write.key for write in writes if not write.value}, [write for write in writes if write.end]
     values, revokes = {write.value for write in writes}, any(request.revokes for request in requests)

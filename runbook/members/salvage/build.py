@@ -16,18 +16,18 @@ from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
 from runbook.etcd_files.format.position import position_of
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.wal.records import MOST, numbers, sparse
+from runbook.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message, parse_numbers
 from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import Disk, State
-from runbook.members.recovery.keyspace import no_auth
+from runbook.members.recovery.disks import Disk, DiskState
+from runbook.members.recovery.keyspace import auth_refusal
 from runbook.members.recovery.rebuild import UNKNOWN_TTL
 from runbook.members.remote_reader import Unreadable
 from runbook.members.salvage import database, log, notes
 from runbook.members.salvage.alignment import align
-from runbook.members.salvage.pages import NAME
-from runbook.members.salvage.protection import Protection
+from runbook.members.salvage.pages import REVISION_NAME
+from runbook.members.salvage.protection import DeletionProtection
 from runbook.members.salvage.replay import Replay
-from runbook.members.salvage.survivors import Survivors, survivors
+from runbook.members.salvage.survivors import Survivors, find_survivors
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 
@@ -40,23 +40,23 @@ def salvage(
 ) -> RecoveryReport:
     """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceTrouble and OSError."""
     disk = _choose_disk(disks, recovery)
-    with scratch.room(0) as copy, scratch.room(0) as spool:
-        remains, logged = _read(disk, copy, spool)
-        salvaged = survivors(Replay(remains, logged, align(remains, logged)))
+    with scratch.create_file(0) as copy, scratch.create_file(0) as spool:
+        remains, logged = _read_disk(disk, copy, spool)
+        salvaged = find_survivors(Replay(remains, logged, align(remains, logged)))
         ttls = dict(_read_leases(remains)) | logged.ttls
-        salvaged.mind_leases(ttls)
-        protection = Protection(salvaged, keys)
+        salvaged.check_leases(ttls)
+        protection = DeletionProtection(salvaged, keys)
         if not salvaged.live:
             message = f"{disk.name}: neither its database nor its log has a readable key"
             raise Refused(message, reference="salvage-empty")
-        if protection.closed_volumes and not recovery.accepts_unprotected:
+        if protection.undecoded_volumes and not recovery.accepts_unprotected:
             message = (
-                f"{plural(len(protection.closed_volumes), 'volume')} cannot be decrypted, and so not set to Retain"
+                f"{plural(len(protection.undecoded_volumes), 'volume')} cannot be decrypted, and so not set to Retain"
             )
             raise Refused(message, reference="salvage-unprotected")
         revision = write(out, salvaged, protection.values, ttls, remains.commits)
     report = RecoveryReport(disk.name, revision, complete=False, last_index=logged.last)
-    notes.describe(report, remains, logged, salvaged, protection)
+    notes.add_notes(report, remains, logged, salvaged, protection)
     return report
 
 
@@ -75,34 +75,34 @@ def _choose_disk(disks: Sequence[Disk], recovery: Recovery) -> Disk:
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
     for other in (other for other in disks if other is not disk):
         other.read_log()
-        if other.verify().state is State.VERIFIED and not started_empty(other.candidate()):
+        if other.verify().state is DiskState.VERIFIED and not started_empty(other.candidate()):
             raise Refused(f"the data of {other.name} is intact", reference="salvage-needless")
     return disk
 
 
-def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remains, log.Log]:
+def _read_disk(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.DatabaseRemains, log.LogRemains]:
     try:
-        disk.copy_as_it_is(copy)
+        disk.copy_raw_database(copy)
         remains = database.read(copy)
         newest = remains.commits[:1]
-        if any(rows(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
-            raise no_auth()
-        alarms = {pair for commit in newest for key in rows(commit, b"alarm") for pair in _parse_pair(key)}
-        logged = log.read(disk.log_files(), spool, alarms)
+        if any(read_bucket(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
+            raise auth_refusal()
+        alarms = {pair for commit in newest for key in read_bucket(commit, b"alarm") for pair in _parse_pair(key)}
+        logged = log.read(disk.read_log_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
-    is_only_member = [len(rows(commit, b"members")) for commit in newest] == [1]
+    is_only_member = [len(read_bucket(commit, b"members")) for commit in newest] == [1]
     if not is_only_member:  # a single member commits all it has logged
         applied = remains.applied if remains.applied <= logged.last else 0
         for step in logged.steps:
-            if isinstance(step, log.Request) and step.index > max(logged.commit, applied):
+            if isinstance(step, log.LoggedRequest) and step.index > max(logged.commit, applied):
                 step.doubtful = True
     return remains, logged
 
 
-def _read_leases(remains: database.Remains) -> Iterator[tuple[int, int]]:
+def _read_leases(remains: database.DatabaseRemains) -> Iterator[tuple[int, int]]:
     for commit in reversed(remains.commits):
-        for name, stored in rows(commit, b"lease").items():
+        for name, stored in read_bucket(commit, b"lease").items():
             yield from (
                 (lease, ttl) for lease, ttl in _parse_pair(stored) if ttl and lease == int.from_bytes(name, "big")
             )
@@ -111,16 +111,16 @@ def _read_leases(remains: database.Remains) -> Iterator[tuple[int, int]]:
 def _parse_pair(message: bytes) -> Iterator[tuple[int, int]]:
     """Yield the first two numbers of a message, unless it is damaged."""
     with contextlib.suppress(IndexError, ValueError):
-        first, second = numbers(message, 1, 2)
+        first, second = parse_numbers(message, 1, 2)
         yield first, second
 
 
 # Write the salvaged keys as a snapshot without any history. Equal disks give equal bytes.
-def rows(commit: Database, bucket: bytes) -> dict[bytes, bytes]:
+def read_bucket(commit: Database, bucket: bytes) -> dict[bytes, bytes]:
     """Return what is readable of a small bucket."""
     values = {}
     with contextlib.suppress(NotBolt):
-        for key, value, *_ in commit.newest_first(bucket, MOST):
+        for key, value, *_ in commit.newest_first(bucket, MAX_RECORD_BYTES):
             values[key] = value
     return values
 
@@ -134,7 +134,7 @@ def write(
 ) -> int:
     """Return the snapshot's revision. The ``changed`` values get a new one, so that clients notice. Raises OSError."""
     revision = salvaged.revision + 1 if changed else salvaged.revision
-    mark, first_index = NAME.pack(revision, b"_", 0), (1).to_bytes(8, "big")
+    mark, first_index = REVISION_NAME.pack(revision, b"_", 0), (1).to_bytes(8, "big")
     meta = {
         b"consistent_index": first_index,
         b"term": first_index,
@@ -149,33 +149,33 @@ def write(
         b"meta": meta | _find_version(commits, b"meta", b"storageVersion"),
         b"cluster": _find_version(commits, b"cluster", b"clusterVersion"),
         b"members": members,
-        b"lease": {lease.to_bytes(8, "big"): sparse(lease, ttls.get(lease, UNKNOWN_TTL)) for lease in leases},
+        b"lease": {lease.to_bytes(8, "big"): encode_message(lease, ttls.get(lease, UNKNOWN_TTL)) for lease in leases},
     }
     buckets = {
         name: sorted(small_buckets.get(name, {}).items(), reverse=True) for name in (*small_buckets, *_EMPTY_BUCKETS)
     }
     out.truncate(out.seek(0))
-    write_snapshot(out, {b"key": _entries(salvaged, changed, revision), **buckets})
+    write_snapshot(out, {b"key": _key_entries(salvaged, changed, revision), **buckets})
     return revision
 
 
-def _entries(salvaged: Survivors, changed: Mapping[bytes, bytes], last: int) -> Iterator[Pair]:
+def _key_entries(salvaged: Survivors, changed: Mapping[bytes, bytes], last: int) -> Iterator[Pair]:
     revisions = {key: survivor.revision for key, survivor in salvaged.live.items()} | dict.fromkeys(changed, last)
     if last not in revisions.values():  # etcdutl takes a snapshot's revision from its last entry
-        yield NAME.pack(last, b"_", 0) + b"t", sparse(b"runbook-salvage")
+        yield REVISION_NAME.pack(last, b"_", 0) + b"t", encode_message(b"runbook-salvage")
     newest_first = sorted(revisions, key=lambda key: (revisions[key], key), reverse=True)
     for revision, group in itertools.groupby(newest_first, revisions.__getitem__):
         for sub, key in reversed(list(enumerate(sorted(group)))):
-            stored = sparse(key, revision, revision, 1, changed.get(key, b""))
+            stored = encode_message(key, revision, revision, 1, changed.get(key, b""))
             if old := salvaged.live.get(key):
                 version = old.version + 1 if key in changed else old.version
                 value = changed.get(key) or old.value.read()
-                stored = sparse(key, old.created, revision, version, value, old.value.lease)
-            yield NAME.pack(revision, b"_", sub), stored
+                stored = encode_message(key, old.created, revision, version, value, old.value.lease)
+            yield REVISION_NAME.pack(revision, b"_", sub), stored
 
 
 def _find_version(commits: Sequence[Database], bucket: bytes, name: bytes) -> dict[bytes, bytes]:
-    versions = (rows(commit, bucket).get(name, b"") for commit in commits)
+    versions = (read_bucket(commit, bucket).get(name, b"") for commit in commits)
     return next(({name: version} for version in versions if _VERSION.fullmatch(version)), {})
 
 

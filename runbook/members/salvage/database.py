@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import IO
 
 from runbook.etcd_files.format.bolt import Database, Meta, NotBolt
-from runbook.members.salvage.pages import Leaf, Pages, Stored
+from runbook.members.salvage.pages import Leaf, Pages, StoredEntry
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 
 _MAX_DELETIONS_IN_A_ROW = 1_000_000
@@ -19,13 +19,13 @@ _MAX_DELETIONS_IN_A_ROW = 1_000_000
 
 
 @dataclass
-class Remains:
+class DatabaseRemains:
     """``entries`` are in order. ``holes`` are the revisions that the tree does not vouch for, also all after its end.
 
     A compaction to ``compacted`` has begun. Up to ``finished``, it has left one entry for each key that existed.
     """
 
-    entries: list[Stored] = field(default_factory=list)
+    entries: list[StoredEntry] = field(default_factory=list)
     holes: Spans = field(default_factory=lambda: Spans([Span(0, ENDLESS)]))
     applied: int = 0
     revision: int = 0
@@ -43,23 +43,23 @@ class Remains:
     """The file as the last commits left it, the newest first."""
     used: set[int] = field(default_factory=set)
     """The pages of its sound leaves."""
-    scraps: list[Stored] = field(default_factory=list)
+    scraps: list[StoredEntry] = field(default_factory=list)
     """What the tables of its damaged leaves lead to."""
 
 
-def read(file: IO[bytes]) -> Remains:
+def read(file: IO[bytes]) -> DatabaseRemains:
     """Read a copy of the database, which must stay open, and may be changed. Raises OSError."""
     size = os.fstat(file.fileno()).st_size
     if not size:
-        return Remains()
+        return DatabaseRemains()
     try:
         metas = Database(file.fileno(), size).metas()
     except NotBolt:
         metas = []
     with mmap.mmap(file.fileno(), size, access=mmap.ACCESS_WRITE) as data:
-        pages = Pages(data, file.fileno(), metas[0].page_size) if metas else Pages.of_unknown_size(data, file.fileno())
+        pages = Pages(data, file.fileno(), metas[0].page_size) if metas else Pages.guess_page_size(data, file.fileno())
         commits = _find_commits(pages, [meta.root for meta in metas])
-        trees = [_read_tree(pages, commit) for commit in commits[:1]] or [Remains()]
+        trees = [_read_tree(pages, commit) for commit in commits[:1]] or [DatabaseRemains()]
         if not trees[0].is_whole:  # bbolt never overwrites a page of the commit before
             trees += [_read_tree(pages, commit) for commit in commits[1:]]
         best = max(trees, key=lambda tree: (tree.is_whole, len(tree.entries)))
@@ -67,7 +67,7 @@ def read(file: IO[bytes]) -> Remains:
         mended = [page for page, byte in pages.mended.items() if byte is not None]
         best.is_whole &= not mended
         best.commits, best.damaged_pages = commits, sorted({*trees[0].damaged_pages, *mended})
-        _add_loose(best, [*pages.loose(best.used), *best.scraps])
+        _add_loose(best, [*pages.find_loose_entries(best.used), *best.scraps])
     return best
 
 
@@ -85,7 +85,7 @@ def _find_commits(pages: Pages, roots: Sequence[int]) -> list[Database]:
     return sorted(commits, key=lambda database: -database.applied())[:2]
 
 
-def _read_tree(pages: Pages, commit: Database) -> Remains:
+def _read_tree(pages: Pages, commit: Database) -> DatabaseRemains:
     try:
         leaves = list(pages.leaves(commit.offset_of(b"key")))
     except NotBolt:
@@ -104,7 +104,7 @@ def _read_tree(pages: Pages, commit: Database) -> Remains:
     damaged = [leaf for leaf in leaves if leaf.entries is None]
     holes = _find_holes(leaves, entries, last, compacted)
     unlocated = _lacks_versions(entries, compacted, Spans(holes))
-    return Remains(
+    return DatabaseRemains(
         entries=[entry for entry in entries if entry.key],
         holes=Spans([*holes, Span(last + 1, ENDLESS)]),
         applied=commit.applied(),
@@ -115,14 +115,14 @@ def _read_tree(pages: Pages, commit: Database) -> Remains:
         is_whole=not (holes or unlocated) and last >= compacted,
         has_its_end=leaves[-1].entries is not None,
         unlocated=unlocated,
-        scraps=[entry for leaf in damaged for entry in pages.unnamed(leaf) if entry.revision <= ceiling],
+        scraps=[entry for leaf in damaged for entry in pages.find_unnamed_entries(leaf) if entry.revision <= ceiling],
         used={page for leaf in leaves if leaf.entries for page in leaf.pages},
     )
 
 
-def _find_holes(leaves: Sequence[Leaf], entries: Sequence[Stored], last: int, compacted: int) -> list[Span]:
+def _find_holes(leaves: Sequence[Leaf], entries: Sequence[StoredEntry], last: int, compacted: int) -> list[Span]:
     """Return the revisions up to the ``last`` one that a tree does not vouch for."""
-    holes = [*(leaf.span for leaf in leaves if leaf.entries is None), *_skipped(entries, compacted)]
+    holes = [*(leaf.span for leaf in leaves if leaf.entries is None), *_find_skipped_revisions(entries, compacted)]
     holes += [Span(entry.revision, entry.revision) for entry in entries if entry.torn]
     if leaves[0].entries is None:  # its first revision may be what is damaged
         holes.append(Span(0, leaves[0].span.high))
@@ -131,7 +131,7 @@ def _find_holes(leaves: Sequence[Leaf], entries: Sequence[Stored], last: int, co
     return holes
 
 
-def _revision_ceiling(entries: Iterable[Stored], compacted: int) -> int:
+def _revision_ceiling(entries: Iterable[StoredEntry], compacted: int) -> int:
     """Return the highest credible revision. Only a put repeats its own, so any other entry's may be damaged."""
     return max([compacted, *(entry.revision for entry in entries if entry.value)]) + _MAX_DELETIONS_IN_A_ROW
 
@@ -147,7 +147,7 @@ def _reject_outdated(leaves: Sequence[Leaf], finished: int) -> None:
                 later.add(entry.key)
 
 
-def _skipped(entries: Sequence[Stored], compacted: int) -> Iterator[Span]:
+def _find_skipped_revisions(entries: Sequence[StoredEntry], compacted: int) -> Iterator[Span]:
     """Yield what is missing above the compaction. A page that ends too early may also lack entries below it."""
     for (previous, previous_sub), (revision, sub) in itertools.pairwise([(1, 0), *(entry.name for entry in entries)]):
         if revision > compacted and (revision, sub) not in (
@@ -157,18 +157,18 @@ def _skipped(entries: Sequence[Stored], compacted: int) -> Iterator[Span]:
             yield Span(previous, revision)
 
 
-def _lacks_versions(entries: Sequence[Stored], compacted: int, holes: Spans) -> bool:
-    last: dict[bytes, Stored] = {}
+def _lacks_versions(entries: Sequence[StoredEntry], compacted: int, holes: Spans) -> bool:
+    last: dict[bytes, StoredEntry] = {}
     for entry in entries:
         if entry.key and entry.revision > compacted and entry.created != entry.revision:
             before = last.get(entry.key)
-            if not (before and before.value) and not holes.touch(entry.created, entry.revision):
+            if not (before and before.value) and not holes.overlaps(entry.created, entry.revision):
                 return True
         last[entry.key] = entry
     return False
 
 
-def _add_loose(remains: Remains, loose: Sequence[Stored]) -> None:
+def _add_loose(remains: DatabaseRemains, loose: Sequence[StoredEntry]) -> None:
     neighbours = (
         (entry, following)
         for entry, following in itertools.pairwise(loose)
@@ -181,7 +181,7 @@ def _add_loose(remains: Remains, loose: Sequence[Stored]) -> None:
     ceiling = _revision_ceiling([*remains.entries, *loose], remains.compacted)
     for entry in (entry for entry in loose if entry.revision <= ceiling):
         known = by_name.get((entry.revision, entry.key))
-        is_possible = entry.revision <= remains.compacted or remains.holes.touch(entry.revision, entry.revision)
+        is_possible = entry.revision <= remains.compacted or remains.holes.overlaps(entry.revision, entry.revision)
         if is_possible and (not known or (known.torn and not entry.torn)):
             by_name[entry.revision, entry.key] = entry
     remains.entries = [by_name[name] for name in sorted(by_name)]

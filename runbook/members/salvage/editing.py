@@ -10,17 +10,19 @@ from collections.abc import Callable, Collection, Sequence
 
 from runbook.etcd_files.format.protobuf import fields
 from runbook.etcd_files.objects.decoding import PROTOBUF
-from runbook.etcd_files.wal.records import sparse, written
+from runbook.etcd_files.wal.records import encode_message, encode_varint
 
 _Fields = list[tuple[int, int | bytes]]
 _METADATA, _SPEC = (2, 1), (2, 2)
 _ANNOTATION, _OWNER, _OWNERS_UID, _RECLAIM_POLICY = 12, 13, 4, 5
 
 
-def annotated(value: bytes, name: str, text: str) -> bytes:
+def with_annotation(value: bytes, name: str, text: str) -> bytes:
     """Return the object with this annotation. In protobuf, the last entry of a map counts."""
     if value.startswith(PROTOBUF):
-        return _edit_protobuf(value, _METADATA, lambda old: [*old, (_ANNOTATION, sparse(name.encode(), text.encode()))])
+        return _edit_protobuf(
+            value, _METADATA, lambda old: [*old, (_ANNOTATION, encode_message(name.encode(), text.encode()))]
+        )
     body = json.loads(value)
     body["metadata"]["annotations"] = {**(body["metadata"].get("annotations") or {}), name: text}
     return as_json(body)
@@ -44,7 +46,7 @@ def without_owners(value: bytes, uids: Collection[str]) -> bytes:
     return as_json(body)
 
 
-def retained(value: bytes) -> bytes:
+def with_retain_policy(value: bytes) -> bytes:
     """Return a volume with the reclaim policy Retain."""
     if value.startswith(PROTOBUF):
         return _edit_protobuf(
@@ -77,5 +79,5 @@ def _edit_protobuf(value: bytes, path: Sequence[int], edit: Callable[[_Fields], 
 
 def _encode_field(number: int, content: int | bytes) -> bytes:
     if isinstance(content, int):
-        return written(number << 3) + written(content)
-    return written(number << 3 | 2) + written(len(content)) + content
+        return encode_varint(number << 3) + encode_varint(content)
+    return encode_varint(number << 3 | 2) + encode_varint(len(content)) + content

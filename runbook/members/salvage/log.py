@@ -9,7 +9,7 @@ from typing import IO, NamedTuple
 
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal import requests as pb
-from runbook.members.recovery.keyspace import no_auth
+from runbook.members.recovery.keyspace import auth_refusal
 from runbook.members.salvage.spans import ENDLESS
 from runbook.members.salvage.values import Value
 
@@ -18,7 +18,7 @@ _MIN_RECORD_BYTES = 16
 """No record has fewer bytes."""
 
 
-class Write(NamedTuple):
+class LoggedWrite(NamedTuple):
     """A put; without a ``value``, the deletion of a key or of a range."""
 
     key: bytes
@@ -34,11 +34,11 @@ class Condition(NamedTuple):
 
 
 @dataclass(slots=True)
-class Request:
+class LoggedRequest:
     """It makes one revision, or none. It is ``doubtful`` if it has no checksum, or may never have been committed."""
 
     index: int
-    writes: tuple[Write, ...] = ()
+    writes: tuple[LoggedWrite, ...] = ()
     conditions: tuple[Condition, ...] = ()
     revokes: int = 0
     doubtful: bool = False
@@ -56,16 +56,16 @@ class Gap:
 class _LeaseOrAlarm(NamedTuple):
     """The grant of a lease, or a change of the alarms."""
 
-    at: int
+    entry_index: int
     kind: int
     body: bytes
 
 
 @dataclass
-class Log:
+class LogRemains:
     """``first`` and ``last`` are indexes. ``damage`` has the first damaged byte of each file that has one."""
 
-    steps: list[Request | Gap] = field(default_factory=list)
+    steps: list[LoggedRequest | Gap] = field(default_factory=list)
     first: int = 0
     last: int = 0
     commit: int = 0
@@ -79,7 +79,7 @@ class Log:
     revoked: set[int] = field(default_factory=set)
 
 
-def read(files: Iterable[tuple[str, bytes]], spool: IO[bytes], alarms: set[tuple[int, int]]) -> Log:
+def read(files: Iterable[tuple[str, bytes]], spool: IO[bytes], alarms: set[tuple[int, int]]) -> LogRemains:
     """Read the files, and put the values into ``spool``. ``alarms`` are the database's. Raises Refused and OSError."""
     reader = _Reader(spool)
     for name, content in files:
@@ -88,7 +88,7 @@ def read(files: Iterable[tuple[str, bytes]], spool: IO[bytes], alarms: set[tuple
     return reader.finish(alarms)
 
 
-def keys_in(data: bytes) -> Iterator[bytes]:
+def find_keys(data: bytes) -> Iterator[bytes]:
     """Yield the keys of objects that damaged bytes still show."""
     for length, text in _KEY.findall(data):
         if len(text) >= ord(length):
@@ -97,14 +97,14 @@ def keys_in(data: bytes) -> Iterator[bytes]:
 
 class _Reader:
     def __init__(self, spool: IO[bytes]) -> None:
-        self.log, self._spool = Log(), spool
-        self._steps: list[tuple[int, Request | Gap | _LeaseOrAlarm]] = []
+        self.log, self._spool = LogRemains(), spool
+        self._steps: list[tuple[int, LoggedRequest | Gap | _LeaseOrAlarm]] = []
         self._term = self._skipped = 0
         self._keys: list[bytes] = []
 
     def read(self, name: str, content: bytes) -> None:
         has_entry = False
-        for frame in frames(content):
+        for frame in read_frames(content):
             try:
                 if isinstance(frame, Damage):
                     raise ValueError("no record")  # noqa: TRY004 - bad data, not a bad argument
@@ -115,32 +115,32 @@ class _Reader:
         if not content.endswith(bytes(records.HEADER)) or not any(content[: records.HEADER]):
             self._skipped += _MIN_RECORD_BYTES  # the last file ends in zeros, unless it was cut
 
-    def _skip(self, name: str, frame: Record | Damage) -> None:
+    def _skip(self, name: str, frame: SalvagedRecord | Damage) -> None:
         self.log.damage.setdefault(name, frame.offset)
         self._skipped += len(frame.data) + _MIN_RECORD_BYTES
-        self._keys += keys_in(frame.data)
+        self._keys += find_keys(frame.data)
 
-    def _take(self, record: Record, *, follows: bool) -> None:
+    def _take(self, record: SalvagedRecord, *, follows: bool) -> None:
         """The checksum does not cover a record's type, so the content must fit it."""
         log = self.log
         if record.kind == records.ENTRY:
-            entry = records.entry(record.data)
+            entry = records.parse_entry(record.data)
             is_too_far = follows and self._skipped and entry.index > log.last + 1 + self._skipped // _MIN_RECORD_BYTES
             if entry.index <= min(log.commit, log.last) or (is_too_far and not record.verified):
                 raise ValueError("not of this place")
-            self._entry(entry, record.verified)
+            self._take_entry(entry, record.verified)
         elif record.kind == records.STATE:
-            commit = records.state(record.data)[2]
+            commit = records.parse_state(record.data)[2]
             log.commit = commit if record.verified else log.commit
         elif record.kind == records.SNAPSHOT:
-            log.restored |= records.snapshot(record.data)[1] == 1
+            log.restored |= records.parse_snapshot(record.data)[1] == 1
         elif record.kind not in (records.CRC, records.METADATA) or follows:
             raise ValueError("unknown type")
 
-    def _entry(self, entry: records.Entry, verified: bool) -> None:
+    def _take_entry(self, entry: records.RaftEntry, verified: bool) -> None:
         log = self.log
         # --force-new-cluster drops entries that the database may have.
-        is_forced = any(change.forced for change in records.changes(entry))
+        is_forced = any(change.forced for change in records.parse_member_changes(entry))
         step = self._parse_step(entry, verified) if entry.kind == records.NORMAL else None
         kept = min(log.last, entry.index - 1)
         if entry.index > log.last + 1 and entry.term != self._term:  # a new leader may have replaced the last ones
@@ -156,15 +156,15 @@ class _Reader:
         log.first, log.last = log.first or entry.index, entry.index
         self._term, self._skipped, self._keys = entry.term, 0, []
 
-    def _parse_step(self, entry: records.Entry, verified: bool) -> Request | Gap | _LeaseOrAlarm | None:
-        kind, body = pb.request(entry.data)
+    def _parse_step(self, entry: records.RaftEntry, verified: bool) -> LoggedRequest | Gap | _LeaseOrAlarm | None:
+        kind, body = pb.parse_request(entry.data)
         if kind == pb.ENABLE_AUTH:
-            raise no_auth()
+            raise auth_refusal()
         if kind in (pb.GRANT, pb.ALARM):
-            records.numbers(body)
+            records.parse_numbers(body)
             return _LeaseOrAlarm(entry.index, kind, body)
         if kind == pb.REVOKE:
-            return Request(entry.index, revokes=records.numbers(body, 1)[0], doubtful=not verified)
+            return LoggedRequest(entry.index, revokes=records.parse_numbers(body, 1)[0], doubtful=not verified)
         if not (possible := list(pb.possible_writes(kind, body))):
             return None
         conditions = []
@@ -180,38 +180,41 @@ class _Reader:
         )
         if keeps_old or taken != possible or (len(conditions) > 1 and len(taken) > 1):  # Kubernetes sends none of these
             return Gap(entry.index, 1, tuple(request.get(pb.KEY, b"") for _, request in possible))
-        return Request(
-            entry.index, tuple(self._write(*operation) for operation in taken), tuple(conditions), doubtful=not verified
+        return LoggedRequest(
+            entry.index,
+            tuple(self._spool_write(*operation) for operation in taken),
+            tuple(conditions),
+            doubtful=not verified,
         )
 
-    def _write(self, kind: int, request: pb.Message) -> Write:
+    def _spool_write(self, kind: int, request: pb.Message) -> LoggedWrite:
         key = request.get(pb.KEY, b"")
         if kind == pb.DELETE:
-            return Write(key, end=request.get(pb.END, b""))
+            return LoggedWrite(key, end=request.get(pb.END, b""))
         content = request.get(pb.VALUE, b"")
-        value = Value.of(content, request.get(pb.LEASE, 0), self._spool.fileno(), self._spool.tell())
+        value = Value.from_content(content, request.get(pb.LEASE, 0), self._spool.fileno(), self._spool.tell())
         self._spool.write(content)
-        return Write(key, value)
+        return LoggedWrite(key, value)
 
-    def finish(self, stored: set[tuple[int, int]]) -> Log:
+    def finish(self, stored: set[tuple[int, int]]) -> LogRemains:
         """Leave out the requests that etcd has refused because of an alarm or a lease."""
         log, steps = self.log, [step for _, step in self._steps]
         changed = (step.body for step in steps if isinstance(step, _LeaseOrAlarm) and step.kind == pb.ALARM)
-        alarms = stored - {records.numbers(body, 2, 3) for body in changed}
+        alarms = stored - {records.parse_numbers(body, 2, 3) for body in changed}
         for step in steps:
             if isinstance(step, Gap):
                 alarms &= stored  # the others may have ended here
                 log.steps.append(step)
-            elif isinstance(step, Request):
+            elif isinstance(step, LoggedRequest):
                 leases = {write.value.lease for write in step.writes if write.value}
-                if not (leases & log.revoked or pb.refused(alarms, pb.PUT if leases else pb.DELETE, b"")):
+                if not (leases & log.revoked or pb.is_refused(alarms, pb.PUT if leases else pb.DELETE, b"")):
                     log.steps.append(step)
                     log.revoked |= {step.revokes} - {0}
             elif step.kind == pb.ALARM:
                 pb.change_alarms(alarms, step.body)
             else:
-                ttl, lease = records.numbers(step.body, 1, 2)
-                log.ttls[lease], log.granted_at[lease] = ttl, step.at
+                ttl, lease = records.parse_numbers(step.body, 1, 2)
+                log.ttls[lease], log.granted_at[lease] = ttl, step.entry_index
                 log.revoked.discard(lease)
         if self._skipped or not log.last or log.commit > log.last:
             log.lost_end = Gap(log.last + 1, keys=tuple(self._keys))
@@ -233,7 +236,7 @@ _FRAME = re.compile(rb"\0\0\0[\0\x81-\x87]\x08[\x01-\x05]\x10")
 
 
 @dataclass(frozen=True, slots=True)
-class Record:
+class SalvagedRecord:
     """It is not ``verified`` if the checksum before it is lost."""
 
     kind: int
@@ -250,7 +253,7 @@ class Damage:
     offset: int
 
 
-def frames(file: bytes) -> Iterator[Record | Damage]:
+def read_frames(file: bytes) -> Iterator[SalvagedRecord | Damage]:
     """Yield all that the file has, in order."""
     offset, used = 0, len(file.rstrip(b"\0"))
     previous_crcs: tuple[int, ...] = ()
@@ -258,9 +261,9 @@ def frames(file: bytes) -> Iterator[Record | Damage]:
         try:
             size, padding = records.frame_size(file, offset)
             start = offset + records.HEADER
-            if size > min(records.MOST, len(file) - start):
+            if size > min(records.MAX_RECORD_BYTES, len(file) - start):
                 raise ValueError("too long")
-            kind, crc, data = records.record(file[start : start + size])
+            kind, crc, data = records.parse_record(file[start : start + size])
             if crc >> 32:
                 raise ValueError("no checksum")
         except (IndexError, ValueError):
@@ -270,7 +273,7 @@ def frames(file: bytes) -> Iterator[Record | Damage]:
             continue
         computed = [records.extend(previous_crc, data) for previous_crc in previous_crcs]
         if crc in computed or not (previous_crcs or records.is_torn(file[start : start + size - 1], start)):
-            yield Record(kind, data, bool(previous_crcs), offset)
+            yield SalvagedRecord(kind, data, bool(previous_crcs), offset)
             previous_crcs = (crc,)
         else:
             yield Damage(data, offset)

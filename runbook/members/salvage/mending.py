@@ -10,7 +10,7 @@ import mmap
 from collections.abc import Callable, Iterable
 
 
-class Flaw(ValueError):
+class PageFlaw(ValueError):
     """A page contradicts itself. One of the ``suspects`` may be the cause: they count bits from the file's start."""
 
     def __init__(self, *suspects: Iterable[int]) -> None:
@@ -18,18 +18,18 @@ class Flaw(ValueError):
         self.suspects = suspects
 
 
-def bits(offset: int, size: int) -> range:
+def bit_range(offset: int, size: int) -> range:
     """Return the bits of these bytes."""
     return range(offset * 8, (offset + size) * 8)
 
 
-def only_difference(data: bytes, other: bytes) -> int | None:
+def find_flipped_bit(data: bytes, other: bytes) -> int | None:
     """Return the bit in which two texts differ, if it is exactly one."""
     difference = int.from_bytes(data, "little") ^ int.from_bytes(other, "little")
     return difference.bit_length() - 1 if len(data) == len(other) and difference.bit_count() == 1 else None
 
 
-def mend(data: mmap.mmap, flaw: Flaw, is_sound: Callable[[], bool]) -> int | None:
+def mend(data: mmap.mmap, flaw: PageFlaw, is_sound: Callable[[], bool]) -> int | None:
     """Correct the bit in ``data``, and return its byte's offset. Return None if none is found."""
 
     def flip(bit: int) -> None:

@@ -10,7 +10,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 
 Terms = list[Json]
@@ -19,20 +19,20 @@ _MAX_TRIES = 2000
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 
 
-def of_pod(spec: Json | None) -> Iterator[Terms]:
+def demands_of_pod(spec: Json | None) -> Iterator[Terms]:
     """Yield what a pod, or a template, asks of its Node."""
-    for key, value in (at(spec, ("nodeSelector",)) or {}).items():
+    for key, value in (field_at(spec, ("nodeSelector",)) or {}).items():
         yield _equality_terms(key, value)
     required = ("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms")
-    yield at(spec, required) or []
+    yield field_at(spec, required) or []
 
 
-def of_volume(volume: Json) -> Terms:
+def demands_of_volume(volume: Json) -> Terms:
     """Return what a kubelet checks before it mounts a volume."""
-    return at(volume, ("spec", "nodeAffinity", "required", "nodeSelectorTerms")) or []
+    return field_at(volume, ("spec", "nodeAffinity", "required", "nodeSelectorTerms")) or []
 
 
-def satisfying(node: str, demands: Iterable[Terms], likely: Mapping[str, str]) -> dict[str, str]:
+def find_labels(node: str, demands: Iterable[Terms], likely: Mapping[str, str]) -> dict[str, str]:
     """Return labels that meet the demands, and then the ``likely`` ones. What contradicts earlier ones is left out."""
     distinct = sorted({repr(terms): terms for terms in demands}.values(), key=len)
     rule_sets: list[list[Json]] = [[]]

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from runbook.base.text import listed, plural, revisions, some
+from runbook.base.text import list_first_few, listed, plural, revisions
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
-from runbook.etcd_files.wal.writes import shown
-from runbook.members.recovery.account import names
-from runbook.members.salvage.database import Remains
-from runbook.members.salvage.log import Log
-from runbook.members.salvage.objects import LEADER
-from runbook.members.salvage.protection import FORMER_POLICY, LOST_OWNERS, Protection
+from runbook.etcd_files.wal.writes import printable_key
+from runbook.members.recovery.note_texts import printable_names
+from runbook.members.salvage.database import DatabaseRemains
+from runbook.members.salvage.log import LogRemains
+from runbook.members.salvage.objects import LEADER_ANNOTATION
+from runbook.members.salvage.protection import FORMER_POLICY, LOST_OWNERS, DeletionProtection
 from runbook.members.salvage.spans import ENDLESS, Span
 from runbook.members.salvage.survivors import Survivors
 from runbook.model.kinds import CONSTANTLY_WRITTEN
@@ -24,7 +24,7 @@ SWITCH_OFF = (
     "kube-controller-manager, until you have checked them"
 )
 _MAX_SHOWN = 8
-_LISTED = 5000
+_MAX_LISTED = 5000
 """Names or pages in one note's data, which every host gets with the journal."""
 _COMPARE = "compare the cluster with your manifests, and apply what is missing"
 _LISTS = {
@@ -52,7 +52,7 @@ _LISTS = {
     ),
     "endpoints": (
         "Endpoints of a missing Service, annotated so that Kubernetes does not delete them",
-        f"create the Service again, and then remove the annotation {LEADER}",
+        f"create the Service again, and then remove the annotation {LEADER_ANNOTATION}",
     ),
     "unprotected": (
         "not protected, because runbook lacks a key or does not know the kind; Kubernetes deletes those whose owner, "
@@ -63,7 +63,13 @@ _LISTS = {
 """What the notes that name objects say, and their advice."""
 
 
-def describe(report: RecoveryReport, remains: Remains, log: Log, survivors: Survivors, protection: Protection) -> None:
+def add_notes(
+    report: RecoveryReport,
+    remains: DatabaseRemains,
+    log: LogRemains,
+    survivors: Survivors,
+    protection: DeletionProtection,
+) -> None:
     """Add all notes, and the listing."""
     _note_overview(report, remains, log, survivors)
     if survivors.lost:
@@ -90,20 +96,20 @@ def describe(report: RecoveryReport, remains: Remains, log: Log, survivors: Surv
     _note_objects(report, "orphaned", protection.orphans)
     _note_objects(report, "placeholder", protection.placeholders)
     _note_objects(report, "endpoints", protection.endpoints)
-    _note_objects(report, "unprotected", [*protection.closed, *protection.exposed])
+    _note_objects(report, "unprotected", [*protection.undecoded, *protection.exposed])
     unverified = sum(not survivor.is_verified for survivor in survivors.live.values())
     saw = "it cannot be known whether the log has lost its end"
     if unverified:
         saw += f", or whether damage without a trace has changed any of {plural(unverified, 'key')} that the log lacks"
     do = "pause operators and GitOps tools that delete what has no object; a kubelet stops a pod whose object is lost"
     report.add_note("unknowable", saw, do, unverified=unverified)
-    report.listing = list(lines(report.notes))
+    report.listing = list(format_listing(report.notes))
     for note in report.notes:
         for name in note["data"].keys() & {"names", "pages"}:
-            note["data"][name] = note["data"][name][:_LISTED]
+            note["data"][name] = note["data"][name][:_MAX_LISTED]
 
 
-def _note_overview(report: RecoveryReport, remains: Remains, log: Log, survivors: Survivors) -> None:
+def _note_overview(report: RecoveryReport, remains: DatabaseRemains, log: LogRemains, survivors: Survivors) -> None:
     database = "shows no damage" if remains.is_whole else "is damaged"
     pages = remains.damaged_pages
     if pages[_MAX_SHOWN:]:
@@ -125,10 +131,10 @@ def _note_overview(report: RecoveryReport, remains: Remains, log: Log, survivors
     report.add_note("salvaged", saw, do, revision=report.revision, lost_entries=log.lost, **figures)
 
 
-def _note_kubeadm_objects(report: RecoveryReport, protection: Protection) -> None:
+def _note_kubeadm_objects(report: RecoveryReport, protection: DeletionProtection) -> None:
     lost, tasks = [], []
-    for phase in protection.of_kubeadm:
-        lost += (phase_objects := names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
+    for phase in protection.missing_kubeadm_phases:
+        lost += (phase_objects := printable_names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
         tasks.append(
             {
                 "why": f"on the control plane, create {listed(phase_objects)} again; {phase.remark}",
@@ -138,24 +144,30 @@ def _note_kubeadm_objects(report: RecoveryReport, protection: Protection) -> Non
     if tasks:
         do = f"after the run, on the control plane: {'; '.join(task['command'] for task in tasks)}"
         report.add_note(
-            "kubeadm", f"missing, and only kubeadm creates them: {some(lost, _MAX_SHOWN)}", do, names=lost, tasks=tasks
+            "kubeadm",
+            f"missing, and only kubeadm creates them: {list_first_few(lost, _MAX_SHOWN)}",
+            do,
+            names=lost,
+            tasks=tasks,
         )
 
 
 def _note_objects(report: RecoveryReport, note_id: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:
-    all_names = {*names(keys), *(shown(name.encode(errors="replace")) for name in more)}
+    all_names = {*printable_names(keys), *(printable_key(name.encode(errors="replace")) for name in more)}
     if ordered := sorted(all_names, key=lambda name: (name.partition("/")[0] in ("pods", *CONSTANTLY_WRITTEN), name)):
         summary, do = _LISTS[note_id]
         if ordered[_MAX_SHOWN:]:
             do += ". `runbook preview --check --output json` has more names"
-        report.add_note(note_id, f"{summary}: {some(ordered, _MAX_SHOWN)}", do, count=len(ordered), names=ordered)
+        report.add_note(
+            note_id, f"{summary}: {list_first_few(ordered, _MAX_SHOWN)}", do, count=len(ordered), names=ordered
+        )
 
 
 def _describe_span(span: Span) -> str:
     return f"revision {span.low} or later" if span.high == ENDLESS else revisions(*span)
 
 
-def lines(notes: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+def format_listing(notes: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     """Yield a salvage's notes as a text, with one line for each object, damaged page, and range of lost revisions."""
     for note in notes:
         note_id, data = note["id"], note["data"]

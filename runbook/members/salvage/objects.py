@@ -9,13 +9,13 @@ from typing import Any
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.tally import ENCRYPTED, place_of
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import PROTOBUF, Json, decode, has_unknown_kind
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
-from runbook.members.salvage.mending import only_difference
+from runbook.members.salvage.mending import find_flipped_bit
 from runbook.members.salvage.survivors import Survivors
 
-LEADER = "control-plane.alpha.kubernetes.io/leader"
+LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 """Kubernetes deletes Endpoints without a Service at its start, unless they have this annotation."""
 _CONTAINERS = ("Namespace", "CustomResourceDefinition")
 _MOUNTED = {
@@ -37,20 +37,20 @@ class Outline:
 
 
 @dataclass
-class Objects:
-    """``closed`` are encrypted with a key that is not at hand, or of an unknown kind."""
+class SalvagedObjects:
+    """``undecoded`` are encrypted with a key that is not at hand, or of an unknown kind."""
 
     outlines: dict[bytes, Outline] = field(default_factory=dict)
-    closed: set[bytes] = field(default_factory=set)
+    undecoded: set[bytes] = field(default_factory=set)
 
 
-def examine(survivors: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
+def examine(survivors: Survivors, keys: Sequence[EncryptionKey]) -> SalvagedObjects:
     """Read every value. Raises OSError.
 
     One value that an API server cannot decode fails each list of its kind, so it is dropped from ``survivors``. So is a
     doubtful object whose deletion had begun: a Namespace or a CRD would take its successor's content with it.
     """
-    objects, failed, balance = Objects(), {}, Counter[bytes]()
+    objects, failed, balance = SalvagedObjects(), {}, Counter[bytes]()
     for key, survivor in list(survivors.live.items()):
         value = plain = survivor.value.read()
         try:
@@ -58,7 +58,7 @@ def examine(survivors: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
             body = decode(plain).body
         except Refused:
             if has_unknown_kind(plain) and not survivor.is_torn:
-                objects.closed.add(key)
+                objects.undecoded.add(key)
             else:
                 failed[key] = _encoding_of(value)
                 balance[_encoding_of(value)] -= 1
@@ -77,41 +77,41 @@ def examine(survivors: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
 
 
 def _judge_undecodable(
-    survivors: Survivors, objects: Objects, failed: dict[bytes, bytes], balance: Counter[bytes]
+    survivors: Survivors, objects: SalvagedObjects, failed: dict[bytes, bytes], balance: Counter[bytes]
 ) -> None:
     """Drop the damaged values among the ``failed`` ones, which are given with their encodings.
 
     ``balance`` says for each encoding how many more of its values could be decoded than not.
     """
     kinds, good_encodings = (
-        Counter(map(_place, objects.outlines)),
+        Counter(map(_directory_of, objects.outlines)),
         [encoding for encoding, count in balance.items() if count > 0],
     )
-    kinds.subtract(map(_place, failed))
+    kinds.subtract(map(_directory_of, failed))
     for key, encoding in failed.items():
         survivor = survivors.live[key]
         # If most values like it fail, then the key is wrong, or they are not Kubernetes' objects.
         if not encoding:
-            is_damaged = kinds[_place(key)] >= 0
+            is_damaged = kinds[_directory_of(key)] >= 0
         elif balance[encoding] >= 0:
             is_damaged = _shares_prefix(key, objects)
         else:
             is_damaged = balance[encoding] == -1 and any(
-                only_difference(encoding, other) is not None for other in good_encodings
+                find_flipped_bit(encoding, other) is not None for other in good_encodings
             )
         if survivor.is_torn or (is_damaged and not survivor.is_verified):
             survivors.drop(key)
         elif ENCRYPTED.match(encoding):
-            objects.closed.add(key)
+            objects.undecoded.add(key)
         elif not (encoding or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
             survivors.stale.add(key)
 
 
-def _place(key: bytes) -> bytes:
+def _directory_of(key: bytes) -> bytes:
     return place_of(key) or key.rpartition(b"/")[0]
 
 
-def _shares_prefix(key: bytes, objects: Objects) -> bool:
+def _shares_prefix(key: bytes, objects: SalvagedObjects) -> bool:
     """Other programs may keep their own JSON in the same etcd."""
     return any(other.startswith(key[: key.find(b"/", 1) + 1] or key) for other in objects.outlines)
 
@@ -139,24 +139,24 @@ def _find_needs(body: Json) -> Iterator[str]:
     kind = body.get("kind") if body.get("apiVersion") == "v1" else ""
     if namespace and kind != "Event":
         yield f"namespaces/{namespace}"
-    if kind == "PersistentVolumeClaim" and (volume := at(body, ("spec", "volumeName"))):
+    if kind == "PersistentVolumeClaim" and (volume := field_at(body, ("spec", "volumeName"))):
         yield f"persistentvolumes/{volume}"
     # An API server announces its address as Endpoints without a namespace.
-    if kind == "Endpoints" and namespace and not at(body, ("metadata", "annotations", LEADER)):
+    if kind == "Endpoints" and namespace and not field_at(body, ("metadata", "annotations", LEADER_ANNOTATION)):
         yield f"services/specs/{namespace}/{body['metadata'].get('name')}"
     is_token = kind == "Secret" and body.get("type") == "kubernetes.io/service-account-token"
-    if is_token and (account := at(body, ("metadata", "annotations", "kubernetes.io/service-account.name"))):
+    if is_token and (account := field_at(body, ("metadata", "annotations", "kubernetes.io/service-account.name"))):
         yield f"serviceaccounts/{namespace}/{account}"
     if kind == "Pod":
         yield from _find_needs_of_pod(body, namespace)
 
 
 def _find_needs_of_pod(pod: Json, namespace: str | None) -> Iterator[str]:
-    if node := at(pod, ("spec", "nodeName")):
+    if node := field_at(pod, ("spec", "nodeName")):
         yield f"minions/{node}"
-    if account := at(pod, ("spec", "serviceAccountName")):
+    if account := field_at(pod, ("spec", "serviceAccountName")):
         yield f"serviceaccounts/{namespace}/{account}"
-    for volume in _as_dicts(at(pod, ("spec", "volumes"))):
+    for volume in _as_dicts(field_at(pod, ("spec", "volumes"))):
         for path, place in _MOUNTED.items():
-            if (name := at(volume, path)) and not at(volume, (path[0], "optional")):
+            if (name := field_at(volume, path)) and not field_at(volume, (path[0], "optional")):
                 yield f"{place}/{namespace}/{name}"

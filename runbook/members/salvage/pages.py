@@ -16,11 +16,11 @@ from dataclasses import dataclass, field
 from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.protobuf import varint
 from runbook.etcd_files.format.verification import AFTER_KEY, LEASE
-from runbook.members.salvage.mending import Flaw, bits, mend, only_difference
+from runbook.members.salvage.mending import PageFlaw, bit_range, find_flipped_bit, mend
 from runbook.members.salvage.spans import ENDLESS, Span
 from runbook.members.salvage.values import Value
 
-NAME = struct.Struct(">QcQ")
+REVISION_NAME = struct.Struct(">QcQ")
 """A revision as a key of the bucket. A ``t`` after it marks a deletion."""
 _BEGINNING = re.compile(rb"_\0{5}...t?\n", re.DOTALL)
 """From the middle of an entry's name to the tag of its key."""
@@ -33,7 +33,7 @@ _SUSPICIOUS_ZEROS = 8
 """So many zeros at the end of a value are a sign of damage, if nothing else is in their block."""
 _MAX_SEARCHES = 32
 """So many pages are searched for a changed bit. Each search reads its page some hundred times."""
-_BEFORE_KEY, _BEFORE_VALUE, _AFTER_VALUE = NAME.size + 4, 32, 11
+_BEFORE_KEY, _BEFORE_VALUE, _AFTER_VALUE = REVISION_NAME.size + 4, 32, 11
 """An entry has at most so many bytes of tags and numbers in these places."""
 _DAMAGE = (struct.error, ValueError, OverflowError)
 _Child = tuple[int, bytes, bytes]
@@ -41,7 +41,7 @@ _Child = tuple[int, bytes, bytes]
 
 
 @dataclass(slots=True, eq=False)
-class Stored:
+class StoredEntry:
     """One revision of a key; without a ``value``, its deletion. ``start`` and ``end`` are offsets in the file."""
 
     revision: int
@@ -75,7 +75,7 @@ class Leaf:
 
     page: int
     span: Span
-    entries: list[Stored] | None = None
+    entries: list[StoredEntry] | None = None
     pages: range = field(default=range(0))
 
 
@@ -89,7 +89,7 @@ class Pages:
         """The pages that were searched for a changed bit, with its byte's offset if it was found."""
 
     @classmethod
-    def of_unknown_size(cls, data: mmap.mmap, file: int) -> Pages:
+    def guess_page_size(cls, data: mmap.mmap, file: int) -> Pages:
         """Without a meta page, take the size with which most pages begin with their own number."""
         tried = (cls(data, file, size) for size in _PAGE_SIZES)
         return max(tried, key=lambda pages: sum(map(pages.has_header, range(2, pages.count))))
@@ -124,14 +124,14 @@ class Pages:
                 leaf.pages = range(leaf.page, -(-max((entry.end for entry in entries), default=offset) // self.size))
             if leaf.entries:
                 last = leaf.entries[-1].revision
-            elif only_difference(first_name := self._first_name(offset), first[: NAME.size]) is not None:
+            elif find_flipped_bit(first_name := self._first_name(offset), first[: REVISION_NAME.size]) is not None:
                 # The parent may be what is damaged, and then the leaf has earlier revisions than it says.
                 low = _span_between(first_name, above).low
                 if last <= low < leaf.span.low:
                     leaf.span = Span(low, leaf.span.high)
             yield leaf
 
-    def _read_or_mend(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
+    def _read_or_mend(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[StoredEntry]]:
         def is_sound() -> bool:
             try:
                 _, entries = self._read(offset, first, above)
@@ -142,7 +142,7 @@ class Pages:
 
         try:
             return self._read(offset, first, above)
-        except Flaw as flaw:
+        except PageFlaw as flaw:
             page, is_inline = divmod(offset, self.size)
             is_blank = not any(self.data[offset : offset + bolt.HEADER.size])
             if is_inline or is_blank or page in self.mended or len(self.mended) >= _MAX_SEARCHES:
@@ -150,7 +150,7 @@ class Pages:
             self.mended[page] = mend(self.data, flaw, is_sound)
         return self._read(offset, first, above)
 
-    def _read(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
+    def _read(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[StoredEntry]]:
         """Return a branch's children, or a leaf's entries. Raises one of ``_DAMAGE``."""
         number, kind, count, _ = bolt.HEADER.unpack_from(self.data, offset)
         page, is_inline = divmod(offset, self.size)
@@ -158,14 +158,14 @@ class Pages:
             if kind == bolt.BRANCH_PAGE:
                 return self._read_children(offset, count, first, above), []
             if kind == bolt.LEAF_PAGE:
-                return [], self._entries(offset, count, first, above)
-        raise Flaw(bits(offset, bolt.HEADER.size))
+                return [], self._read_entries(offset, count, first, above)
+        raise PageFlaw(bit_range(offset, bolt.HEADER.size))
 
     def _first_name(self, offset: int) -> bytes:
         with contextlib.suppress(*_DAMAGE):
             _, _, count, _ = bolt.HEADER.unpack_from(self.data, offset)
             start = offset + bolt.HEADER.size + count * bolt.LEAF.size
-            return self.data[start : start + NAME.size]
+            return self.data[start : start + REVISION_NAME.size]
         return b""
 
     def _read_children(self, offset: int, count: int, first: bytes, above: bytes) -> list[_Child]:
@@ -173,37 +173,41 @@ class Pages:
         free = offset + bolt.HEADER.size + count * bolt.ELEMENT.size
         for element in range(offset + bolt.HEADER.size, free, bolt.ELEMENT.size):
             distance, size, page = bolt.ELEMENT.unpack_from(self.data, element)
-            if element + distance != free or size not in (NAME.size, NAME.size + 1):
-                raise Flaw(bits(offset, bolt.HEADER.size), bits(element, bolt.ELEMENT.size))
+            if element + distance != free or size not in (REVISION_NAME.size, REVISION_NAME.size + 1):
+                raise PageFlaw(bit_range(offset, bolt.HEADER.size), bit_range(element, bolt.ELEMENT.size))
             names.append(self.data[free : free + size])
             offsets.append(page * self.size)
             starts.append(free)
             free += size
         if not _are_in_order(names, first, above):
-            raise Flaw(
+            raise PageFlaw(
                 start * 8 + bit
                 for start, name, child in zip(starts, names, offsets, strict=True)
-                if (bit := only_difference(name[: NAME.size], self._first_name(child))) is not None
+                if (bit := find_flipped_bit(name[: REVISION_NAME.size], self._first_name(child))) is not None
             )
         return list(zip(offsets, names, [*names[1:], above], strict=True))
 
-    def _entries(self, offset: int, count: int, first: bytes, above: bytes) -> list[Stored]:
+    def _read_entries(self, offset: int, count: int, first: bytes, above: bytes) -> list[StoredEntry]:
         names, entries, mended = [], [], self.mended.get(offset // self.size) or 0
         free = offset + bolt.HEADER.size + count * bolt.LEAF.size
         for element in range(offset + bolt.HEADER.size, free, bolt.LEAF.size):
             _, distance, name, size = bolt.LEAF.unpack_from(self.data, element)
             end = free + name + size
-            if element + distance != free or name not in (NAME.size, NAME.size + 1) or end > len(self.data):
-                raise Flaw(bits(offset, bolt.HEADER.size), bits(element, bolt.LEAF.size))
+            if (
+                element + distance != free
+                or name not in (REVISION_NAME.size, REVISION_NAME.size + 1)
+                or end > len(self.data)
+            ):
+                raise PageFlaw(bit_range(offset, bolt.HEADER.size), bit_range(element, bolt.LEAF.size))
             # --bump-revision writes an entry without content.
             entry = (
                 self._parse_entry(free, end)
                 if size
-                else Stored(NAME.unpack_from(self.data, free)[0], 0, b"", free, end)
+                else StoredEntry(REVISION_NAME.unpack_from(self.data, free)[0], 0, b"", free, end)
             )
             is_cut = entry and entry.torn and self._find_tear(free, end) == end
             if not entry or entry.end != end or is_cut:
-                raise Flaw(bits(element, bolt.LEAF.size), self._framing_bits(free, end))
+                raise PageFlaw(bit_range(element, bolt.LEAF.size), self._framing_bits(free, end))
             entry.in_tree = True
             entry.mended = free <= mended < end or element <= mended < element + bolt.LEAF.size
             names.append(self.data[free : free + name])
@@ -215,13 +219,13 @@ class Pages:
 
     def _framing_bits(self, start: int, end: int) -> Iterator[int]:
         """Yield the bits around an entry's key and value."""
-        yield from bits(start, _BEFORE_KEY)
-        yield from bits(end - _AFTER_VALUE, _AFTER_VALUE)
+        yield from bit_range(start, _BEFORE_KEY)
+        yield from bit_range(end - _AFTER_VALUE, _AFTER_VALUE)
         with contextlib.suppress(IndexError):
-            length, offset = varint(self.data[start : start + _BEFORE_KEY], NAME.size + 1)
-            yield from bits(start + offset + length, _BEFORE_VALUE)
+            length, offset = varint(self.data[start : start + _BEFORE_KEY], REVISION_NAME.size + 1)
+            yield from bit_range(start + offset + length, _BEFORE_VALUE)
 
-    def loose(self, used: set[int]) -> Iterator[Stored]:
+    def find_loose_entries(self, used: set[int]) -> Iterator[StoredEntry]:
         """Yield the entries on all other pages: damaged ones, those below a damaged one, and free ones."""
         for is_used, group in itertools.groupby(range(2, self.count), used.__contains__):
             pages = list(group)
@@ -233,7 +237,7 @@ class Pages:
                     # What looks like an entry inside a value is somebody's data.
                     offset = self._find_tear(entry.start, entry.end) if entry.torn else entry.end
 
-    def unnamed(self, leaf: Leaf) -> Iterator[Stored]:
+    def find_unnamed_entries(self, leaf: Leaf) -> Iterator[StoredEntry]:
         """Yield the entries of a damaged leaf by its table, with the revisions in their content, not their names."""
         offset = leaf.page * self.size
         with contextlib.suppress(struct.error, OverflowError):
@@ -243,15 +247,15 @@ class Pages:
                 _, distance, name, size = bolt.LEAF.unpack_from(self.data, element)
                 start = element + distance
                 end = min(start + name + size, len(self.data))
-                if name == NAME.size and (entry := self._parse_entry(start, end, leaf.span)) and entry.value:
+                if name == REVISION_NAME.size and (entry := self._parse_entry(start, end, leaf.span)) and entry.value:
                     yield entry
 
-    def _parse_entry(self, start: int, limit: int, within: Span | None = None) -> Stored | None:
-        head = self.data[start : min(limit, start + NAME.size + 8)]
+    def _parse_entry(self, start: int, limit: int, within: Span | None = None) -> StoredEntry | None:
+        head = self.data[start : min(limit, start + REVISION_NAME.size + 8)]
         try:
-            revision, mark, sub = NAME.unpack_from(head)
-            deletes = head[NAME.size] == ord("t")
-            tag = NAME.size + 1 if deletes else NAME.size
+            revision, mark, sub = REVISION_NAME.unpack_from(head)
+            deletes = head[REVISION_NAME.size] == ord("t")
+            tag = REVISION_NAME.size + 1 if deletes else REVISION_NAME.size
             length, offset = varint(head, tag + 1)
         except (struct.error, IndexError):
             return None
@@ -259,7 +263,7 @@ class Pages:
         is_named = mark == b"_" and 1 < revision < ENDLESS // 2
         if not (is_named or within) or head[tag] != 0x0A or not length or end > limit:
             return None
-        entry = Stored(revision, sub, self.data[start + offset : end], start, end)
+        entry = StoredEntry(revision, sub, self.data[start + offset : end], start, end)
         if deletes:
             return entry
         if not (match := AFTER_KEY.match(self.data, end, limit)):
@@ -272,7 +276,9 @@ class Pages:
         end = min(match.end() + size, limit)
         lease = LEASE.match(self.data, end, limit)
         content = self.data[match.end() : end]
-        entry.value = Value.of(content, varint(lease[1], 0)[0] % (1 << 64) if lease else 0, self.file, match.end())
+        entry.value = Value.from_content(
+            content, varint(lease[1], 0)[0] % (1 << 64) if lease else 0, self.file, match.end()
+        )
         entry.end = lease.end() if lease else end
         entry.torn = len(content) < size or self._find_tear(start, end) < end
         return entry

@@ -16,12 +16,12 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.etcd_files.format.object_names import parts_of
 from runbook.etcd_files.format.tally import ENCRYPTED, place_of
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, encrypt_like
 from runbook.members.salvage import editing, node_labels
-from runbook.members.salvage.objects import LEADER, examine
+from runbook.members.salvage.objects import LEADER_ANNOTATION, examine
 from runbook.members.salvage.survivors import Survivors
 from runbook.model import kinds
 
@@ -32,7 +32,7 @@ _API_SERVERS = "pods/kube-system/kube-apiserver-"
 _WITHOUT_CRD = (b"apiextensions.k8s.io", b"apiregistration.k8s.io", b"services")
 
 
-class Protection:
+class DeletionProtection:
     """``values`` replace those of ``found``, or add to them. Raises OSError.
 
     ``absent`` has the keys that do not exist although objects refer to them, and ``lost_owners`` such owners' names.
@@ -41,7 +41,7 @@ class Protection:
     def __init__(self, survivors: Survivors, keys: Sequence[EncryptionKey]) -> None:
         self._survivors, self._keys = survivors, keys
         objects = examine(survivors, keys)
-        self._outlines, self.closed = objects.outlines, objects.closed
+        self._outlines, self.undecoded = objects.outlines, objects.undecoded
         namespaces = (
             key for key, outline in self._outlines.items() if outline.kind == "Namespace" and b"/namespaces/" in key
         )
@@ -57,7 +57,7 @@ class Protection:
         """Objects that need a placeholder which cannot be encrypted."""
         self.lost_owners: set[str] = set()
         self.absent: dict[bytes, list[bytes]] = defaultdict(list)
-        self.of_kubeadm: list[kubeadm_objects.Phase] = []
+        self.missing_kubeadm_phases: list[kubeadm_objects.KubeadmPhase] = []
         """The objects of kubeadm that are missing. Nothing refers to them, but their names are known."""
         self._find_absent()
         self._detach_orphans()
@@ -67,9 +67,9 @@ class Protection:
             self._find_missing_kubeadm_objects()
 
     @property
-    def closed_volumes(self) -> list[bytes]:
+    def undecoded_volumes(self) -> list[bytes]:
         """The volumes that could not be read."""
-        return sorted(key for key in self.closed if key.startswith(self._key("persistentvolumes/")))
+        return sorted(key for key in self.undecoded if key.startswith(self._key("persistentvolumes/")))
 
     def _key(self, path: str) -> bytes:
         return self._prefix + b"/" + path.encode(errors="replace")
@@ -97,11 +97,11 @@ class Protection:
 
         servers = (key for key in self._outlines if key.startswith(self._key(_API_SERVERS)))
         is_kubeadms = any(b"kubeadm.kubernetes.io/" in self._read_plain(key) for key in servers)
-        self.of_kubeadm = list(kubeadm_objects.lacking(is_accounted_for, by_kubeadm=is_kubeadms))
+        self.missing_kubeadm_phases = list(kubeadm_objects.find_lacking(is_accounted_for, by_kubeadm=is_kubeadms))
 
     def _detach_orphans(self) -> None:
         uids = {outline.uid for outline in self._outlines.values()}
-        undecoded = {parts_of(key) for key in self.closed if key not in self._survivors.stale}
+        undecoded = {parts_of(key) for key in self.undecoded if key not in self._survivors.stale}
         for key, outline in sorted(self._outlines.items()):
             lost = []
             for owner in (reference for reference in outline.owners if str(reference.get("uid", "")) not in uids):
@@ -113,7 +113,7 @@ class Protection:
                     self.lost_owners.add("/".join(filter(None, (kind, namespace, name))))
             if lost:
                 plain = editing.without_owners(self._read_plain(key), {str(owner.get("uid", "")) for owner in lost})
-                self._replace(key, editing.annotated(plain, LOST_OWNERS, editing.as_json(lost).decode()))
+                self._replace(key, editing.with_annotation(plain, LOST_OWNERS, editing.as_json(lost).decode()))
                 self.orphans.append(key)
 
     def _retain_volumes(self) -> None:
@@ -122,17 +122,19 @@ class Protection:
             plain = self._read_plain(key)
             volume = decode(plain).body
             is_safe = not self._survivors.may_be_outdated(key)  # a lost write may have bound it, or set Retain
-            if isinstance(reference := at(volume, ("spec", "claimRef")), dict):
+            if isinstance(reference := field_at(volume, ("spec", "claimRef")), dict):
                 claim = self._key(f"persistentvolumeclaims/{reference.get('namespace')}/{reference.get('name')}")
                 is_safe &= self._is_held(key, claim, str(reference.get("uid", "")))
-                if claim not in self._survivors.live and at(volume, ("status", "phase")) not in (
+                if claim not in self._survivors.live and field_at(volume, ("status", "phase")) not in (
                     "Released",
                     "Available",
                 ):
                     self.absent[claim].append(key)
-            policy = at(volume, ("spec", "persistentVolumeReclaimPolicy"))
+            policy = field_at(volume, ("spec", "persistentVolumeReclaimPolicy"))
             if policy not in (None, "Retain") and not is_safe:
-                self._replace(key, editing.annotated(editing.retained(plain), FORMER_POLICY, str(policy)))
+                self._replace(
+                    key, editing.with_annotation(editing.with_retain_policy(plain), FORMER_POLICY, str(policy))
+                )
                 self.retained.append(key)
 
     def _is_held(self, volume: bytes, claim: bytes, uid: str) -> bool:
@@ -159,7 +161,7 @@ class Protection:
                 )
             elif key.startswith(self._key("services/specs/")) and not key.endswith(b"/default/kubernetes"):
                 for user in users:
-                    self._replace(user, editing.annotated(self._read_plain(user), LEADER, "{}"))
+                    self._replace(user, editing.with_annotation(self._read_plain(user), LEADER_ANNOTATION, "{}"))
                 self.endpoints += users
 
     def _add_placeholder(self, prefix: bytes, key: bytes, body: Json, users: Sequence[bytes]) -> None:
@@ -189,7 +191,7 @@ class Protection:
         likely = {"kubernetes.io/hostname": name}
         if self._key(f"{_API_SERVERS}{name}") in pods:
             likely["node-role.kubernetes.io/control-plane"] = ""
-        labels = node_labels.satisfying(name, (terms for pod in pods for terms in self._find_demands(pod)), likely)
+        labels = node_labels.find_labels(name, (terms for pod in pods for terms in self._find_demands(pod)), likely)
         return {"kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"unschedulable": True}}
 
     def _find_demands(self, key: bytes) -> Iterator[node_labels.Terms]:
@@ -197,13 +199,13 @@ class Protection:
         pod, outline = self._read_body(key), self._outlines[key]
         if has_ended("pods", pod):
             return
-        yield from node_labels.of_pod(pod["spec"])
+        yield from node_labels.demands_of_pod(pod["spec"])
         for owner in (reference for reference in outline.owners if reference.get("kind") == "DaemonSet"):
             daemons = self._read_body(self._key(f"daemonsets/{pod['metadata'].get('namespace')}/{owner.get('name')}"))
-            yield from node_labels.of_pod(at(daemons, ("spec", "template", "spec")))
+            yield from node_labels.demands_of_pod(field_at(daemons, ("spec", "template", "spec")))
         for claim in (path for path in outline.needs if path.startswith("persistentvolumeclaims/")):
-            volume = at(self._read_body(self._key(claim)), ("spec", "volumeName"))
-            yield node_labels.of_volume(self._read_body(self._key(f"persistentvolumes/{volume}")))
+            volume = field_at(self._read_body(self._key(claim)), ("spec", "volumeName"))
+            yield node_labels.demands_of_volume(self._read_body(self._key(f"persistentvolumes/{volume}")))
 
     def _read_body(self, key: bytes) -> Json:
         return decode(self._read_plain(key)).body if key in self._outlines else {}
@@ -211,7 +213,7 @@ class Protection:
 
 def _placeholder_service_account(token: Json) -> Json:
     annotations = {
-        part: at(token, ("metadata", "annotations", f"kubernetes.io/service-account.{part}"))
+        part: field_at(token, ("metadata", "annotations", f"kubernetes.io/service-account.{part}"))
         for part in ("name", "uid")
     }
     known = {part: text for part, text in annotations.items() if text}

@@ -31,11 +31,11 @@ class Spans:
     def __iter__(self) -> Iterator[Span]:
         return iter(self._spans)
 
-    def touch(self, low: int, high: int) -> bool:
+    def overlaps(self, low: int, high: int) -> bool:
         """Return True if it has any revision from ``low`` to ``high``."""
         index = bisect.bisect_left(self._spans, low, key=lambda span: span.high)
         return low <= high and index < len(self._spans) and self._spans[index].low <= high
 
-    def within(self, others: Iterable[Span]) -> Spans:
+    def intersect(self, others: Iterable[Span]) -> Spans:
         """Return the revisions that are in both."""
         return Spans(Span(max(other.low, span.low), min(other.high, span.high)) for other in others for span in self)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import dataclass, field
 
-from runbook.members.salvage.replay import Replay, State
+from runbook.members.salvage.replay import Replay, ReplayedKey
 from runbook.members.salvage.spans import Span
 from runbook.members.salvage.values import Value
 
 
 @dataclass(frozen=True, slots=True)
-class Survivor:
+class SurvivingKey:
     """A key that is restored. ``is_verified``: a checksum of the log covers its value."""
 
     value: Value
@@ -33,7 +33,7 @@ class Survivors:
     """Any key with a lower revision may have been changed or deleted since."""
     unlocated: bool
     """Whether the database has damage in an unknown place that the log does not cover."""
-    live: dict[bytes, Survivor] = field(default_factory=dict)
+    live: dict[bytes, SurvivingKey] = field(default_factory=dict)
     from_log: int = 0
     missing: set[bytes] = field(default_factory=set)
     stale: set[bytes] = field(default_factory=set)
@@ -45,7 +45,7 @@ class Survivors:
         """Return True if a restored key is in doubt, by name or by its revision."""
         return key in self.stale or self.live[key].revision < self.stale_below
 
-    def mind_leases(self, known: Container[int]) -> None:
+    def check_leases(self, known: Container[int]) -> None:
         """A key without its lease was deleted with it, if that write may be lost. Otherwise it expires soon."""
         for key in [
             key for key, survivor in self.live.items() if survivor.value.lease and survivor.value.lease not in known
@@ -62,21 +62,21 @@ class Survivors:
         self.missing.add(key)
 
 
-def survivors(replay: Replay) -> Survivors:
+def find_survivors(replay: Replay) -> Survivors:
     """Return what the replay has left."""
     remains = replay.remains
     revision = max(remains.revision, replay.revision, *(state.low for state in replay.states.values()), 1)
-    salvaged = Survivors(revision, list(remains.holes.within(replay.unlogged)), replay.blind, remains.unlocated)
+    salvaged = Survivors(revision, list(remains.holes.intersect(replay.unlogged)), replay.blind, remains.unlocated)
     for key, state in replay.states.items():
         _settle(salvaged, replay, key, state)
     for key, last in replay.hinted.items():
-        if replay.states.get(key, State()).low <= last:
+        if replay.states.get(key, ReplayedKey()).low <= last:
             (salvaged.stale if key in salvaged.live else salvaged.missing).add(key)
     salvaged.unlocated &= bool(replay.unlogged)
     return salvaged
 
 
-def _settle(salvaged: Survivors, replay: Replay, key: bytes, last: State) -> None:
+def _settle(salvaged: Survivors, replay: Replay, key: bytes, last: ReplayedKey) -> None:
     remains, state = replay.remains, last
     while state.otherwise and not _is_possible(replay, state):
         state = state.otherwise
@@ -88,8 +88,8 @@ def _settle(salvaged: Survivors, replay: Replay, key: bytes, last: State) -> Non
         return
     stored = state.stored
     if not state.in_tree:
-        is_removed = state.low == state.high and remains.removed.touch(state.low, state.low)
-        if is_removed or not remains.holes.touch(state.low, state.high):
+        is_removed = state.low == state.high and remains.removed.overlaps(state.low, state.low)
+        if is_removed or not remains.holes.overlaps(state.low, state.high):
             if replay.unseen_until(state) or (stored and not stored.logged) or state is not last:
                 return  # a later write has replaced it, and a compaction has removed both
             salvaged.unlocated = doubtful = True
@@ -98,7 +98,7 @@ def _settle(salvaged: Survivors, replay: Replay, key: bytes, last: State) -> Non
 
 
 def _settle_absent(
-    salvaged: Survivors, replay: Replay, key: bytes, state: State, last: State, *, doubtful: bool
+    salvaged: Survivors, replay: Replay, key: bytes, state: ReplayedKey, last: ReplayedKey, *, doubtful: bool
 ) -> None:
     """Say of a key without a value whether it may be missing, or is known to be deleted."""
     if doubtful or _may_have_survived(replay, state) or (state is not last and _was_lost(replay, last.tried)):
@@ -107,7 +107,7 @@ def _settle_absent(
         salvaged.deleted.add(key)
 
 
-def _keep(salvaged: Survivors, key: bytes, state: State, value: Value, *, doubtful: bool) -> None:
+def _keep(salvaged: Survivors, key: bytes, state: ReplayedKey, value: Value, *, doubtful: bool) -> None:
     """Restore a key with the value of this state."""
     stored = state.stored
     is_verified = stored.logged if stored else not state.doubtful
@@ -118,12 +118,12 @@ def _keep(salvaged: Survivors, key: bytes, state: State, value: Value, *, doubtf
     is_torn = bool(stored and stored.torn and not is_verified)
     created = state.created if 0 < state.created <= state.low else state.low
     version = max(state.version, 1 if created == state.low else 2)
-    salvaged.live[key] = Survivor(value, state.low, created, version, is_verified, is_torn)
+    salvaged.live[key] = SurvivingKey(value, state.low, created, version, is_verified, is_torn)
     if doubtful:
         salvaged.stale.add(key)
 
 
-def _earlier_states(state: State) -> list[State]:
+def _earlier_states(state: ReplayedKey) -> list[ReplayedKey]:
     states = []
     while state.otherwise:
         state = state.otherwise
@@ -131,19 +131,19 @@ def _earlier_states(state: State) -> list[State]:
     return states
 
 
-def _is_possible(replay: Replay, state: State) -> bool:
+def _is_possible(replay: Replay, state: ReplayedKey) -> bool:
     """Return True if the database may lack this write although it was the last one of its key."""
-    if replay.remains.holes.touch(state.low, state.high):
+    if replay.remains.holes.overlaps(state.low, state.high):
         return True
     return not state.value and state.low <= replay.remains.compacted and not _earlier_states(state)[-1].in_tree
 
 
-def _may_have_survived(replay: Replay, deletion: State) -> bool:
+def _may_have_survived(replay: Replay, deletion: ReplayedKey) -> bool:
     holes = replay.remains.holes
     return any(
-        state.value and (state.in_tree or holes.touch(state.low, state.high)) for state in _earlier_states(deletion)
+        state.value and (state.in_tree or holes.overlaps(state.low, state.high)) for state in _earlier_states(deletion)
     )
 
 
 def _was_lost(replay: Replay, revision: int) -> bool:
-    return bool(revision) and replay.remains.holes.touch(revision, revision)
+    return bool(revision) and replay.remains.holes.overlaps(revision, revision)

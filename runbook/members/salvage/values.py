@@ -18,7 +18,7 @@ class Value:
     size: int = field(compare=False)
 
     @classmethod
-    def of(cls, content: bytes, lease: int, file: int, offset: int) -> Value:
+    def from_content(cls, content: bytes, lease: int, file: int, offset: int) -> Value:
         """Return the value with this content, which a file has at ``offset``."""
         return cls(hashlib.sha256(content).digest()[:16], lease, file, offset, len(content))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from runbook.base.errors import NextStep, closing
+from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
 from runbook.base.text import printable
 from runbook.guidance import explanation, run_commands
@@ -59,11 +59,11 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     lines += [f"not informed of the takeover: {name} ({reason})" for name, reason in adopted.uninformed_reasons.items()]
     lines += takeover.describe_lockout(adopted)
     if pause := adopted.history.pause:
-        lines += Screen.current().wrapped(printable(f"paused at `{pause.name}`: {pause.message}"))
+        lines += Screen.current().wrap(printable(f"paused at `{pause.name}`: {pause.message}"))
     elif adopted.history.why:
-        lines += Screen.current().wrapped(printable(f"{adopted.history.display_status}: {adopted.history.why}"))
+        lines += Screen.current().wrap(printable(f"{adopted.history.display_status}: {adopted.history.why}"))
     advice = _advise_each_direction(adopted.history)
-    lines += closing("", explanation.describe_meaning(adopted.history), advice)
+    lines += format_closing("", explanation.describe_meaning(adopted.history), advice)
     return document | status.next_fields(advice), "\n".join(lines)
 
 

@@ -18,7 +18,7 @@ from runbook.model.login_options import as_options, host_options
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import HOST_LOCK_PATH, Hosts
-from runbook.model.trouble import Cause, HostFailure, describe_unread_hosts
+from runbook.model.trouble import HostFailure, HostFailureCause, describe_unread_hosts
 from runbook.runs.journal import Line, first_line, public_key_for, scan
 from runbook.runs.replicas import JOURNAL_FILE
 
@@ -61,7 +61,7 @@ class KnownRuns:
     """The runs that a host knows: the one that its lock names ("" if none), and their directories."""
 
     locked_run_id: str = ""
-    holder: str = ""
+    user_at_machine: str = ""
     run_dirs: tuple[str, ...] = ()
 
 
@@ -188,7 +188,7 @@ def _parse_host_copy(contents: Mapping[str, bytes], rows: Sequence[Sequence[str]
         EngineClaim(int(match[1]), match[2], match[3]) for match in map(CLAIM_PATTERN.fullmatch, claim_lines) if match
     ]
     copy = build_copy(contents, parse_number(epoch) or 0, owner, tuple(command_keys), claims=claims)
-    newer_format_note = formats.HOST_DIRECTORY.later(
+    newer_format_note = formats.HOST_DIRECTORY.describe_if_later(
         next((row[1] for row in rows if row[0] == "format" and len(row) == 2), "")
     )
     if not newer_format_note:
@@ -208,7 +208,7 @@ def build_copy(
 ) -> HostCopy:
     """Evaluate these files. The journal counts up to the first line that its engine did not sign."""
     lines, valid_bytes, fault = scan(contents.get(JOURNAL_FILE, b""), signatures=True)
-    newer_format_note = formats.JOURNAL.later(first_line(contents.get(JOURNAL_FILE, b"")).get(formats.KEY))
+    newer_format_note = formats.JOURNAL.describe_if_later(first_line(contents.get(JOURNAL_FILE, b"")).get(formats.KEY))
     return HostCopy(
         contents,
         epoch,
@@ -256,8 +256,8 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
         raise UsageError(
             f"--run {requested_id}: none of these hosts has this run; they have {', '.join(existing_ids) or 'no run'}",
             reference="run-unknown",
-            true="nothing was changed",
-            means="the run is in another workspace, or on hosts that you did not name",
+            facts="nothing was changed",
+            meaning="the run is in another workspace, or on hosts that you did not name",
             next=(NextStep(request.retry_command(requested_id, "DIR"), "DIR: spec.paths.workspace in the run's plan"),),
         )
     candidates = locked_ids if len(locked_ids) == 1 else existing_ids
@@ -267,24 +267,24 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
         raise UsageError(
             "none of these hosts has a run",
             reference="no-run-known",
-            true="nothing was changed",
-            means="there is nothing to take over: no lock, and no run directory",
+            facts="nothing was changed",
+            meaning="there is nothing to take over: no lock, and no run directory",
             next=("runbook run PLAN",),
         )
     raise UsageError(
         f"the hosts have several runs: {', '.join(candidates)}",
         reference="run-ambiguous",
-        true="nothing was changed",
-        means="a run's name ends with the time when it began; usually the newest is the right one",
+        facts="nothing was changed",
+        meaning="a run's name ends with the time when it began; usually the newest is the right one",
         next=tuple(request.retry_command(run_id) for run_id in candidates),
     )
 
 
 SSH_OPTION_BY_CAUSE = {
-    Cause.KEY_UNKNOWN: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
-    Cause.KEY_CHANGED: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
-    Cause.LOGIN_REFUSED: ("identityFile", "FILE: the private key that the host accepts"),
-    Cause.SETTINGS: ("identityFile", "FILE: the private key that the host accepts"),
+    HostFailureCause.KEY_UNKNOWN: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
+    HostFailureCause.KEY_CHANGED: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
+    HostFailureCause.LOGIN_REFUSED: ("identityFile", "FILE: the private key that the host accepts"),
+    HostFailureCause.SETTINGS: ("identityFile", "FILE: the private key that the host accepts"),
 }
 """The option that may help, and when, by the trouble's cause."""
 
@@ -323,7 +323,7 @@ def _no_host_answers_error(troubles: Mapping[str, HostFailure], request: AdoptRe
     return Halted(
         "\n".join([f"{headline}:", *host_lines]),
         reference="no-host-answers",
-        true="nothing was changed",
-        means="the state of the run is unknown",
+        facts="nothing was changed",
+        meaning="the state of the run is unknown",
         next=advice,
     )

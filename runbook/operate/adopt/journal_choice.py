@@ -154,8 +154,8 @@ def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, req
             f"the files of {run_id} on {', '.join(newer_release_hosts)} are "
             f"{host_copies[newer_release_hosts[0]].newer_format_note}",
             reference="other-version",
-            true="nothing was changed",
-            means="the files are not damaged, but only that release or a later one can take the run over",
+            facts="nothing was changed",
+            meaning="the files are not damaged, but only that release or a later one can take the run over",
             next=program_source.install_steps(headers[newer_release_hosts[0]]) or (formats.UPGRADE,),
         )
     if unsigned_hosts and not readable_count:
@@ -163,8 +163,8 @@ def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, req
             f"{run_id} was started by runbook {first_release.VERSION}: "
             f"its journal on {', '.join(unsigned_hosts)} is not signed",
             reference="other-version",
-            true="nothing was changed",
-            means="any host could have written that journal, so this version does not take it over",
+            facts="nothing was changed",
+            meaning="any host could have written that journal, so this version does not take it over",
             next=first_release.with_first_release(
                 [NextStep(request.retry_command(run_id), "only if you trust these hosts")]
             ),
@@ -257,8 +257,8 @@ def _contradiction_error(voters: Mapping[str, HostCopy], run_id: str, request: A
         f"the hosts have different journals of {run_id}, "
         f"and none is confirmed by more than half of {', '.join(voters)}",
         reference="hosts-contradict",
-        true="nothing was changed",
-        means="one of these hosts may have a forged journal",
+        facts="nothing was changed",
+        meaning="one of these hosts may have a forged journal",
         next=(
             NextStep(f"{request.retry_command(run_id)} --host HOST", "HOST: another host of the run, which may decide"),
             Prose(
@@ -276,8 +276,8 @@ def _find_approved_plan(history: RunHistory, host_copies: Mapping[str, HostCopy]
         raise Halted(
             f"no host has the approved plan of {run_id} (sha256 {expected_sha256})",
             reference="no-plan-on-hosts",
-            true="nothing was changed",
-            means="without the plan, the steps of this run are unknown",
+            facts="nothing was changed",
+            meaning="without the plan, the steps of this run are unknown",
             next=(
                 NextStep(
                     f"runbook adopt --host HOST --run {run_id}", "HOST: another host of the run, which may have it"
@@ -450,8 +450,8 @@ def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str, request
         return Halted(
             message,
             reference="no-journal-on-hosts",
-            true="nothing was changed",
-            means="the run locked these hosts, and apparently changed nothing else",
+            facts="nothing was changed",
+            meaning="the run locked these hosts, and apparently changed nothing else",
             next=(
                 add_host_step,
                 Prose(
@@ -463,8 +463,8 @@ def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str, request
     return Halted(
         message,
         reference="no-journal-on-hosts",
-        true="nothing was changed; the lock stays, because that run may have stopped the cluster",
-        means="the journal is in another workspace, or on hosts that you did not name",
+        facts="nothing was changed; the lock stays, because that run may have stopped the cluster",
+        meaning="the journal is in another workspace, or on hosts that you did not name",
         next=(
             add_host_step,
             NextStep(request.retry_command(run_id, "DIR"), "DIR: spec.paths.workspace in the run's plan, if set"),

@@ -132,4 +132,4 @@ def lock_error(hosts: Hosts, listing: RunListing, run_id: str) -> HostLocked:
     """Return the error for the locks of a run whose journal the hosts do not give."""
     reason = foreign_lock_reason(json.dumps({"run": run_id}))
     reasons = dict.fromkeys(listing.list_locked_hosts(run_id), reason)
-    return host_locked_error(hosts, plan_runs.node_targets(listing.plan), reasons, true="nothing was changed")
+    return host_locked_error(hosts, plan_runs.node_targets(listing.plan), reasons, facts="nothing was changed")

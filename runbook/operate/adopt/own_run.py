@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from runbook.base import terminal
-from runbook.base.errors import HostLocked, NextStep, Refused, Sentences, UsageError
-from runbook.base.text import listed, printable, stamp
+from runbook.base.errors import ClosingSentences, HostLocked, NextStep, Refused, UsageError
+from runbook.base.text import format_timestamp, listed, printable
 from runbook.guidance import later_refusal, plan_handle, run_selection
 from runbook.guidance.foreign_lock import read_lock_holders
 from runbook.model.host_lock import describe_lock_holder
@@ -81,13 +81,13 @@ def _require_own(hosts: Hosts, listing: RunListing, meant: MeantRun, open_ids: s
 def _foreign_run_error(hosts: Hosts, listing: RunListing, meant: MeantRun, on_hosts: RunOnHosts) -> HostLocked:
     plan = listing.plan
     look = NextStep(plan_runs.format_command("status", plan), "shows that run, and changes nothing")
-    sentences: Sentences = {
-        "true": "nothing was changed",
-        "means": "a plan's file means the run that its hosts have; to work on another run, give its ID",
+    sentences: ClosingSentences = {
+        "facts": "nothing was changed",
+        "meaning": "a plan's file means the run that its hosts have; to work on another run, give its ID",
         "next": (look, plan_runs.advise_takeover(plan, on_hosts)),
     }
     history = on_hosts.choice.history
-    last_sign = printable(f"{history.last_holder} had it last, at {stamp(history.lines[-1]['at'])}")
+    last_sign = printable(f"{history.last_holder} had it last, at {format_timestamp(history.lines[-1]['at'])}")
     if meant.is_taken_over:
         message = f"another machine has taken {on_hosts.id} over; {last_sign}"
         return HostLocked(message, reference="run-taken-over", **sentences)

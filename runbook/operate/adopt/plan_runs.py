@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.errors import Again, Halted, NextStep, UsageError
+from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.guidance import plan_handle
 from runbook.model.command_lines import adopt_command
@@ -178,8 +178,8 @@ def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
         raise Halted(
             f"the hosts have no valid plan of {choice.history.run_id}:\n{error.message}",
             reference="no-plan-on-hosts",
-            true="nothing was changed",
-            means="their copies were altered, or a newer version of runbook wrote them",
+            facts="nothing was changed",
+            meaning="their copies were altered, or a newer version of runbook wrote them",
         ) from error
     return run_plan
 
@@ -190,7 +190,7 @@ def advice_to_repeat(command: str) -> Iterator[None]:
     try:
         yield
     except Halted as error:
-        retry_step = Again(command, "once the hosts answer; the plan has their addresses and logins")
+        retry_step = RepeatCommand(command, "once the hosts answer; the plan has their addresses and logins")
         error.next = (*(step for step in error.next if step.verb != "adopt"), retry_step)
         raise
 
@@ -208,8 +208,8 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
     return UsageError(
         f"{subject} open on {listed(list(known_runs))}",
         reference="no-run-known",
-        true="nothing was changed",
-        means="\n".join(remarks),
+        facts="nothing was changed",
+        meaning="\n".join(remarks),
         next=(NextStep("runbook runs", "lists the runs on this machine, also the closed ones"),),
     )
 
@@ -219,7 +219,7 @@ def _several_runs_error(plan: Plan, verb: str, open_runs: Sequence[RunOnHosts]) 
     return UsageError(
         "\n".join([f"{plan.file} has more than one open run on its hosts; name one of these:", *rows]),
         reference="run-ambiguous",
-        true="nothing was changed",
-        means="a run stays open until `runbook finish`; the newest is listed first",
+        facts="nothing was changed",
+        meaning="a run stays open until `runbook finish`; the newest is listed first",
         next=tuple(format_command(verb, plan, run.id) for run in open_runs),
     )

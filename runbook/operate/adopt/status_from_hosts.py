@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.state_directory import state_path
-from runbook.base.text import duration, listed, stamp
+from runbook.base.text import duration, format_timestamp, listed
 from runbook.guidance import run_commands, run_selection
 from runbook.guidance.foreign_lock import read_lock_holders
 from runbook.guidance.run_selection import LocalRun
@@ -148,11 +148,11 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
     history = _replay_with_host_records(on_hosts)
     holder = history.last_holder
     is_in_progress = False
-    who_runs = f"Nobody is running this run. {holder} had it last, at {stamp(history.lines[-1]['at'])}."
+    who_runs = f"Nobody is running this run. {holder} had it last, at {format_timestamp(history.lines[-1]['at'])}."
     if status.needs_a_process(history) or _is_newly_claimed(on_hosts):
         silence = _seconds_since_sign_of_life(hosts, plan, on_hosts)
         is_in_progress = silence is not None and silence < LONGEST_SILENCE
-        last_sign = stamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
+        last_sign = format_timestamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
         who_runs = f"{holder} may still be running this run. Last sign of life: {last_sign}."
 
     advice = [plan_runs.advise_takeover(plan, on_hosts)]

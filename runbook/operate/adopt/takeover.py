@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook import __version__
 from runbook.base.errors import Halted, NextStep, command
-from runbook.base.files import contents, replace_file
+from runbook.base.files import read_regular_file, replace_file
 from runbook.hosts.host_argument import parse_targets
 from runbook.model.command_lines import adopt_command
 from runbook.model.events import Event
@@ -155,15 +155,15 @@ def _find_all_run_hosts(run: runs.Run, copies: Mapping[str, HostCopy | str], req
         raise Halted(
             f"the copies from {', '.join(copies)} have no valid plan of {run.id}:\n{error.message}",
             reference="no-plan-on-hosts",
-            true="nothing was changed",
-            means="these copies were altered, or a newer version of runbook wrote them",
+            facts="nothing was changed",
+            meaning="these copies were altered, or a newer version of runbook wrote them",
             next=(NextStep(f"{request.retry_command(run.id)} --host HOST", "HOST: another host of the run"),),
         ) from error
     return _node_targets(run, plan)
 
 
 def _node_targets(run: runs.Run, plan: Plan) -> list[Target]:
-    return [Target(plan, RunInputs(run=run.id, holder=runs.user_at_machine()), node) for node in plan.nodes]
+    return [Target(plan, RunInputs(run=run.id, user_at_machine=runs.user_at_machine()), node) for node in plan.nodes]
 
 
 def _load_chosen_plan(run: runs.Run, choice: JournalChoice, request: AdoptRequest) -> Plan:
@@ -221,8 +221,8 @@ def require_any_host_informed(takeover: Takeover) -> None:
         raise Halted(
             f"no host knows that {takeover.run.id} was taken over: {failures}",
             reference="takeover-unknown-to-hosts",
-            true=f"no service was changed; plan and journal are in {takeover.run.path} now",
-            means="another machine can still continue this run",
+            facts=f"no service was changed; plan and journal are in {takeover.run.path} now",
+            meaning="another machine can still continue this run",
             next=(
                 NextStep(takeover.retry_command, "once the hosts answer and can write to their disks"),
                 f"runbook status {takeover.run.id}",
@@ -260,7 +260,7 @@ def _read_local_copy(run: runs.Run) -> dict[str, HostCopy]:
         (SETTINGS_FILE, run.settings_path),
     ):
         with contextlib.suppress(OSError):
-            files[name] = contents(path)
+            files[name] = read_regular_file(path)
     return {THIS_MACHINE: host_copies.build_copy(files, is_local=True)} if files else {}
 
 
@@ -345,8 +345,8 @@ def _record_takeover(
         raise Halted(
             f"another machine has taken {run.id} over: {', '.join(superseded_on)} refused this machine",
             reference="run-taken-over",
-            true="no service was changed",
-            means="only one machine may work on a run; find out who else is working on it",
+            facts="no service was changed",
+            meaning="only one machine may work on a run; find out who else is working on it",
             next=(adopt_command(discovered.hosts[0].host, run.id),),
         )
     return history, claim_results
@@ -385,7 +385,7 @@ def _install_journal(run: runs.Run, choice: JournalChoice) -> Iterator[Journal]:
     runs.sync_run_path(run)
     with run.lock_directory():
         replace_file(run.plan_path, choice.plan)
-        old_journal = contents(run.journal_path) if run.journal_path.is_file() else b""
+        old_journal = read_regular_file(run.journal_path) if run.journal_path.is_file() else b""
         if old_journal and old_journal != choice.journal:
             replace_file(run.path / f"journal.jsonl.before-{now().replace(':', '')}", old_journal)
         replace_file(run.journal_path, choice.journal)

@@ -70,8 +70,8 @@ def ask_before_continuing(
     except (UsageError, Interrupted) as error:
         # The run still has its locks and files, so the person must learn how to end it.
         sentences = next_steps.describe_from_journal(history, history.run_id)
-        error.true = sentences["true"]
-        error.means = sentences["means"]
+        error.facts = sentences["facts"]
+        error.meaning = sentences["meaning"]
         error.next = sentences["next"]
         raise
 
@@ -83,7 +83,7 @@ def connect_and_assess(
     inputs = replace(inputs, absent=tuple(dict.fromkeys((*history.non_participants, *without))))
     waiting.say(sys.stderr, "counting the writes that would be discarded")
     with (
-        waiting.busy(sys.stderr, "waiting for the hosts"),
+        waiting.showing_activity(sys.stderr, "waiting for the hosts"),
         closing(host_connector(plan, READ_ONLY_CLAIM)(inputs)) as hosts,
     ):
         return assessor(plan, inputs, history, hosts)

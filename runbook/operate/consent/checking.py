@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted
-from runbook.checks.preflight.connectivity import SILENT
+from runbook.checks.preflight.connectivity import SILENT_CAUSES
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
 from runbook.checks.runner import inspect
@@ -94,7 +94,9 @@ class RunChecks:
         active_run = self.active_run
         history = active_run.history
         self.findings = drop_follow_on_findings(renewed)
-        silent = blocking_groups(finding for finding in self.findings if finding.silent or finding.code in SILENT)
+        silent = blocking_groups(
+            finding for finding in self.findings if finding.silent or finding.code in SILENT_CAUSES
+        )
         if silent:
             active_run.halt(NO_ANSWER, "; ".join(group.text for group in silent))
             raise Halted(
@@ -118,7 +120,7 @@ class RunChecks:
     ) -> list[Finding]:
         """The joining node is asked and counted like any other."""
         asked = checks.only(lambda check: not check.skip_on_catch_up)
-        inputs = replace(inputs, joining="", workers=workers.workers_before_outage(self.active_run.history))
+        inputs = replace(inputs, returning_node="", workers=workers.workers_before_outage(self.active_run.history))
         return drop_follow_on_findings(inspect(asked, plan, inputs, self.active_run.hosts, on, self.active_run.clock))
 
     def _inspect(self, step: Step, checks: CheckList, on: Sequence[Target]) -> list[Finding]:

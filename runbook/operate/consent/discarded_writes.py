@@ -7,9 +7,14 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base.errors import RunbookError
-from runbook.base.text import plural, stamp
-from runbook.checks.preflight.running_keys import listing, living, revisions_at_stake, written
-from runbook.etcd_files.changes import Changes, by_kind
+from runbook.base.text import format_timestamp, plural
+from runbook.checks.preflight.running_keys import (
+    find_writes_since,
+    key_listing_question,
+    parse_live_keys,
+    revisions_at_stake,
+)
+from runbook.etcd_files.changes import Changes, describe_by_kind
 from runbook.model.generation import OLD_DATA
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -43,7 +48,7 @@ class DiscardedWrites:
         revisions_sentence = f"etcd has recorded {plural(self.revisions, 'write')} since then."
         if self.objects is None:
             return f"{revisions_sentence} runbook could not count the objects."
-        kinds = by_kind(self.objects.summary())
+        kinds = describe_by_kind(self.objects.summary())
         objects_sentence = f"Objects, by kind: {kinds}." if kinds else "No object was created or changed."
         return (
             f"{revisions_sentence} {objects_sentence}\nThat count of objects leaves out deletions, Leases and events."
@@ -62,13 +67,18 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
     """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the rollback."""
     members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
     with suppress(RunbookError):
-        start_revision = read_restored_revision(hosts, members, history.generation, plan.restore.cluster.bump_revision)
+        start_revision = read_restored_revision(
+            hosts, members, history.generation, plan.as_restore.cluster.bump_revision
+        )
         running_members = []
-        answers = [answer for (answer,) in hosts.ask({target.name: [listing(target)] for target in members}).values()]
+        answers = [
+            answer
+            for (answer,) in hosts.ask({target.name: [key_listing_question(target)] for target in members}).values()
+        ]
         if all(answer.unknown for answer in answers):  # silence does not show that etcd is down
             return DiscardedWrites()
         for answer in answers:
-            member = living(answer) if answer.ok else None
+            member = parse_live_keys(answer) if answer.ok else None
             if member and member.revision:
                 running_members.append(member)
         service = ServiceLevel.ETCD if any(member.has_leader for member in running_members) else ServiceLevel.DOWN
@@ -76,7 +86,7 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
         uncounted = DiscardedWrites(service=service, revisions_at_stake=revisions_at_stake(running_members))
         if not (start_revision and newest and newest.revision >= start_revision):
             return uncounted
-        objects = written(newest, start_revision) if newest.whole else None
+        objects = find_writes_since(newest, start_revision) if newest.is_complete else None
         return replace(uncounted, revisions=newest.revision - start_revision, objects=objects)
     return DiscardedWrites()
 
@@ -85,7 +95,7 @@ def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     data_label = history.generation.outgoing_data
     since = "the API servers were started"
     if history.outage_end and not history.was_revived:  # nobody knows when somebody else has started them
-        since = stamp(history.outage_end.isoformat())
+        since = format_timestamp(history.outage_end.isoformat())
     lines = [
         f"{'Roll back' if data_label == OLD_DATA else 'Return'} to the {data_label} data?",
         f"All writes to the cluster since {since} will be discarded, up to the outage.",

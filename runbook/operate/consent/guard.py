@@ -67,7 +67,7 @@ class Guard:
             return consent.latest if has_checks_ahead else None
         if checks.has_run_all or (checks.began_before_run and not consent.has_waited):
             stakes = run_stakes.stakes_of_plan(run.plan, run.inputs, checks.findings)
-            question = partial(consent_view.to_resume, run.plan, run.inputs, checks.findings)
+            question = partial(consent_view.render_for_resume, run.plan, run.inputs, checks.findings)
             return Assessment(stakes, checks.findings, question)
         # Before the engine has waited for them, the run's own commands may look like another job.
         if consent.latest is None or blocking_groups(consent.latest.findings):
@@ -142,8 +142,8 @@ class Guard:
                 self._consent.declined = error
                 return [WhatIsLost().blocks("", _describe(decision), "start a new run if you accept that")]
             halted = self._halt(decision)
-            error.true = halted.true
-            error.means = halted.means
+            error.facts = halted.facts
+            error.meaning = halted.meaning
             error.next = halted.next
             raise
         return ()

@@ -125,7 +125,7 @@ class LastLook:
         at_stake = stakes.stakes_of_plan(plan, inputs, findings)
         if not stakes.find_loss_finding(renewed):  # the snapshot could not be read, so the counts are old
             at_stake = replace(at_stake, loss=None)
-        return Assessment(at_stake, findings, partial(consent_view.to_resume, plan, inputs, findings))
+        return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings))
 
     def _judge_source(self, plan: RestorePlan, sha256: str) -> Finding | None:
         """A changed source blocks only while a host needs it. ``sha256`` is its own, or "" if it cannot be read."""
@@ -137,7 +137,7 @@ class LastLook:
             return SnapshotWhole().warns(source.node or "", saw, "no action needed", _SOURCE_LOST)
         if not sha256:
             return None
-        return SnapshotWhole().changed(self.inputs, source.node or "", source.display_name, sha256)
+        return SnapshotWhole().report_if_replaced(self.inputs, source.node or "", source.display_name, sha256)
 
     def _select(self, is_wanted: Callable[[Check], bool]) -> CheckList:
         """A rollback's checks need its snapshot, so there is nothing to repeat until they have run."""

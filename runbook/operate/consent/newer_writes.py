@@ -12,7 +12,7 @@ from runbook.base.errors import Halted
 from runbook.base.text import listed, plural
 from runbook.cluster.identity import setup_of
 from runbook.engine.run_handle import RunHandle
-from runbook.members.recovery.later_writes import Later, later_writes
+from runbook.members.recovery.later_writes import LaterWrites, find_later_writes
 from runbook.model import data_directories, states
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
@@ -39,13 +39,13 @@ def find_objections(active_run: RunHandle, step: Step, nodes: Sequence[Target]) 
     nodes = [target for target in nodes if target.runs_service(ETCD)]
     account = history.recovery
     guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
-    if not (nodes and account and guarded) or nodes[0].inputs.joining:
+    if not (nodes and account and guarded) or nodes[0].inputs.returning_node:
         return {}
     places = {target.name: (data_directories.data_dir_before_swap(target), current_wal_dir(target)) for target in nodes}
     try:
-        later_by_host = later_writes(active_run.hosts, places, account, setup_of(nodes[0].plan))
+        later_by_host = find_later_writes(active_run.hosts, places, account, setup_of(nodes[0].plan))
     except OSError as error:
-        later_by_host = {target.name: Later(silent=f"its log could not be copied: {error}") for target in nodes}
+        later_by_host = {target.name: LaterWrites(silent=f"its log could not be copied: {error}") for target in nodes}
     answers = {name: _objection(later) for name, later in later_by_host.items()}
     if not answers and (left_out := _left_out_since_a_halt(history)):
         text = f"this run has found newer writes than its snapshot has, and {listed(left_out)} may still have them"
@@ -64,7 +64,7 @@ def explain_halt(active_run: RunHandle, answers: HostAnswers) -> Halted | None:
     return Halted(text, reference="newer-writes", **active_run.describe_situation(answers)) if newer else None
 
 
-def _objection(later: Later) -> HostAnswer:
+def _objection(later: LaterWrites) -> HostAnswer:
     if later.silent:
         return HostAnswer(ProbeVerdict.UNKNOWN, (Reason(NO_ANSWER, later.silent),))
     first = f", first to {listed(later.names)}" if later.names else ""

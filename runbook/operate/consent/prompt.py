@@ -67,7 +67,7 @@ class Consent:
         if worsenings:
             # What has changed comes last, because the beginning may have left the screen.
             changes = " ".join(change.short_text or change.text for change in worsenings)
-            lines = [MORE_AT_STAKE, "", *lines, "", *Screen.current().wrapped(changes)]
+            lines = [MORE_AT_STAKE, "", *lines, "", *Screen.current().wrap(changes)]
         self.put_question(visible("\n".join(lines)), assessment.findings)
         self.accepted = assessment.stakes.merged_with(self.accepted or Stakes())
 

@@ -139,7 +139,7 @@ def _find_proof_of_stop(history: RunHistory) -> StepChange | None:
     proofs = [
         change
         for change in history.entries(StepChange)
-        if change.step == step_id and change.generation == history.generation.number and not change.joining
+        if change.step == step_id and change.generation == history.generation.number and not change.returning_node
         if change.to in FINISHED
     ]
     if not proofs:

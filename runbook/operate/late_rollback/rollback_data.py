@@ -13,7 +13,7 @@ from runbook.cluster import etcd
 from runbook.engine.operation import CannotPrepareRollback
 from runbook.engine.run_handle import RunHandle
 from runbook.etcd_files.wal import summary as wal
-from runbook.etcd_files.wal.writes import Uncertain
+from runbook.etcd_files.wal.writes import UncertainEntries
 from runbook.guidance import run_commands
 from runbook.members.recovery.election import Election
 from runbook.members.remote_reader import Unanswered, Unreadable
@@ -186,7 +186,7 @@ class RollbackData:
         last = log.last_index
         if keep_uncertain is None:
             has_uncertain_entries = committed_index < last
-            uncertain = Uncertain()
+            uncertain = UncertainEntries()
             if has_uncertain_entries:
                 with contextlib.suppress(Unreadable):
                     uncertain = rollback_source.scan_host_log(
@@ -272,7 +272,7 @@ class RollbackData:
         """The revision of the data in place when this run put it there; 0 if no host knows."""
         active_run = self.active_run
         previous_generation = active_run.history.before_generation.generation
-        bump = active_run.approved_plan.restore.cluster.bump_revision
+        bump = active_run.approved_plan.as_restore.cluster.bump_revision
         return kept_data.read_restored_revision(
             active_run.hosts, active_run.executor.members, previous_generation, bump
         )
@@ -284,7 +284,7 @@ class RollbackData:
         would lose everything.
         """
         active_run = self.active_run
-        snapshot_revision = restored_revision - active_run.approved_plan.restore.cluster.bump_revision
+        snapshot_revision = restored_revision - active_run.approved_plan.as_restore.cluster.bump_revision
         if (
             active_run.generation.data_to_restore != OLD_DATA
             or self.options.accept_older

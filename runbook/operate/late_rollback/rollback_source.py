@@ -13,19 +13,19 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.position import Position
 from runbook.etcd_files.wal.summary import Log
 from runbook.members.recovery import passed_over
-from runbook.members.recovery.byte_sources import InAnswers
+from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.candidate import Candidate
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
 from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import APART, Election, Standing, gather, undisputed
+from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, elect_undisputed, gather_evidence
 from runbook.members.recovery.emptiness import is_wiped
 from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.procedures import kept_data
-from runbook.stores.copying.host_files import LARGE
+from runbook.stores.copying.host_files import LARGE_FILE_BYTES
 
 _WAL_FILE_BYTES = 100_000_000
 """Bytes. A larger log has a full file; a single one may be almost only zeros."""
@@ -61,7 +61,7 @@ class SetAsideData:
 
     def describe_hosts(self) -> dict[str, str]:
         """Return each host's figures."""
-        descriptions = {disk.name: disk.candidate().described() for disk in self.disks}
+        descriptions = {disk.name: disk.candidate().describe() for disk in self.disks}
         return descriptions | {
             name: f"{descriptions[name]}; not used: {reason}" for name, reason in self.unusable_reasons.items()
         }
@@ -98,11 +98,11 @@ class SetAsideData:
         first_election: Election | None = None
         log_ends = {disk.name: disk.candidate().log_end for disk in self.disks}
         while True:
-            election = undisputed(self.candidates(), requested_host or FRESHEST)
+            election = elect_undisputed(self.candidates(), requested_host or FRESHEST)
             first_election = first_election or election
             standing = first_election.standing[election.winner]
             is_behind_unknown_log = standing is Standing.BEHIND and not any(log_ends[first_election.winner])
-            if standing in APART or is_behind_unknown_log:
+            if standing in OUTSIDE_HISTORY or is_behind_unknown_log:
                 message = (
                     f"the data of {first_election.winner} cannot be restored, "
                     f"and that of {election.winner} is no substitute"
@@ -112,13 +112,18 @@ class SetAsideData:
                 election = replace(election, complete=True, committed=first_election.committed)
             usable_disks = [disk for disk in self.disks if disk.name not in self.unusable_reasons]
             shortlist = Shortlist(
-                self.disks, usable_disks, election, named=bool(requested_host), own_log=True, of_all=first_election
+                self.disks,
+                usable_disks,
+                election,
+                is_named=bool(requested_host),
+                keeps_own_log=True,
+                full_election=first_election,
             )
-            disk = shortlist.in_order()[0]
+            disk = shortlist.rank_disks()[0]
             try:
                 if not disk.log:
                     raise Refused("a rollback needs its write-ahead log", reference="member-data-unreadable")
-                _, unverified_reason = shortlist.best()  # no room on this machine must not prevent the way back
+                _, unverified_reason = shortlist.choose_best()  # no room on this machine must not prevent the way back
                 return RollbackSource(disk, election, unverified_reason)
             except Refused as error:
                 if error.reference != "member-data-unreadable":
@@ -141,7 +146,7 @@ class SetAsideData:
                 for candidate in other_candidates
                 if candidate.log_end > source_end or candidate.is_newer_than(source_end)
             ]
-        unproven = passed_over.by(source.disk, self.disks, source.election).names
+        unproven = passed_over.find_passed_over(source.disk, self.disks, source.election).names
         source_point = point_of(source.disk)
         unproven += tuple(disk.name for disk in self.disks if point_of(disk).differs_from(source_point))
         return [
@@ -162,7 +167,7 @@ def read_set_aside_data(hosts: Hosts, members: Sequence[Target]) -> Iterator[Set
         ]
         in_parallel(disks, Disk.read_position)
         read_whole_logs(disks, after=ALL_FILES)  # as the etcd that makes the rollback's snapshot will
-        gather(disks)
+        gather_evidence(disks)
         wiped_hosts = [
             disk.name for disk in disks if is_wiped(disk.candidate()) and not (disk.marks and disk.marks.workloads)
         ]
@@ -174,7 +179,7 @@ def _open_set_aside_disk(hosts: Hosts, target: Target, *, streamed: bool) -> Dis
     wal_dir = kept_data.set_aside_wal_dir(target)
     if streamed:
         return HostDisk(target, member_dir=member_dir, wal_dir=wal_dir)
-    disk = Disk(target.name, InAnswers(hosts, target.name), f"{member_dir}/snap", wal_dir)
+    disk = Disk(target.name, CommandSource(hosts, target.name), f"{member_dir}/snap", wal_dir)
     disk.setup = setup_of(target.plan)
     return disk
 
@@ -183,13 +188,13 @@ def _is_worth_streaming(hosts: Hosts, members: Sequence[Target]) -> bool:
     """Return True for large data, if this machine has the room that streams need. Its lack must not stop a rollback."""
     database_bytes = log_bytes = 0
     for target in members:
-        source = InAnswers(hosts, target.name)
+        source = CommandSource(hosts, target.name)
         with contextlib.suppress(Unreadable, NotBolt):  # reading the disk then shows what is wrong
-            log_bytes = max(log_bytes, sum(source.logs(kept_data.set_aside_wal_dir(target)).values()))
+            log_bytes = max(log_bytes, sum(source.list_wal_files(kept_data.set_aside_wal_dir(target)).values()))
             database_bytes = max(
-                database_bytes, source.database(f"{kept_data.set_aside_data_dir(target)}/member/snap/db").meta.size
+                database_bytes, source.open_database(f"{kept_data.set_aside_data_dir(target)}/member/snap/db").meta.size
             )
-    is_large = database_bytes >= LARGE or log_bytes > _WAL_FILE_BYTES
+    is_large = database_bytes >= LARGE_FILE_BYTES or log_bytes > _WAL_FILE_BYTES
     needed_bytes = 3 * database_bytes + len(members) * (log_bytes + _WAL_FILE_BYTES)
     return is_large and scratch.has_room(needed_bytes)
 
@@ -198,5 +203,5 @@ def scan_host_log(
     hosts: Hosts, host: str, wal_dir: str, last_index: int | None = None, committed_index: int | None = None
 ) -> Log:
     """Return :meth:`Disk.scan_log` of a directory on a host. Raises Unreadable."""
-    with contextlib.closing(Disk(host, InAnswers(hosts, host), "", wal_dir)) as disk:
+    with contextlib.closing(Disk(host, CommandSource(hosts, host), "", wal_dir)) as disk:
         return disk.scan_log(last_index, committed_index)

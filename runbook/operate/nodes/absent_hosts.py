@@ -35,8 +35,8 @@ def require_repair_nodes_present(plan: Plan, absent: tuple[str, ...]) -> None:
         raise UsageError(
             f"--without {(missing_subjects or absent)[0]}: {reason}",
             reference="node-needed",
-            true="nothing was changed",
-            means="the run did not start",
+            facts="nothing was changed",
+            meaning="the run did not start",
             next=(NextStep(triage_command(plan), "writes a plan for the hosts that answer"),),
         )
 
@@ -84,8 +84,8 @@ def require_api_servers_stopped(plan: Plan, history: RunHistory, names: Sequence
         raise UsageError(
             f"--without {name}: this run has not stopped the API server there, and that server uses all members",
             reference="node-needed",
-            true="this command changed nothing on any host",
-            means="that API server would write to the restored etcd before its data is verified",
+            facts="this command changed nothing on any host",
+            meaning="that API server would write to the restored etcd before its data is verified",
             next=(
                 NextStep(f"runbook resume {history.run_id}", f"once {name} answers again"),
                 NextStep(

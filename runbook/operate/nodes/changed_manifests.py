@@ -17,10 +17,10 @@ from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
-from runbook.checks.facts.host import CONFIG, configuration, of_changed_config
+from runbook.checks.facts.host import CONFIG, judge_changed_config, parse_configuration
 from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.services_start import ServicesStart
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
 from runbook.guidance.ignored_checks import advice_to_ignore
@@ -38,7 +38,7 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors import flag_table
 from runbook.supervisors.registry import supervisor
-from runbook.supervisors.static_pods.manifest_files import FOUR, read_elsewhere
+from runbook.supervisors.static_pods.manifest_files import COMPONENTS_BY_FILE, read_references
 from runbook.supervisors.systemd import unit
 
 MAX_DIFF_LINES = 40
@@ -77,7 +77,7 @@ class Manifest:
         """Return the files of a unit that differ, each by its path. A static pod has only its manifest."""
         if not self.name.endswith(".service"):
             return [self]
-        current_files, saved_files = (unit.files_in(text or b"") for text in (self.current, self.saved))
+        current_files, saved_files = (unit.split_saved_files(text or b"") for text in (self.current, self.saved))
         files = (
             Manifest(self.host, printable(path), current_files.get(path, b""), saved_files.get(path, b""))
             for path in current_files | saved_files
@@ -132,8 +132,8 @@ def require_known_nodes(plan: Plan, names: Sequence[str], command: str) -> None:
             raise UsageError(
                 f"--accept-manifest {name}: the plan has no such node; its nodes are {', '.join(node_names)}",
                 reference="node-unknown",
-                true="nothing was changed",
-                means="use a name from spec.nodes",
+                facts="nothing was changed",
+                meaning="use a name from spec.nodes",
                 next=(
                     NextStep(
                         f"{command} --accept-manifest {node_names[0]}", f"the plan's nodes: {', '.join(node_names)}"
@@ -232,8 +232,8 @@ def _build_mismatch_error(
         names = [manifest.name for manifest in changed if manifest.host == host]
         manual_commands += [as_root_on(host), *supervisor(targets[host]).restore_config_by_hand(names)]
     error_fields = next_steps.describe_situation(history, run_id)
-    error_fields["means"] = (
-        f"the run cannot continue or roll back until these files are restored or accepted; {error_fields['means']}"
+    error_fields["meaning"] = (
+        f"the run cannot continue or roll back until these files are restored or accepted; {error_fields['meaning']}"
     )
     error_fields["next"] = _advice_for_mismatch(history, run_id, hosts, missing, is_rollback=is_rollback)
     message = "\n".join([*([headline] if headline else []), *messages, *diff_lines])
@@ -301,11 +301,11 @@ def _recheck_etcd_servers(findings: list[Finding], target: Target, answer: Resul
     check = ApiServerManifest()
     if not any(finding.check == check.id() and finding.is_blocking for finding in findings):
         return findings
-    configs: dict[str, dict[Node | Worker, object]] = {CONFIG.field: {target.node: configuration(target, answer)}}
-    questions = check.follow_up_commands(target, Seen({}, configs))
+    configs: dict[str, dict[Node | Worker, object]] = {CONFIG.field: {target.node: parse_configuration(target, answer)}}
+    questions = check.follow_up_commands(target, SurveyAnswers({}, configs))
     if not questions:
         return findings
-    replies = Seen(hosts.ask({target.name: questions}), configs)
+    replies = SurveyAnswers(hosts.ask({target.name: questions}), configs)
     other_findings = [finding for finding in findings if finding.check != check.id()]
     return [*other_findings, *check.judge(target.plan, target.inputs, replies)]
 
@@ -315,11 +315,11 @@ def find_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hos
     lines = []
     for manifest in manifests:
         text = manifest.current if manifest.current is not None else manifest.saved
-        if text is not None and manifest.name in FOUR:
+        if text is not None and manifest.name in COMPONENTS_BY_FILE:
             lines.append(
                 f"file {base64.b64encode(manifest.name.encode()).decode()} {base64.b64encode(text).decode()}\n"
             )
-    if follow_up := read_elsewhere(Result(0, "".join(lines))):
+    if follow_up := read_references(Result(0, "".join(lines))):
         lines += [result.out for result in hosts.ask({target.name: [follow_up]})[target.name] if result.ok]
     pod_output = "".join(lines)
     unit_names = [target.plan.runs_as.unit_of(name) for name in plan.unit_services(target.node)]
@@ -336,13 +336,13 @@ def find_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hos
     findings = [
         finding
         for check in procedure_for_plan(plan).first_checks
-        for finding in of_changed_config(check, checked_target, answer)
+        for finding in judge_changed_config(check, checked_target, answer)
     ]
     if any(manifest.name == f"{API_SERVER}.yaml" and not manifest.is_changed for manifest in manifests):
         findings = _recheck_etcd_servers(findings, checked_target, answer, hosts)
     problems = [finding for finding in findings if finding.is_blocking and finding.host == target.name]
-    if member := configuration(checked_target, answer).member:
-        for doubt in flag_table.doubts(member.command_line, member.version):
+    if member := parse_configuration(checked_target, answer).member:
+        for doubt in flag_table.describe_doubts(member.command_line, member.version):
             do = f"if it does not, correct {member.origin}, and accept it again"
             problems.append(ServicesStart().warns(target.name, f"etcd may not start: {printable(doubt)}", do))
     return problems

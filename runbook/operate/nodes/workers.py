@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.checks.preflight.connectivity import Reachable
-from runbook.checks.preflight.snapshot_content import names
+from runbook.checks.preflight.snapshot_content import format_names
 from runbook.checks.preflight.workers import Workers
 from runbook.engine.run_handle import RunHandle
 from runbook.hosts.commands import read_only_command
@@ -92,7 +92,7 @@ def bulk_manual_restart_finding(plan: Plan, reasons: Mapping[str, str]) -> Findi
     full_list_hint = ""
     if len(hosts) > _MAX_NAMED_WORKERS:
         full_list_hint = f" (all are in the run's journal.jsonl, under `{FURTHER_WORKERS_KEY}` in this finding)"
-    on_hosts = f"on {names(hosts, _MAX_NAMED_WORKERS)}"
+    on_hosts = f"on {format_names(hosts, _MAX_NAMED_WORKERS)}"
     return replace(
         finding,
         saw=f"{on_hosts}, {finding.saw}",

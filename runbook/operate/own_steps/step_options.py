@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
-from runbook.base.untrusted import shown
+from runbook.base.untrusted import short_repr
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.command_lines import step_arguments
 from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
@@ -41,7 +41,7 @@ class StepOptions:
             message = "--skip-step cannot go with --approve: the digest approves a run with all steps of the plan"
         else:
             return
-        raise UsageError(message, reference="step-option", true=NOTHING_CHANGED, next=(_preview_advice(plan),))
+        raise UsageError(message, reference="step-option", facts=NOTHING_CHANGED, next=(_preview_advice(plan),))
 
     def header_fields(self, plan: Plan) -> dict[str, object]:
         """Return the fields for the journal's first line. A run without own steps has none."""
@@ -77,8 +77,8 @@ def resolve_skipped_steps(plan: Plan, names: Sequence[str]) -> list[str]:
     for name in names:
         if name not in ids_by_name:
             hint = describe_choices(name, ids_by_name) if ids_by_name else "the plan has no steps of its own"
-            message = f"--skip-step {shown(name)}: spec.steps has no such step; {hint}"
-            raise UsageError(message, reference="step-option", true=NOTHING_CHANGED, next=(_preview_advice(plan),))
+            message = f"--skip-step {short_repr(name)}: spec.steps has no such step; {hint}"
+            raise UsageError(message, reference="step-option", facts=NOTHING_CHANGED, next=(_preview_advice(plan),))
     return [ids_by_name[name] for name in names]
 
 
@@ -96,7 +96,7 @@ def require_points_ahead(history: RunHistory, points: Sequence[str]) -> None:
         raise UsageError(
             f"--pause-at {pause.at}: {reason}",
             reference="step-option",
-            true=NOTHING_CHANGED,
+            facts=NOTHING_CHANGED,
             next=(NextStep(f"runbook status {history.run_id}", "shows where the run stands"),),
         )
 
@@ -132,8 +132,8 @@ def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Pla
         raise UsageError(
             f"{corrected_plan.file}: these fields cannot change any more: {'; '.join(faults)}",
             reference="plan-pinned",
-            true=NOTHING_CHANGED,
-            means="--plan can correct only a command that has not succeeded; a finished step never runs again",
+            facts=NOTHING_CHANGED,
+            meaning="--plan can correct only a command that has not succeeded; a finished step never runs again",
             next=(
                 NextStep(
                     shlex.join(("diff", str(corrected_plan.file), str(current_plan.file))), "set these fields back"

@@ -273,7 +273,7 @@ def report_own_step_undos(active_run: RunHandle, command: str) -> Iterator[None]
     except (Refused, HostLocked) as error:
         if active_run.status is RunStatus.ROLLED_BACK and not was_rolled_back:
             own_steps.require_undone(active_run.history, active_run.describe_situation(), cause=error.message)
-            error.true = own_steps.describe_not_undone(active_run.history) or error.true
+            error.facts = own_steps.describe_not_undone(active_run.history) or error.facts
         raise
     if active_run.status is RunStatus.ROLLED_BACK and (is_retry or not was_rolled_back):
         own_steps.require_undone(active_run.history, active_run.describe_situation())

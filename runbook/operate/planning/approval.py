@@ -26,7 +26,7 @@ from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.planning.preflight import require_login_files
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.operate.planning.run_inputs import fill_in_checksums, stored_file_sha256
-from runbook.undelete import parcel, sight
+from runbook.undelete import cluster_objects, parcel
 from runbook.view.preview.collect import adds_content, extend_digest
 from runbook.view.progress import waiting
 
@@ -43,7 +43,7 @@ POSSIBLE_RECORDS: tuple[tuple[str, ...], ...] = (
 def needs_connection(plan: Plan, inputs: RunInputs) -> bool:
     """Return True if the offline digest does not cover the content of the plan's source."""
     if not isinstance(plan, RestorePlan):
-        return bool(sight.entries(plan))
+        return bool(cluster_objects.undelete_entries(plan))
     source = plan.snapshot
     if source.recovery:
         return True
@@ -86,8 +86,8 @@ def require_nothing_appeared(prepared: PreparedRun, stakes: Stakes) -> None:
         raise UsageError(
             f"--approve {prepared.approved_digest}: more is at stake than in the preview. {changes}",
             reference="digest-differs",
-            true="nothing was changed",
-            means="the restore may not be needed any more, and would lose what is there now",
+            facts="nothing was changed",
+            meaning="the restore may not be needed any more, and would lose what is there now",
             next=(NextStep(f"runbook preview --check {prepared.arguments}", "shows what you would lose now"),),
         )
 
@@ -102,7 +102,7 @@ def _find_record(approved_digest: str, offline_digest: str, content_sha256: str)
 
 def _hash_deleted_objects(packed: bytes) -> str:
     """The file itself would not do, because its notes say when it was made."""
-    objects = {item.word: (item.uid, item.digests, item.annotations) for item in parcel.items(packed)}
+    objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in parcel.read_items(packed)}
     return hashlib.sha256(json.dumps(objects, sort_keys=True).encode()).hexdigest()
 
 
@@ -113,8 +113,8 @@ def require_approved_steps(prepared: PreparedRun, approved_digest: str) -> Prepa
         raise UsageError(
             f"--approve {approved_digest}: a digest cannot approve a salvage: it does not cover what the disk has lost",
             reference="snapshot-not-pinned",
-            true="nothing was changed",
-            means="a person must read what is missing",
+            facts="nothing was changed",
+            meaning="a person must read what is missing",
             next=(NextStep(f"runbook run {prepared.arguments}", "shows that, and asks"),),
         )
     offline_digest = prepared.digest
@@ -130,8 +130,8 @@ def require_approved_steps(prepared: PreparedRun, approved_digest: str) -> Prepa
         raise UsageError(
             f"--approve {approved_digest}: this is not the current digest{digest_hint}",
             reference="digest-differs",
-            true="nothing was changed",
-            means="the plan, snapshot, runbook version or excluded nodes changed since the preview",
+            facts="nothing was changed",
+            meaning="the plan, snapshot, runbook version or excluded nodes changed since the preview",
             next=(_preview_advice(prepared),),
         )
     if source and _can_change_over_time(source):
@@ -147,7 +147,7 @@ def require_approved_content(prepared: PreparedRun, fetched_plan: Plan) -> Prepa
     if not (approved_digest := prepared.approved_digest):
         return prepared
     if prepared.inputs.stored_sha256 and prepared.inputs.stored_sha256 != stored_file_sha256(
-        prepared.plan.restore.snapshot
+        prepared.plan.as_restore.snapshot
     ):
         raise _content_differs_error(prepared, approved_digest)
     digest_without_content = prepared.digest
@@ -189,8 +189,8 @@ def _not_pinned_error(prepared: PreparedRun, source: Snapshot, approved_digest: 
     return UsageError(
         f"--approve {approved_digest}: the digest of an offline preview cannot approve this snapshot: {reason}",
         reference="snapshot-not-pinned",
-        true="nothing was changed",
-        means="the run might restore data that nobody has previewed",
+        facts="nothing was changed",
+        meaning="the run might restore data that nobody has previewed",
         next=advice,
     )
 
@@ -199,7 +199,7 @@ def _content_differs_error(prepared: PreparedRun, approved_digest: str) -> Usage
     return UsageError(
         f"--approve {approved_digest}: the source has other content than in the preview",
         reference="digest-differs",
-        true="nothing was changed",
-        means="the plan and its steps are the approved ones, but the source was rewritten, or gives other data now",
+        facts="nothing was changed",
+        meaning="the plan and its steps are the approved ones, but the source was rewritten, or gives other data now",
         next=(_preview_advice(prepared),),
     )

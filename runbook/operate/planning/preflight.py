@@ -12,10 +12,10 @@ from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import RealClock
-from runbook.base.errors import NextStep, Refused, RunbookError, closing
+from runbook.base.errors import NextStep, Refused, RunbookError, format_closing
 from runbook.base.layout import Screen
 from runbook.base.text import listed
-from runbook.checks.preflight.connectivity import SILENT
+from runbook.checks.preflight.connectivity import SILENT_CAUSES
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
@@ -44,7 +44,7 @@ from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.procedures.registry import procedure_for_plan
 from runbook.stores.copying import shared_copy
 from runbook.view.preview import repair, restore
-from runbook.view.preview.stakes import Summary
+from runbook.view.preview.stakes import StakesSummary
 from runbook.view.progress import waiting
 
 
@@ -93,8 +93,8 @@ class PreflightResult:
         return Refused(
             finding_text.format_refusal("checks failed", finding_text.blocking_groups(self.findings)),
             reference="checks-failed",
-            true="no host is changed",
-            means="the run did not start",
+            facts="no host is changed",
+            meaning="the run did not start",
             next=(*self.error.next, *advice_to_ignore(self.findings, retry_command)),
         )
 
@@ -109,8 +109,8 @@ class PreflightResult:
         heading = "CHECKED JUST NOW, read-only" if self.were_hosts_asked else "NOT CHECKED: no host could be asked"
         shown_in_stakes: list[Finding] = []
         if not self.error:
-            stakes = self._summarize_stakes(Screen.current(), restore.KINDS)
-            shown_in_stakes = [*stakes.warnings, *stakes.of_data]
+            stakes = self._summarize_stakes(Screen.current(), restore.MAX_KINDS)
+            shown_in_stakes = [*stakes.warnings, *stakes.data_warnings]
         return [
             heading,
             *finding_text.format_table(
@@ -119,7 +119,7 @@ class PreflightResult:
             "",
         ]
 
-    def closing_lines(self, max_kinds: int = restore.KINDS) -> list[str]:
+    def closing_lines(self, max_kinds: int = restore.MAX_KINDS) -> list[str]:
         """Return what is at stake, the verdict and the next command. If a finding blocks, the error takes their place.
 
         ``max_kinds``: the most rows for each effect in the table of objects.
@@ -132,19 +132,19 @@ class PreflightResult:
         next_steps = self.next_steps
         if isinstance(self.plan, RestorePlan) and any(finding.do == TRIAGE_FIRST for finding in self.findings):
             next_steps = (advise_triage_first(self.plan), *next_steps)
-        return [*stakes.lines(screen), *screen.wrapped(verdict), *closing("", "", next_steps, screen)]
+        return [*stakes.lines(screen), *screen.wrap(verdict), *format_closing("", "", next_steps, screen)]
 
-    def _summarize_stakes(self, screen: Screen, max_kinds: int) -> Summary:
+    def _summarize_stakes(self, screen: Screen, max_kinds: int) -> StakesSummary:
         if self.plan.repair:
-            return repair.stakes(self.plan, self.inputs, procedure_for_plan(self.plan), self.findings, screen)
-        return restore.stakes(self.plan, self.inputs, self.findings, screen, max_kinds)
+            return repair.summarize_stakes(self.plan, self.inputs, procedure_for_plan(self.plan), self.findings, screen)
+        return restore.summarize_stakes(self.plan, self.inputs, self.findings, screen, max_kinds)
 
     def document(self) -> dict[str, Any]:
         """Return the result for programs."""
         outcome = (
             self.error.document()
             if self.error
-            else {"exit_code": 0, "error": None, "next": list(map(invocation.typed, self.next_steps))}
+            else {"exit_code": 0, "error": None, "next": list(map(invocation.command_to_type, self.next_steps))}
         )
         groups = finding_text.group_problems(self.findings)
         blocking_count = len(finding_text.blocking_groups(self.findings))
@@ -199,7 +199,7 @@ def run_first_checks(
         compares_a_disk = any(entry.adds_member for entry in plan.repair)
         caching = shared_copy.keeping(say, plan) if is_snapshot_on_node or compares_a_disk else contextlib.nullcontext()
         stages = ["checking the hosts"]
-        with caching, waiting.busy(sys.stderr, lambda: stages[-1]):
+        with caching, waiting.showing_activity(sys.stderr, lambda: stages[-1]):
             findings = inspect(checks, plan, inputs, hosts, participants, RealClock(), tell=stages.append)
             upload_rate = None
             if measure_rate and isinstance(hosts, SshHosts) and not finding_text.blocking_groups(findings):
@@ -226,7 +226,7 @@ def _find_blocking_error(
     }
     if lock_reasons:
         return host_locked_error(
-            hosts, participants, lock_reasons, true="no host is changed", again=check_command(plan, inputs)
+            hosts, participants, lock_reasons, facts="no host is changed", again=check_command(plan, inputs)
         )
     return _checks_failed_error(plan, inputs, findings) if finding_text.blocking_groups(findings) else None
 
@@ -239,8 +239,8 @@ def _checks_failed_error(plan: Plan, inputs: RunInputs, findings: Sequence[Findi
             [f"{finding_text.format_counts(groups)}:", *(f"  {line}" for line in finding_text.format_groups(groups))]
         ),
         reference="checks-failed",
-        true="no host is changed",
-        means="`runbook run` would refuse this plan now, without changing a host",
+        facts="no host is changed",
+        meaning="`runbook run` would refuse this plan now, without changing a host",
         next=(
             NextStep(check_command(plan, inputs), "after fixing the blocking findings"),
             *advice_without_silent_nodes(plan, inputs, findings),
@@ -253,7 +253,7 @@ def advice_without_silent_nodes(plan: Plan, inputs: RunInputs, findings: Sequenc
     silent = [
         node.name
         for node in plan.nodes
-        if any(finding.host == node.name and finding.code in SILENT for finding in findings)
+        if any(finding.host == node.name and finding.code in SILENT_CAUSES for finding in findings)
     ]
     remaining_members = [node for node in plan.members if node.name not in {*silent, *inputs.absent}]
     required_nodes = plan.nodes if plan.fresh_hosts else plan.api_only_hosts
@@ -291,7 +291,7 @@ def require_login_files(plan: Plan, inputs: RunInputs) -> None:
                 "this machine cannot log in to the hosts", finding_text.group_problems(missing_file_findings)
             ),
             reference="login-files-missing",
-            true="no host was contacted or changed",
-            means="the run did not start",
+            facts="no host was contacted or changed",
+            meaning="the run did not start",
             next=(NextStep(check_command(plan, inputs), "after fixing the blocking findings"),),
         )

@@ -81,7 +81,7 @@ def prepare_run(
     _require_ignorable(plan, without, ignored_checks)
     arguments = format_plan_arguments(plan, RunInputs(absent=tuple(without)).ignoring(ignored_checks))
     plan = supply.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
-    with waiting.busy(sys.stderr, HASHING_MESSAGE):
+    with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = hash_inputs_in_background(plan, unattended=unattended)
     inputs = inputs.ignoring(ignored_checks)
     return PreparedRun(plan, exclude_nodes(plan, inputs, without) if without else inputs, snapshot_note, unattended)
@@ -92,7 +92,7 @@ def prepare_preview(
 ) -> PreparedRun:
     """Return the restore as known without a connection. With ``check``, the checks report a damaged snapshot."""
     _require_ignorable(plan, without, ignored_checks)
-    with waiting.busy(sys.stderr, HASHING_MESSAGE):
+    with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = inputs_for_checks(plan) if check else offline_inputs(plan)
     inputs = inputs.ignoring(ignored_checks)
     return PreparedRun(plan, exclude_nodes(plan, inputs, without) if without else inputs, snapshot_note)

@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from runbook.base import debug_log
-from runbook.base.background import awaited, beside
+from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
@@ -36,7 +36,7 @@ def _hash_tools(plan: Plan) -> dict[str, str]:
     if not plan.tools.upload:
         return {}
     checksums = {}
-    for tool in tools.in_directory(plan.tools.upload) or tools.ETCD_TOOLS:
+    for tool in tools.tools_in_directory(plan.tools.upload) or tools.ETCD_TOOLS:
         path = plan.tools.upload / tool
         try:
             with path.open("rb") as file:
@@ -46,8 +46,8 @@ def _hash_tools(plan: Plan) -> dict[str, str]:
                 f"spec.tools.upload: {path}: {error.strerror}; "
                 f"put etcdctl, etcdutl or crictl into {plan.tools.upload}, or leave spec.tools.upload empty",
                 reference="tools-upload-unreadable",
-                true="no host is changed",
-                means="the run did not start",
+                facts="no host is changed",
+                meaning="the run did not start",
                 next=(check_command(plan, RunInputs()),),
             ) from error
     return checksums
@@ -128,8 +128,8 @@ def exclude_nodes(plan: Plan, inputs: RunInputs, names: Sequence[str]) -> RunInp
         raise UsageError(
             f"--without {plan.snapshot.node}: the snapshot is on that node's disk (spec.snapshot.from)",
             reference="node-holds-snapshot",
-            true="nothing was changed",
-            means="the other nodes cannot be restored without the snapshot",
+            facts="nothing was changed",
+            meaning="the other nodes cannot be restored without the snapshot",
             next=(
                 NextStep(
                     f"runbook validate {shlex.quote(str(plan.file))}",
@@ -150,8 +150,8 @@ def fill_in_checksums(plan: Plan, inputs: RunInputs, connect: Callable[[RunInput
         raise Refused(
             f"spec.snapshot.from: {plan.snapshot.path} does not exist",
             reference="snapshot-not-found",
-            true="no host is changed",
-            means="the run did not start",
+            facts="no host is changed",
+            meaning="the run did not start",
             next=(f"ls -l {shlex.quote(str(plan.snapshot.path.parent))}", check_command(plan, inputs)),
         )
     node = plan.snapshot.node
@@ -167,8 +167,8 @@ def fill_in_checksums(plan: Plan, inputs: RunInputs, connect: Callable[[RunInput
         raise Refused(
             f"spec.snapshot.from: {plan.snapshot.path} on {node} cannot be read: {result.tail()}",
             reference="snapshot-unreadable",
-            true="no host is changed",
-            means="the run did not start",
+            facts="no host is changed",
+            meaning="the run did not start",
             next=(
                 NextStep(check_command(plan, inputs), f"after correcting spec.snapshot.from, or once {node} answers"),
             ),
@@ -203,14 +203,14 @@ def hash_inputs_in_background(plan: Plan, *, unattended: bool = False) -> tuple[
     """
     if not isinstance(plan, RestorePlan):
         return offline_inputs(plan)
-    hashing = beside(lambda: offline_inputs(plan))
+    hashing = run_in_thread(lambda: offline_inputs(plan))
     if unattended:
         preconnect(plan)
-    debug_log.load()
+    debug_log.import_structlog()
     planned_inputs = inputs_from_plan(plan)
     if unattended and (plan.snapshot.sha256 or is_sha256_deferred(plan, planned_inputs)):
         return planned_inputs, ""
-    inputs_and_note = awaited(hashing)
+    inputs_and_note = await_result(hashing)
     begin_reading(plan)  # only now: on two cores, hashing and logging in each need one
     return inputs_and_note
 
@@ -219,5 +219,5 @@ def is_sha256_deferred(plan: Plan, inputs: RunInputs) -> bool:
     """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks."""
     if inputs.is_sha256_known:
         return False
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     return not source.node and not source.needs_supply and source.path.exists()

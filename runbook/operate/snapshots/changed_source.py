@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from functools import partial
 
-from runbook.base.background import beside, ends
+from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import RunbookError
 from runbook.base.waits import WAITS
 from runbook.model.plan import RestorePlan, StoreLocation
@@ -25,8 +25,8 @@ def describe_change(plan: RestorePlan, history: RunHistory, run_sha256: str) -> 
         return ""
     sha256 = "" if plan.snapshot.recovery else run_sha256  # that of a built snapshot is not its base's
     stamp = str(history.header.get(SNAPSHOT_STAMP, ""))
-    look = beside(partial(_compare, plan, source.store, source.name, sha256, stamp))
-    if not ends(look, WAITS.source_look):
+    look = run_in_thread(partial(_compare, plan, source.store, source.name, sha256, stamp))
+    if not ends_within(look, WAITS.source_check):
         return f"the source {source.display_name} was not checked, because its store is slow or does not answer"
     try:
         change = look.result()
@@ -43,9 +43,9 @@ def is_unchanged(plan: RestorePlan, history: RunHistory, sha256: str) -> bool:
     if not (source.store and source.name):
         return False
     stamp = str(history.header.get(SNAPSHOT_STAMP) or _STAMP_OF_NO_FILE)
-    look = beside(partial(_compare, plan, source.store, source.name, sha256, stamp))
+    look = run_in_thread(partial(_compare, plan, source.store, source.name, sha256, stamp))
     try:
-        return ends(look, WAITS.source_proof) and not look.result()
+        return ends_within(look, WAITS.source_proof) and not look.result()
     except (NoneFits, StoreTrouble, RunbookError, OSError):
         return False
 

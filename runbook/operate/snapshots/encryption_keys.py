@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 
-from runbook.etcd_files.objects.encryption import EncryptionKey, keys_in
+from runbook.etcd_files.objects.encryption import EncryptionKey, parse_keys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.parallel import connect
 from runbook.model.plan import Plan
@@ -18,7 +18,7 @@ from runbook.supervisors.registry import supervisor
 def read_encryption_keys(ask: Callable[[Command], Result], path: str) -> list[EncryptionKey]:
     """Return the keys in a host's file; none if it cannot be read. The caller names the objects that need them."""
     try:
-        return keys_in(ask(Command(("cat", "--", path), changes=False)).out.encode())
+        return parse_keys(ask(Command(("cat", "--", path), changes=False)).out.encode())
     except ValueError:
         return []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from runbook.base.background import beside, ends
+from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import Halted, NextStep
 from runbook.base.waits import WAITS
 from runbook.engine.run_handle import RunHandle
@@ -72,5 +72,5 @@ def _shows_snapshot_quickly(plan: RestorePlan, active_run: RunHandle) -> bool:
     read_sha256 = partial(approved_data.source_sha256, hurried_plan, inputs, active_run.history, active_run.hosts)
     if plan.snapshot.node:  # the host enforces the timeout
         return read_sha256() == inputs.sha256
-    reading = beside(read_sha256)
-    return ends(reading, WAITS.source_proof) and reading.result() == inputs.sha256
+    reading = run_in_thread(read_sha256)
+    return ends_within(reading, WAITS.source_proof) and reading.result() == inputs.sha256

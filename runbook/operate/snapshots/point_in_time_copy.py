@@ -16,7 +16,7 @@ from typing import TextIO
 from runbook.base import scratch
 from runbook.base.text import utc
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.account import BUILT_EARLIER
+from runbook.members.recovery.note_texts import BUILT_EARLIER
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
@@ -38,18 +38,19 @@ def keep_snapshot(plan: RestorePlan, stream: TextIO) -> None:
     metadata = {"built": utc(datetime.now(UTC)), "source": plan.snapshot.source, "account": report_json}
     if shared_copy.keep_whole(cluster_key, _revision(plan), json.dumps(metadata).encode(), plan.snapshot.path):
         message = (
-            f"In case etcd compacts, revision {_revision(plan)} is kept encrypted in {shared_copy.place()} for a day"
+            "In case etcd compacts, "
+            f"revision {_revision(plan)} is kept encrypted in {shared_copy.copies_directory()} for a day"
         )
         waiting.say(stream, f"{message}. `runbook finish` of any run destroys it.")
     else:
-        message = f"warning: this moment cannot be kept in {shared_copy.place()}"
+        message = f"warning: this moment cannot be kept in {shared_copy.copies_directory()}"
         waiting.say(stream, f"{message}; if this command ends before a host has it, a compaction destroys it")
 
 
 def hold_for_resume(plan: Plan, run_id: str) -> None:
     """Keep it for `resume` too."""
     if cluster_key := _cluster_key(plan):
-        shared_copy.hold(cluster_key, _revision(plan.restore), run_id)
+        shared_copy.hold(cluster_key, _revision(plan.as_restore), run_id)
 
 
 def release_if_unneeded(history: RunHistory) -> None:
@@ -68,7 +69,7 @@ def describe_kept_snapshots(plan: RestorePlan) -> Iterator[str]:
         if hosts := " or ".join(shared_copy.awaited_hosts(cluster_key, revision)):
             yield f"this machine has kept revision {revision}, but needs its key from {hosts}, and has not got it"
         with contextlib.suppress(SourceError):
-            metadata = json.loads(next(shared_copy.whole(cluster_key, revision)))
+            metadata = json.loads(next(shared_copy.read_whole(cluster_key, revision)))
             description = f"this machine has kept what {metadata['source']} gave at {metadata['built']}"
             yield f"{description}: to restore that, set spec.snapshot.from to member://{FRESHEST}?until={revision}"
 
@@ -80,14 +81,15 @@ def reopen_snapshot(plan: RestorePlan, stack: contextlib.ExitStack, run_id: str 
     if not (cluster_key and recovery and (run_id or recovery.until.isdecimal())):
         return None
     with contextlib.suppress(SourceError), contextlib.ExitStack() as pending_cleanup:
-        blocks = shared_copy.whole(cluster_key, run_id or recovery.until)
+        blocks = shared_copy.read_whole(cluster_key, run_id or recovery.until)
         metadata = json.loads(next(blocks))
-        snapshot_file, path = pending_cleanup.enter_context(scratch.held(0, state_dir))
-        scratch.write(blocks, snapshot_file, scratch.place())
+        snapshot_file, path = pending_cleanup.enter_context(scratch.file_with_path(0, state_dir))
+        scratch.write(blocks, snapshot_file, scratch.directory())
         stack.push(pending_cleanup.pop_all())
         report = replace(RecoveryReport.from_stored(json.loads(metadata["account"])), complete=False)
         problem = (
-            f"the members cannot give revision {report.revision} now, so the snapshot is from {shared_copy.place()}; "
+            f"the members cannot give revision {report.revision} now, "
+            f"so the snapshot is from {shared_copy.copies_directory()}; "
             f"it was built from {metadata['source']} at {metadata['built']}, "
             "and the disks are described as they were then"
         )

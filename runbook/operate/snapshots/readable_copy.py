@@ -11,8 +11,8 @@ from typing import TextIO
 
 from runbook.base import scratch
 from runbook.base.errors import Refused, UsageError
-from runbook.base.redaction.typed import masked
-from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, keys_in
+from runbook.base.redaction.typed import mask_input
+from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, parse_keys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import HostDisk
@@ -53,7 +53,7 @@ def readable_snapshot(
     Nothing is restored, so a cluster with quorum is no reason to refuse. ``keys`` show when a deletion began.
     """
     if fault := check_snapshot_url(url):
-        raise UsageError(masked(f"{url} {fault}"), reference="recovery-url-invalid")
+        raise UsageError(mask_input(f"{url} {fault}"), reference="recovery-url-invalid")
     settings = {"from": url, "store": {"endpoint": store.endpoint, "region": store.region}}
     source = build_plan_snapshot(settings | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
     if source.recovery:
@@ -75,7 +75,7 @@ def readable_snapshot(
             except OSError as error:
                 raise Refused(f"{source.source}: {error}", reference="snapshot-unavailable") from error
             path = opened.path
-            warnings |= {flaw.text(opened.name): flaw.id for flaw in opened.flaws}
+            warnings |= {flaw.describe(opened.name): flaw.id for flaw in opened.flaws}
         yield ReadableSnapshot(path, warnings, partial(_read_bundled_keys, replace(plan, snapshot=fetched)))
 
 
@@ -84,7 +84,7 @@ def _fetch_plain_file(plan: RestorePlan, stack: contextlib.ExitStack) -> Path:
     source = plan.snapshot
     try:
         if source.node:
-            file, path = stack.enter_context(scratch.held(0, state_dir))
+            file, path = stack.enter_context(scratch.file_with_path(0, state_dir))
             enter_lab(plan)
             with contextlib.closing(HostDisk(Target(plan, RunInputs(), plan.node(source.node)))) as disk:
                 disk.download(str(source.path), file)
@@ -98,7 +98,7 @@ def _fetch_plain_file(plan: RestorePlan, stack: contextlib.ExitStack) -> Path:
 def _read_bundled_keys(plan: RestorePlan) -> list[EncryptionKey]:
     bundle = snapshot_supply.read_snapshot_bundle(plan)
     try:
-        return keys_in(bundle.content(encryption_file(bundle))) if bundle else []
+        return parse_keys(bundle.content(encryption_file(bundle))) if bundle else []
     except ValueError:  # the cluster did not encrypt
         return []
 

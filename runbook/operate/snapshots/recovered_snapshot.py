@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import IO
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
 from runbook.members.followed.restoring import StoredLog
 from runbook.members.recovery import kept_history, sources
-from runbook.members.recovery.disks import CopiedDisk, HostDisk, host_disks
+from runbook.members.recovery.disks import CopiedDisk, HostDisk, open_host_disks
 from runbook.members.salvage.build import salvage
 from runbook.model.plan import Recovery, RestorePlan, Snapshot
 from runbook.model.recovery_report import RecoveryReport
@@ -33,7 +33,7 @@ def build_snapshot(
 
     With a ``log`` from the store, no host is asked. Raises Refused, SourceTrouble, StoreTrouble and OSError.
     """
-    output, path = stack.enter_context(scratch.held(0, runs.state_dir))
+    output, path = stack.enter_context(scratch.file_with_path(0, runs.state_dir))
     if base and log:
         with base.path.open("rb") as file:
             report = log.build(file, recovery, output)
@@ -43,27 +43,27 @@ def build_snapshot(
             if recovery.salvage:
                 report = salvage([disk], recovery, output, find_encryption_keys(plan))
             else:
-                report = sources.from_members([disk], recovery, output)
+                report = sources.build_from_members([disk], recovery, output)
     elif not plan.members:
         raise Refused(
             f"{plan.snapshot.source} needs the members' logs, but no plan names their hosts", reference="hosts-unknown"
         )
     else:
         if base and not base.node:
-            beside(lambda: open_snapshot(base, Use.IDENTIFY))
+            run_in_thread(lambda: open_snapshot(base, Use.IDENTIFY))
         enter_lab(plan)
         members = [Target(plan, RunInputs(), node) for node in plan.members]
 
         def build(disks: Sequence[HostDisk]) -> RecoveryReport:
             if base:
                 return _replay_log_on_base(base, disks, recovery, output)
-            return sources.from_members(disks, recovery, output)
+            return sources.build_from_members(disks, recovery, output)
 
-        with host_disks(members, member_dir=recovery.member_dir) as disks:
+        with open_host_disks(members, member_dir=recovery.member_dir) as disks:
             if recovery.salvage:
                 report = salvage(disks, recovery, output, find_encryption_keys(plan))
             else:
-                report = kept_history.reaching_back(build, members, disks, recovery, output)
+                report = kept_history.build_with_kept_history(build, members, disks, recovery, output)
     report_with_base = replace(report, base=base.name if base else "")
     snapshot = replace(
         plan.snapshot, path=path, recovery_report=report_with_base, fingerprints=base.fingerprints if base else ()
@@ -76,13 +76,13 @@ def _replay_log_on_base(
 ) -> RecoveryReport:
     if not base.node:
         open_snapshot(base, Use.IDENTIFY)  # waits for the verification that `build_snapshot` has started
-    with scratch.room(0) if base.node else base.path.open("rb") as file:
+    with scratch.create_file(0) if base.node else base.path.open("rb") as file:
         if base.node:
             next(disk for disk in disks if disk.name == base.node).download(str(base.path), file)
             open_snapshot(
                 file, Use.IDENTIFY, name=str(base.path), allow_raw=base.allow_missing_trailer, sha256=base.sha256
             )
-        return sources.from_snapshot(file, disks, recovery, output)
+        return sources.build_from_snapshot(file, disks, recovery, output)
 
 
 def pin_source(source: Snapshot, report: RecoveryReport) -> Snapshot:
@@ -106,6 +106,6 @@ def fetch_staged_snapshot(plan: RestorePlan, inputs: RunInputs, stack: contextli
                 return True
         return False
 
-    output, path = stack.enter_context(scratch.held(0, runs.state_dir))
+    output, path = stack.enter_context(scratch.file_with_path(0, runs.state_dir))
     # In a thread, because no store can be reached from a lab's network.
-    return replace(plan, snapshot=replace(plan.snapshot, path=path)) if beside(fetch).result() else None
+    return replace(plan, snapshot=replace(plan.snapshot, path=path)) if run_in_thread(fetch).result() else None

@@ -45,7 +45,7 @@ def _download_from_node(plan: Plan, name: str, path: str, sha256: str) -> Path |
     node = plan.node(name)
     link = Link(Address.from_ssh(node.name, node.host, node.ssh))
     try:
-        with held_copy.new(0) as copy:
+        with held_copy.create(0) as copy:
             HostFiles(link).download(path, copy.file)
             copy.file.flush()
             with copy.path.open("rb") as file:

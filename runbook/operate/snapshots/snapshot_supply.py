@@ -18,9 +18,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TextIO
 
-from runbook.base.age_keys import IDENTITY, NoKey, identities_of
+from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
 from runbook.base.errors import Halted, NextStep, NotFound, Refused, Unavailable
-from runbook.base.packing import READABLE
+from runbook.base.packing import READABLE_FORMATS
 from runbook.base.references import references
 from runbook.base.shell import Script
 from runbook.base.text import size, utc
@@ -32,7 +32,7 @@ from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.hosts.upload import SourceError
 from runbook.members import choice_warnings
 from runbook.members.followed import as_copies, restoring
-from runbook.members.recovery.early_copy import COMPACTED
+from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.bundle import Bundle
 from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem, StoreLocation
 from runbook.model.recovery_report import RecoveryReport
@@ -47,26 +47,26 @@ from runbook.planfile.sources import route_node_file_through_store
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.sources.copies import in_store
 from runbook.sources.download import backup_of
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import Download, open_snapshot
-from runbook.sources.opening.stored import Coming
-from runbook.sources.selection import Found, NoneFits, aged, find
+from runbook.sources.opening.stored import DownloadProgress
+from runbook.sources.selection import NoneFits, SelectedSnapshot, describe_age, find
 from runbook.stores import bundles, catalogue
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.copying import shared_copy
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, is_signed
-from runbook.supervisors.kubeadm.stored import first_that_fits, for_new_machines
+from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.view.progress import waiting
 
 _FILE_KIND_SCRIPT = Script(
     "snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK}'
 )
 _UNREADABLE_REFERENCES = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
-_HISTORY_GONE_REFERENCES = (*COMPACTED, "member-data-unreadable", "snapshot-unavailable")
+_HISTORY_GONE_REFERENCES = (*COMPACTION_REFUSALS, "member-data-unreadable", "snapshot-unavailable")
 
 
 class SnapshotUnavailable(Exception):
@@ -98,7 +98,7 @@ def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
     source = plan.snapshot
     with _refuse_if_unavailable(retry_command):
         store = _open_snapshot_store(plan)
-        with _caching_downloads(plan, stream), waiting.busy(stream, f"choosing a snapshot in {store.url}"):
+        with _caching_downloads(plan, stream), waiting.showing_activity(stream, f"choosing a snapshot in {store.url}"):
             selection = _find_in_store(store, plan)
         warnings = _selection_warnings(store, source, selection)
     with contextlib.suppress(OSError):
@@ -109,27 +109,29 @@ def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
     return replace(plan, snapshot=named_source)
 
 
-def _selection_warnings(store: Store, source: Snapshot, selection: Found) -> tuple[ChoiceWarning, ...]:
+def _selection_warnings(store: Store, source: Snapshot, selection: SelectedSnapshot) -> tuple[ChoiceWarning, ...]:
     """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
     with _translate_store_errors(_store_location(source)):
-        return source.warnings or tuple(choice_warnings.about(store, parse_reference(source.source), selection))
+        return source.warnings or tuple(
+            choice_warnings.find_choice_warnings(store, parse_reference(source.source), selection)
+        )
 
 
-def _fingerprints(selection: Found) -> tuple[tuple[str, str], ...]:
+def _fingerprints(selection: SelectedSnapshot) -> tuple[tuple[str, str], ...]:
     return tuple(sorted(selection.sidecar.fingerprints.items())) if selection.sidecar else ()
 
 
-def _describe_selection(selection: Found) -> str:
+def _describe_selection(selection: SelectedSnapshot) -> str:
     """Describe the snapshot for the responder: age, size, cluster, revision, verification."""
     sidecar = selection.sidecar
     details = [size(selection.size)]
     if selection.taken:
         time_label = "taken" if sidecar else "written"
-        details.insert(0, f"{time_label} {utc(selection.taken)} ({aged(selection.taken, datetime.now(UTC))})")
-    if selection.chosen and selection.chosen.chosen:
+        details.insert(0, f"{time_label} {utc(selection.taken)} ({describe_age(selection.taken, datetime.now(UTC))})")
+    if selection.choice and selection.choice.chosen:
         details += [
-            f"not made by runbook, intact, revision {selection.chosen.chosen.copy.revision}",
-            selection.chosen.effort,
+            f"not made by runbook, intact, revision {selection.choice.chosen.copy.revision}",
+            selection.choice.effort,
         ]
         return ", ".join(filter(None, details))
     if sidecar is None:
@@ -148,7 +150,7 @@ def local_snapshot(plan: Plan, retry_command: str, stream: TextIO | None) -> Ite
     with contextlib.ExitStack() as stack:
         with _refuse_if_unavailable(retry_command), _caching_downloads(plan, stream):
             if _should_fetch(plan):
-                plan = _fetch_and_keep_snapshot(plan.restore, stack, stream)
+                plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
         yield plan
 
 
@@ -159,10 +161,10 @@ def local_snapshot_for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
         try:
             with _caching_downloads(plan, stream):
                 if _should_fetch(plan):
-                    plan = _fetch_and_keep_snapshot(plan.restore, stack, stream)
+                    plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
         except SnapshotUnavailable as error:
             problem = SourceProblem(error.problem, error.remedy)
-            plan = replace(plan.restore, snapshot=replace(plan.restore.snapshot, trouble=problem))
+            plan = replace(plan.as_restore, snapshot=replace(plan.as_restore.snapshot, trouble=problem))
         yield plan
 
 
@@ -205,7 +207,7 @@ def _caching_downloads(plan: Plan, stream: TextIO | None) -> contextlib.Abstract
 def fetch_snapshot_for_reading(plan: RestorePlan, stack: contextlib.ExitStack, stream: TextIO) -> Snapshot:
     """Build the plan's snapshot for a command that starts no run; it lasts while ``stack`` is open. Raises Refused."""
     try:
-        with shared_copy.meanwhile(plan):
+        with shared_copy.keeping_briefly(plan):
             return _fetch_snapshot(plan, stack, stream).snapshot
     except SnapshotUnavailable as error:
         with contextlib.suppress(SnapshotUnavailable):
@@ -233,8 +235,10 @@ def read_snapshot_bundle(plan: RestorePlan) -> Bundle | None:
             store = _open_snapshot_store(plan)
             sidecar = _find_in_store(store, plan).sidecar
             if sidecar and revision:
-                sidecar = next(iter(bundles.along_log(store, sidecar, revision, sidecar.taken.timestamp())), sidecar)
-            return bundles.read(store, bundles.nearest(store, sidecar), identities)
+                sidecar = next(
+                    iter(bundles.snapshots_along_log(store, sidecar, revision, sidecar.taken_at.timestamp())), sidecar
+                )
+            return bundles.read(store, bundles.find_nearest(store, sidecar), identities)
     except SnapshotUnavailable:
         return None
 
@@ -284,7 +288,7 @@ class SnapshotSupply:
         if not isinstance(plan, RestorePlan) or not plan.snapshot.needs_supply or plan.snapshot.is_fetched:
             return plan
         try:
-            with shared_copy.meanwhile(plan):
+            with shared_copy.keeping_briefly(plan):
                 if plan.snapshot.recovery:
                     return self._recover_same_snapshot(plan, stream)
                 return self._from_store_or_host(_pin_to_run(plan, self.history), stream)
@@ -351,7 +355,7 @@ def can_fetch_again(plan: RestorePlan, history: RunHistory, sha256: str) -> bool
     """Return True if the store or the members still give the run's snapshot. It is fetched or built to find out."""
     unfetched = _pin_to_run(replace(plan, snapshot=plan.snapshot.as_written()), history)
     try:
-        with contextlib.ExitStack() as stack, shared_copy.meanwhile(plan), _translate_recovery_errors():
+        with contextlib.ExitStack() as stack, shared_copy.keeping_briefly(plan), _translate_recovery_errors():
             fetched_plan = _fetch_snapshot(unfetched, stack, None, sha256)
             return open_snapshot(fetched_plan.snapshot, Use.IDENTIFY).facts.sha256 == sha256
     except SnapshotUnavailable:
@@ -398,7 +402,7 @@ def _build_on_stored_base(
         store = _open_snapshot_store(replace(plan, snapshot=source))
         continues = partial(_log_continues, source)
         if not source.signed_by:
-            bases = restoring.of_any_tool(
+            bases = restoring.find_bases_of_any_tool(
                 store,
                 plan.name,
                 recovery.until,
@@ -408,20 +412,20 @@ def _build_on_stored_base(
                 continues=continues,
             )
         else:
-            bases = iter(restoring.bases(store, plan.name, recovery.until, requested_name, continues=continues))
+            bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
         newest_base = next(bases)
     failures: list[SnapshotUnavailable] = []
     for base in itertools.chain([newest_base], bases):
         name = base.sidecar.name
         log = None
         if base.segments or recovery.until in ("", str(base.sidecar.revision)):
-            keys = _load_keys_if_encrypted(source, Found(name, base.sidecar), f"{base.store.url}/{name}")
+            keys = _load_keys_if_encrypted(source, SelectedSnapshot(name, base.sidecar), f"{base.store.url}/{name}")
             log = restoring.StoredLog(base, keys.identities, source.signed_by)
         try:
             snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
             built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
             with _translate_recovery_errors():
-                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.strange_owner(store, name))))
+                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.warn_of_strange_owner(store, name))))
             if log and base.segments and plan.fresh_hosts:
                 with _translate_store_errors(_store_location(source), name):
                     bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)
@@ -430,23 +434,23 @@ def _build_on_stored_base(
             return replace(built_plan, snapshot=replace(built_plan.snapshot, base=source, warnings=warnings))
         except SnapshotUnavailable as error:
             failures.append(error)
-            if error.reference not in restoring.TOO_NEW:
+            if error.reference not in restoring.BASE_TOO_NEW:
                 break
     problems = [error.problem for error in failures]
     remedy = failures[0].remedy
     if newest_base.faulty:
-        warning = restoring.not_good(newest_base.faulty)
+        warning = restoring.warn_of_faulty(newest_base.faulty)
         problems.append(warning.saw)
         remedy = f"{remedy.removesuffix('.')}; also {warning.do}"
     raise SnapshotUnavailable("; ".join(problems), remedy, failures[0].next_steps, failures[0].reference)
 
 
-def _log_continues(source: Snapshot, log: restoring.Base, later: Sidecar) -> bool:
+def _log_continues(source: Snapshot, log: restoring.BaseSnapshot, later: Sidecar) -> bool:
     identities: list[Any] = []
     for sidecar in (log.sidecar, later):
         with contextlib.suppress(SnapshotUnavailable):  # only the one that is chosen needs a key
             url = f"{log.store.url}/{sidecar.name}"
-            identities += _load_keys_if_encrypted(source, Found(sidecar.name, sidecar), url).identities
+            identities += _load_keys_if_encrypted(source, SelectedSnapshot(sidecar.name, sidecar), url).identities
     return as_copies.continues_by_content(log, later, identities)
 
 
@@ -456,15 +460,15 @@ def _choose_bundle_for_end_of_log(
     """The control plane may have changed since the base. If no bundle fits, the base's stays, and a check says why."""
     store = log.base.store
     revision = plan.snapshot.recovery_report.revision if plan.snapshot.recovery_report else log.base.sidecar.revision
-    candidates = bundles.along_log(store, log.base.sidecar, revision, log.end, log.signed_by)
+    candidates = bundles.snapshots_along_log(store, log.base.sidecar, revision, log.end, log.signed_by)
     opened_snapshot = open_snapshot(plan.snapshot, Use.IDENTIFY)
-    match = first_that_fits(
+    match = find_first_that_fits(
         store, candidates, log.identities, opened_snapshot, log.signed_by, plan.required_fresh_hosts.files
     )
     if not match:
         return plan.snapshot.bundle, ()
     sidecar, bundle = match
-    if sidecar.order >= candidates[0].order:
+    if sidecar.sort_key >= candidates[0].sort_key:
         return bundle, ()
     problem = (
         f"taking {bundle.name}: the newer one of {candidates[0].name} is unreadable, or does not fit data and plan"
@@ -484,7 +488,9 @@ def _build_from_log(
         base = None
         if plan.snapshot.base:
             base = _fetch_snapshot(replace(plan, snapshot=plan.snapshot.base), base_stack, stream).snapshot
-        progress = waiting.busy(stream, "reading the write-ahead log") if stream else contextlib.nullcontext()
+        progress = (
+            waiting.showing_activity(stream, "reading the write-ahead log") if stream else contextlib.nullcontext()
+        )
         with _translate_recovery_errors(), progress:
             return recovered_snapshot.build_snapshot(plan, recovery, base, stack, log)
 
@@ -498,8 +504,8 @@ def _refuse_if_unavailable(retry_command: str) -> Iterator[None]:
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,
-            true="no host is changed",
-            means="the run did not start, because it needs the snapshot",
+            facts="no host is changed",
+            meaning="the run did not start, because it needs the snapshot",
             next=(*error.next_steps, NextStep(retry_command, "after fixing the problem")),
         ) from error
 
@@ -535,7 +541,7 @@ def _translate_store_errors(location: StoreLocation, name: str = "", key_note: s
         raise SnapshotUnavailable(error.message, "install the OpenSSH client, which verifies the signature") from error
     except NoKey as error:
         raise SnapshotUnavailable(
-            str(error), f"set spec.snapshot.identityFile or {IDENTITY} to a file with a private key"
+            str(error), f"set spec.snapshot.identityFile or {IDENTITY_VARIABLE} to a file with a private key"
         ) from error
     except OSError as error:
         raise SnapshotUnavailable(f"cannot download {url}: {error}", "no partial copy was kept") from error
@@ -553,12 +559,12 @@ def _store_location(source: Snapshot) -> StoreLocation:
     return source.store
 
 
-def _backup_criteria(plan: RestorePlan) -> Wanted:
+def _backup_criteria(plan: RestorePlan) -> WantedCluster:
     """The addresses of new machines say nothing of a backup."""
-    return Wanted(() if plan.fresh_hosts else plan.members)
+    return WantedCluster(() if plan.fresh_hosts else plan.members)
 
 
-def _find_in_store(store: Store, plan: RestorePlan) -> Found:
+def _find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
     """Return the snapshot that the plan names, or the one that it means now. Raises SnapshotUnavailable."""
     source = plan.snapshot
     reference = parse_reference(source.source)
@@ -589,7 +595,7 @@ def _find_in_store(store: Store, plan: RestorePlan) -> Found:
 def _suggest_signed_snapshot(store: Store, keys: Sequence[str]) -> str:
     """Name the newest good snapshot that is signed."""
     for item in catalogue.read(store, datetime.now(UTC)).items:
-        if item.good and item.sidecar and is_signed(item.sidecar, keys):
+        if item.is_good and item.sidecar and is_signed(item.sidecar, keys):
             url = f"{store.url}/{item.name}"
             url = url if is_store_reference(url) else f"{store.url}?at={item.sidecar.at}"
             return f"for the newest signed snapshot, set spec.snapshot.from to {url}"
@@ -620,10 +626,10 @@ def _fetch_snapshot(
     snapshot_url = f"{store.url}/{selection.name}"
     _require_same_sha256(snapshot_url, selection.sha256, run_sha256)
     keys = _load_keys_if_encrypted(source, selection, snapshot_url)
-    download_progress = Coming(f"fetching {snapshot_url}", selection.size)
+    download_progress = DownloadProgress(f"fetching {snapshot_url}", selection.size)
     with _translate_store_errors(source.store, selection.name, keys.note):
         warnings = _selection_warnings(store, source, selection)
-        with waiting.notices(stream, lambda: str(download_progress)) if stream else contextlib.nullcontext():
+        with waiting.printing_notices(stream, lambda: str(download_progress)) if stream else contextlib.nullcontext():
             copy = open_snapshot(
                 backup_of(store, selection),
                 Use.IDENTIFY,  # the checks report the other flaws, together with all else
@@ -644,7 +650,7 @@ def _fetch_snapshot(
                 return keys.identities or _load_private_keys(source, name, "").identities
 
             with copy.path.open("rb") as file:
-                bundle = for_new_machines(
+                bundle = read_for_new_machines(
                     store,
                     selection,
                     file,
@@ -670,7 +676,7 @@ def _is_packed_on_node(plan: RestorePlan, node: str) -> bool:
         problem = f"{url} is a directory; for the newest good backup in it, write {url}/"
         raise SnapshotUnavailable(problem, "correct spec.snapshot.from")
     kind = file_kind.parse(dict(line.split(" ", 1) for line in answer.out.splitlines() if " " in line))
-    return kind is not None and kind.packed in READABLE
+    return kind is not None and kind.packed in READABLE_FORMATS
 
 
 def _require_same_sha256(snapshot_url: str, sha256: str, run_sha256: str) -> None:
@@ -680,7 +686,7 @@ def _require_same_sha256(snapshot_url: str, sha256: str, run_sha256: str) -> Non
         raise SnapshotUnavailable(problem, "the file was replaced: put the original back, or start a new run")
 
 
-def _load_keys_if_encrypted(source: Snapshot, selection: Found, snapshot_url: str) -> _PrivateKeys:
+def _load_keys_if_encrypted(source: Snapshot, selection: SelectedSnapshot, snapshot_url: str) -> _PrivateKeys:
     """Return this machine's keys for the snapshot, and a note on them; nothing if it is not encrypted."""
     if not (selection.sidecar and selection.sidecar.stored.recipients):
         return _PrivateKeys()
@@ -689,20 +695,25 @@ def _load_keys_if_encrypted(source: Snapshot, selection: Found, snapshot_url: st
 
 
 def _load_private_keys(source: Snapshot, snapshot_url: str, recipients_note: str, name: str = "") -> _PrivateKeys:
-    path_from_env = os.environ.get(IDENTITY, "")
+    path_from_env = os.environ.get(IDENTITY_VARIABLE, "")
     key_file = Path(path_from_env).expanduser() if path_from_env else source.identity_file
     if key_file is None:
         raise SnapshotUnavailable(
             f"{snapshot_url} is encrypted{recipients_note}, and no private key was given to decrypt it",
-            f"set spec.snapshot.identityFile or {IDENTITY} to the file with the private key",
-            (NextStep(f"export {IDENTITY}=FILE", "FILE: an age identity (AGE-SECRET-KEY-…), or an SSH private key"),),
+            f"set spec.snapshot.identityFile or {IDENTITY_VARIABLE} to the file with the private key",
+            (
+                NextStep(
+                    f"export {IDENTITY_VARIABLE}=FILE",
+                    "FILE: an age identity (AGE-SECRET-KEY-…), or an SSH private key",
+                ),
+            ),
         )
     with _translate_store_errors(_store_location(source), name):
         try:
             note = f" (encrypted{recipients_note}; the private key is from {key_file})"
-            return _PrivateKeys(identities_of(key_file), note)
+            return _PrivateKeys(read_identities(key_file), note)
         except OSError as error:
-            setting = IDENTITY if path_from_env else "spec.snapshot.identityFile"
+            setting = IDENTITY_VARIABLE if path_from_env else "spec.snapshot.identityFile"
             raise SnapshotUnavailable(
                 f"{snapshot_url} is encrypted, and the key file {key_file} ({setting}) cannot be read: "
                 f"{error.strerror}",

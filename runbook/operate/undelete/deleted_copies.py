@@ -18,9 +18,9 @@ from runbook.model.run_status import RunStatus
 from runbook.model.step import RunInputs
 from runbook.model.transport import Hosts
 from runbook.runs.run_history import RunHistory
-from runbook.undelete import account, note_ids, sight, volumes
-from runbook.undelete.item import some
-from runbook.undelete.kept_copy import RECENT, KeptCopy
+from runbook.undelete import cluster_objects, note_ids, source_comparison, volumes
+from runbook.undelete.item import list_briefly
+from runbook.undelete.kept_copy import RECENT_SUFFIX, KeptCopy
 from runbook.undelete.scopes import Purpose
 from runbook.view.report.aftercare import UNDELETE_ENDED
 
@@ -29,7 +29,7 @@ def copies_by_entry(findings: Iterable[Finding]) -> dict[str, KeptCopy]:
     """Return the copy of each entry."""
     source_findings = [finding for finding in findings if finding.data.get("about") == note_ids.SOURCE]
     return {
-        name: KeptCopy.called(file)
+        name: KeptCopy.with_name(file)
         for finding in source_findings
         for name in _names_in_findings([finding])
         for file in _names_in_findings([finding], "copies")
@@ -38,7 +38,7 @@ def copies_by_entry(findings: Iterable[Finding]) -> dict[str, KeptCopy]:
 
 def record_run_outcome(plan: Plan, history: RunHistory) -> None:
     """Record which objects nobody waits for any more, or that a rollback has taken them away again."""
-    if not sight.entries(plan):
+    if not cluster_objects.undelete_entries(plan):
         return
     findings = history.findings
     settled_names = _names_in_findings(findings, "uids")
@@ -56,48 +56,54 @@ def record_run_outcome(plan: Plan, history: RunHistory) -> None:
                 record.owe(_names_in_findings(findings, "uids"))
                 record.undone = time.time()
                 record.settled = sorted(set(record.settled) - settled_names)
-                if copy == KeptCopy.of(plan):  # or else 0.4.0 would take the rollback's own deletion
+                if copy == KeptCopy.for_plan(plan):  # or else 0.4.0 would take the rollback's own deletion
                     with contextlib.suppress(OSError):
                         copy.path.with_suffix(".undone").touch()
 
 
 def record_restored_objects(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> None:
     """Ask the cluster what is back, while the host still has the run's list. Without an answer, the copies stay."""
-    if not sight.entries(plan):
+    if not cluster_objects.undelete_entries(plan):
         return
     findings = history.findings
-    target = sight.host_of(plan, inputs)
+    target = cluster_objects.host_of(plan, inputs)
     if not (copies := _copies_of_run(plan, findings)) or target.name in history.absent:
         return
-    ask = sight.through(hosts, target)
+    ask = cluster_objects.asker_for(hosts, target)
     with contextlib.suppress(ParseError):
-        cluster_state = sight.parsed(sight.answer(ask(sight.look_at_run(target))))
-        comparison = account.compared(cluster_state, cluster_state.items, ask, target)
-        workload_state = sight.parsed(sight.answer(ask(sight.look(target, Purpose.WORK))))
+        cluster_state = cluster_objects.parse_objects(
+            cluster_objects.require_output(ask(cluster_objects.look_at_run(target)))
+        )
+        comparison = source_comparison.compare(cluster_state, cluster_state.items, ask, target)
+        workload_state = cluster_objects.parse_objects(
+            cluster_objects.require_output(ask(cluster_objects.look(target, Purpose.WORK)))
+        )
         verify_findings = [finding for finding in findings if finding.check == Undeleted.id()]
         # A change to an object after it was verified is ordinary work. But an operator may have replaced a password.
-        edited = [name for name in comparison.own if not name.startswith("secret/")]
+        edited = [name for name in comparison.differing_created if not name.startswith("secret/")]
         verified = _names_in_findings(verify_findings, "uids") - _names_in_findings(verify_findings, NOT_BACK)
-        lasting_parts = {str(item.id) for item in workload_state.items if item.part and workload_state.lasting(item.id)}
+        lasting_parts = {
+            str(item.id) for item in workload_state.items if item.part and workload_state.find_lasting(item.id)
+        }
         expected = {str(item.id) for item in workload_state.expected}
-        not_made = {str(item.id) for item in account.not_made(workload_state)}
-        restored = {*comparison.back, *verified.intersection(edited), *lasting_parts, *(expected - not_made)}
+        not_made = {str(item.id) for item in source_comparison.find_not_recreated(workload_state)}
+        restored = {*comparison.restored, *verified.intersection(edited), *lasting_parts, *(expected - not_made)}
         missing = {*comparison.missing, *comparison.differing} - restored
         for item, fate in volumes.fates(workload_state):
             volume = volumes.volume_of(item)
-            if workload_state.lasting(volume) or fate is volumes.Fate.DELETED:
+            if workload_state.find_lasting(volume) or fate is volumes.VolumeFate.DELETED:
                 restored.add(str(volume))
             else:
                 missing.add(str(volume))
         if not copies_by_entry(findings):  # a copy of 0.4.0 has no more than its run
-            with KeptCopy.of(plan).recording() as record:
+            with KeptCopy.for_plan(plan).recording() as record:
                 record.owed = []
         _update_owed_objects(copies, restored, missing)
 
 
 def release_copies(plan: Plan, history: RunHistory) -> Iterator[str]:
     """Remove the copies that a closed run has no more to give from. Yield what has become of each."""
-    if not (sight.entries(plan) and history.closed):
+    if not (cluster_objects.undelete_entries(plan) and history.closed):
         return
     findings = history.findings
     copies = _copies_of_run(plan, findings)
@@ -133,11 +139,11 @@ def _update_owed_objects(copies: Iterable[KeptCopy], restored: set[str], missing
 
 
 def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Finding]) -> Iterator[str]:
-    mentioned_copies = {KeptCopy.called(file) for file in _names_in_findings(findings, "copies")}
+    mentioned_copies = {KeptCopy.with_name(file) for file in _names_in_findings(findings, "copies")}
     removed_count = 0
     existing_copies = [copy for copy in {*copies, *mentioned_copies} if copy.path.exists()]
     for copy in sorted(existing_copies, key=lambda copy: copy.path):
-        record = copy.record()
+        record = copy.read_record()
         try:
             if copy in copies and record.owed == [] and not record.runs:
                 copy.remove()
@@ -146,17 +152,17 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
             reason = "its objects are not known to be back"
             if any(copy == saved_copy.aside for saved_copy in copies):
                 reason = "it has other states of what was written during the deletion"
-            elif copy not in copies and copy.path.stem.endswith(RECENT):
+            elif copy not in copies and copy.path.stem.endswith(RECENT_SUFFIX):
                 reason = "it has what else the namespace has lost, which this run did not bring back"
             elif copy not in copies:
                 reason = "it is of another deletion"
             elif record.owed:
-                reason = f"these are not back: {printable(some(record.owed, 6))}"
+                reason = f"these are not back: {printable(list_briefly(record.owed, 6))}"
             elif record.runs:
-                reason = f"a rollback of {some(record.runs)} would need it"
+                reason = f"a rollback of {list_briefly(record.runs)} would need it"
             remove_command = shlex.join(("rm", str(copy.path)))
             yield (
-                f"An encrypted copy stays until {utc(copy.expires)}, because {reason}. "
+                f"An encrypted copy stays until {utc(copy.expires_at)}, because {reason}. "
                 f"To delete it now:\n  {remove_command}"
             )
         except OSError as error:
@@ -169,7 +175,7 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
 
 def _copies_of_run(plan: Plan, findings: Sequence[Finding]) -> set[KeptCopy]:
     """The journal of 0.4.0 names no copy."""
-    return {copy for copy in copies_by_entry(findings).values() or [KeptCopy.of(plan)] if copy.path.exists()}
+    return {copy for copy in copies_by_entry(findings).values() or [KeptCopy.for_plan(plan)] if copy.path.exists()}
 
 
 def _names_in_findings(findings: Iterable[Finding], key: str = "names") -> set[str]:

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import Halted, NextStep, NotFound, Refused, UsageError
 from runbook.base.references import references
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
@@ -18,7 +18,7 @@ from runbook.etcd_files.objects.index import Index
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import enter_lab, find_missing_login_files
 from runbook.hosts.parallel import connect
-from runbook.members.recovery.early_copy import COMPACTED
+from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.plan import Plan, RepairPlan
 from runbook.model.run_status import ROLLBACK_STATUSES
 from runbook.model.sequels import ask_one
@@ -33,9 +33,9 @@ from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import shared_copy
 from runbook.supervisors.registry import supervisor
-from runbook.undelete import sight
+from runbook.undelete import cluster_objects
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.undelete.reading import Reader
+from runbook.undelete.reading import ObjectReader
 
 _NEEDS_BACKUP_TEXT = (
     "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take it "
@@ -55,31 +55,33 @@ def capture_deleted_objects(
 
     ``save_copies``: this machine keeps a copy. ``approved_copies``: for a run that is resumed, the copy of each entry.
     """
-    if not (isinstance(plan, RepairPlan) and sight.entries(plan)) or find_missing_login_files(plan):
+    if not (isinstance(plan, RepairPlan) and cluster_objects.undelete_entries(plan)) or find_missing_login_files(plan):
         return plan
-    target = sight.host_of(plan, RunInputs())
+    target = cluster_objects.host_of(plan, RunInputs())
     try:
         with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
             ask = partial(_ask_in_thread, hosts, target)
             keys, secret = _read_keys_and_secret(ask, target)
             is_legacy_run = approved_copies == {}  # the journal of 0.4.0 names no copy; a new run passes None
-            if is_legacy_run and (legacy_deletion := KeptCopy.of(plan).opened(secret)):
+            if is_legacy_run and (legacy_deletion := KeptCopy.for_plan(plan).open_deletion(secret)):
                 return replace(plan, deleted_objects=legacy_deletion.parcel)
-            with shared_copy.meanwhile(plan), contextlib.ExitStack() as stack:
+            with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
                 chooser = DeletionChooser(
-                    DeletionSources(plan, keys, stack, stream, Reader(ask, target)),
+                    DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target)),
                     ask,
                     secret,
                     save_copies=save_copies,
                 )
                 return replace(plan, deleted_objects=chooser.build_parcel(approved_copies or {}))
     except Refused as error:
-        is_compacted = error.reference in COMPACTED and not all(entry.source for entry in sight.entries(plan))
-        error.true = "nothing was changed"
+        is_compacted = error.reference in COMPACTION_REFUSALS and not all(
+            entry.source for entry in cluster_objects.undelete_entries(plan)
+        )
+        error.facts = "nothing was changed"
         error.next = (NextStep(retry_command, "after fixing the problem"),)
-        error.means = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
+        error.meaning = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
         if isinstance(error, NotFound) and error.instead:
-            error.means = "these objects can come back without a backup"
+            error.meaning = "these objects can come back without a backup"
             error.next = (error.instead,)
         elif isinstance(error, NotFound):
             edit_command = f"$EDITOR {shlex.quote(str(plan.file))}"
@@ -89,7 +91,7 @@ def capture_deleted_objects(
 
 def capture_for_resume(plan: Plan, history: RunHistory, retry_command: str, stream: TextIO) -> Plan:
     """Return the plan with its deleted objects, if the host does not have them yet. Raises Halted."""
-    if not sight.entries(plan) or history.status in ROLLBACK_STATUSES:
+    if not cluster_objects.undelete_entries(plan) or history.status in ROLLBACK_STATUSES:
         return plan
     if history.steps.get(history.step_with_effect(Effect.STAGES_OBJECTS)) in FINISHED:
         return plan
@@ -107,14 +109,14 @@ def open_saved_copy(copy: KeptCopy, given_plan_path: Path | None, keys: Sequence
     """Open a copy with the key of a plan's host; by default, of the plan that has saved it. Raises RunbookError."""
     if not copy.path.is_file():
         raise Refused(f"{copy.path}: there is no such file", reference="undelete-copy")
-    plan_path = given_plan_path or Path(copy.record().plan)
+    plan_path = given_plan_path or Path(copy.read_record().plan)
     if not (given_plan_path or plan_path.is_file()):
         raise UsageError(f"{copy.path} needs the key of a control plane, so add --plan", reference="undelete-copy")
     hosts_plan = planfile.load_hosts(plan_path)
     target = Target(hosts_plan, RunInputs(), hosts_plan.api_hosts[0])
     with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
         host_keys, secret = _read_keys_and_secret(partial(_ask_in_thread, hosts, target), target)
-    return copy.required(secret).index([*keys, *host_keys], str(copy.path))
+    return copy.require_deletion(secret).index([*keys, *host_keys], str(copy.path))
 
 
 def _ask_in_thread(hosts: Hosts, target: Target, command: Command) -> Result:
@@ -122,14 +124,14 @@ def _ask_in_thread(hosts: Hosts, target: Target, command: Command) -> Result:
         enter_lab(target.plan)
         return hosts.ask({target.name: [command]})[target.name][0]
 
-    return beside(ask).result()  # in a thread, because no store can be reached from a lab's network
+    return run_in_thread(ask).result()  # in a thread, because no store can be reached from a lab's network
 
 
-def _read_keys_and_secret(ask: sight.Ask, target: Target) -> tuple[list[EncryptionKey], bytes]:
+def _read_keys_and_secret(ask: cluster_objects.Ask, target: Target) -> tuple[list[EncryptionKey], bytes]:
     """Return the keys for encryption at rest, and the secret of the kept copy; b"" if the host has none."""
     keys = [
         key
-        for entry in sight.entries(target.plan)
+        for entry in cluster_objects.undelete_entries(target.plan)
         if entry.encryption_config
         for key in load_keys(Path(entry.encryption_config))
     ]

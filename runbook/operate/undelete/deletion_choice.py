@@ -14,30 +14,30 @@ from typing import NamedTuple
 from runbook.base.errors import NotFound, Refused
 from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.base.text import plural, utc
-from runbook.etcd_files.objects.cleaning import at
-from runbook.etcd_files.objects.index import Wanted, label
-from runbook.etcd_files.objects.lookup import resolved
-from runbook.members.recovery.early_copy import COMPACTED
+from runbook.etcd_files.objects.cleaning import field_at
+from runbook.etcd_files.objects.index import WantedKeys, label
+from runbook.etcd_files.objects.lookup import resolve_names
+from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.object_name import parse_object
 from runbook.model.repairs import Undelete
 from runbook.model.step import Command
 from runbook.operate.undelete.deletion_sources import OWN_HISTORY, DeletionSources
 from runbook.operate.undelete.recent_deletions import RecentDeletions
-from runbook.sources.selection import aged
-from runbook.undelete import choice, note_ids, parcel, recent, roles, selection, sight, volumes
-from runbook.undelete.choice import Candidate
+from runbook.sources.selection import describe_age
+from runbook.undelete import choice, cluster_objects, note_ids, parcel, recent, roles, selection, volumes
+from runbook.undelete.choice import DeletionCandidate
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.item import POD, Item, controller_of, digest, id_of, some
+from runbook.undelete.item import POD, ParcelItem, controller_of, digest, id_of, list_briefly
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.undelete.packing import UNREADABLE, Packing
-from runbook.undelete.parcel import Note
+from runbook.undelete.packing import UNREADABLE, ParcelBuilder
+from runbook.undelete.parcel import ParcelNote
 
 
 class _Choice(NamedTuple):
     entry: Undelete
-    selected: Candidate
-    alternatives: list[Candidate]
-    notes: list[Note]
+    selected: DeletionCandidate
+    alternatives: list[DeletionCandidate]
+    notes: list[ParcelNote]
     is_only_in_saved_copy: bool
     """Only the copy of an earlier command has the deletion."""
 
@@ -45,7 +45,7 @@ class _Choice(NamedTuple):
 class DeletionChooser:
     """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
 
-    def __init__(self, sources: DeletionSources, ask: sight.Ask, secret: bytes, *, save_copies: bool) -> None:
+    def __init__(self, sources: DeletionSources, ask: cluster_objects.Ask, secret: bytes, *, save_copies: bool) -> None:
         self._sources = sources
         self._ask = ask
         self._secret = secret
@@ -55,8 +55,8 @@ class DeletionChooser:
         self._recent = RecentDeletions(sources, secret, save_copies=save_copies)
         self._newer_format_errors: list[Refused] = []
         self._attempted_copies: set[KeptCopy] = set()
-        self._saved_now: list[Candidate] = []
-        self._saved_earlier: list[Candidate] = []
+        self._saved_now: list[DeletionCandidate] = []
+        self._saved_earlier: list[DeletionCandidate] = []
         self._digests_cache: dict[Deletion, dict[str, str]] = {}
 
     def build_parcel(self, approved_copies: Mapping[str, KeptCopy]) -> bytes:
@@ -65,11 +65,11 @@ class DeletionChooser:
             choices = self._choose_for_all_entries(approved_copies)
         finally:
             self._report_saved_copies()
-        packing = Packing(self._read_object, self._sources.keys, partial=sight.is_partial(self._plan))
-        items_by_copy: dict[KeptCopy, list[Item]] = defaultdict(list)
+        packing = ParcelBuilder(self._read_object, self._sources.keys, partial=cluster_objects.is_partial(self._plan))
+        items_by_copy: dict[KeptCopy, list[ParcelItem]] = defaultdict(list)
         packing.foresee((decision.selected.deletion, decision.selected.keys) for decision in choices)
         # An earlier state has lost less.
-        for decision in sorted(choices, key=lambda decision: decision.selected.deletion.about.revision):
+        for decision in sorted(choices, key=lambda decision: decision.selected.deletion.metadata.revision):
             selected = decision.selected
             is_named = parse_object(decision.entry.target).is_single
             items_by_copy[selected.copy] += packing.add(selected.deletion, selected.keys, named=is_named)
@@ -84,14 +84,14 @@ class DeletionChooser:
         # A copy of 0.4.0 lacks some links between its objects, so its own command takes all of them.
         if first_deletion.parcel and all(decision.selected.copy == self._legacy_copy for decision in choices):
             return parcel.with_notes(
-                first_deletion.parcel, (note for note in notes if vars(note) not in first_deletion.about.notes)
+                first_deletion.parcel, (note for note in notes if vars(note) not in first_deletion.metadata.notes)
             )
-        return parcel.with_notes(packing.packed(), notes)
+        return parcel.with_notes(packing.build(), notes)
 
     def _choose_for_all_entries(self, approved_copies: Mapping[str, KeptCopy]) -> list[_Choice]:
         choices = []
         refusals = []
-        for entry in sight.entries(self._plan):
+        for entry in cluster_objects.undelete_entries(self._plan):
             try:
                 choices.append(self._choose_for_entry(entry, approved_copies.get(entry.target)))
             except Refused as error:
@@ -112,9 +112,11 @@ class DeletionChooser:
         return choices
 
     def _choose_for_entry(self, entry: Undelete, approved_copy: KeptCopy | None) -> _Choice:
-        named_copy = approved_copy if approved_copy and approved_copy.path.exists() else KeptCopy.named_by(entry.source)
+        named_copy = (
+            approved_copy if approved_copy and approved_copy.path.exists() else KeptCopy.from_source(entry.source)
+        )
         if named_copy:
-            from_source = {KeptCopy.called(named_copy.path.name): named_copy.required(self._secret)}
+            from_source = {KeptCopy.with_name(named_copy.path.name): named_copy.require_deletion(self._secret)}
             from_copies = {}
         else:
             from_copies = {
@@ -127,8 +129,8 @@ class DeletionChooser:
         candidates = [self._build_candidate(entry, copy, deletion) for copy, deletion in deletions.items()]
         if entry.source:  # its file may have been replaced since a copy was kept
             candidates = [candidate for candidate in candidates if candidate.copy in from_source] or candidates
-        candidates = choice.distinct(candidates)
-        selected = choice.meant(candidates)
+        candidates = choice.one_per_life(candidates)
+        selected = choice.choose_intended(candidates)
         if approved_copy and not named_copy and approved_copy != selected.copy:
             raise Refused(
                 f"{approved_copy.path} is gone, and {entry.target} now means other objects", reference="undelete-copy"
@@ -139,14 +141,14 @@ class DeletionChooser:
                 record.plan = str(self._plan.file.absolute())
                 record.chosen = time.time()
                 record.undone = 0
-        notes = [self._source_note(entry, selected), *(Note(**note) for note in selected.deletion.about.notes)]
-        if selected.deletion.about.late:
+        notes = [self._source_note(entry, selected), *(ParcelNote(**note) for note in selected.deletion.metadata.notes)]
+        if selected.deletion.metadata.late:
             notes.append(_late_writes_note(selected))
         if selected.deletion.parcel:
             description = (
                 "a copy of 0.4.0 lacks field managers and former templates, so all pods get the newest version"
             )
-            notes.append(Note("old-copy", description, "if a rollout was held back, decline, and name a backup"))
+            notes.append(ParcelNote("old-copy", description, "if a rollout was held back, decline, and name a backup"))
         alternatives = [candidate for candidate in candidates if candidate is not selected]
         return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
 
@@ -155,28 +157,28 @@ class DeletionChooser:
         try:
             deletions = self._sources.find_deletions(entry)
         except Refused as error:
-            if not from_copies and self._newer_format_errors and error.reference in COMPACTED:
+            if not from_copies and self._newer_format_errors and error.reference in COMPACTION_REFUSALS:
                 raise self._newer_format_errors[0] from error
-            if not from_copies or (entry.source and error.reference not in COMPACTED):
+            if not from_copies or (entry.source and error.reference not in COMPACTION_REFUSALS):
                 raise
-            if error.reference not in COMPACTED:
+            if error.reference not in COMPACTION_REFUSALS:
                 self._print(f"warning: {OWN_HISTORY} cannot be searched for a later deletion: {error.message}")
             return {}
         deletions_by_copy = {}
         for deletion in deletions:
             matching_copies = (copy for copy, saved in from_copies.items() if saved.id == deletion.id)
-            copy = next(matching_copies, KeptCopy.called(f"{self._plan.name}-{deletion.id}"))
+            copy = next(matching_copies, KeptCopy.with_name(f"{self._plan.name}-{deletion.id}"))
             is_saved_in_full = copy in from_copies and not deletion.has_more_than(from_copies[copy])
             deletions_by_copy[copy] = from_copies[copy] if is_saved_in_full else deletion
         return deletions_by_copy
 
-    def _build_candidate(self, entry: Undelete, copy: KeptCopy, deletion: Deletion) -> Candidate:
+    def _build_candidate(self, entry: Undelete, copy: KeptCopy, deletion: Deletion) -> DeletionCandidate:
         index = deletion.index(self._sources.keys, str(copy.path))
         keys = deletion.roots
-        if deletion.about.target not in (entry.target, recent.target(recent.namespace_in(entry.target))):
-            (resolved_index,) = resolved([index.of(Wanted((parse_object(entry.target),)))])
-            keys = resolved_index.named(*resolved_index.wanted.names)
-        body = selection.readable(self._read_object, index, keys[0])
+        if deletion.metadata.target not in (entry.target, recent.target(recent.namespace_in(entry.target))):
+            (resolved_index,) = resolve_names([index.with_wanted(WantedKeys((parse_object(entry.target),)))])
+            keys = resolved_index.find_keys(*resolved_index.wanted.names)
+        body = selection.read_or_empty(self._read_object, index, keys[0])
         name = label(keys[0])
         created_at = 0.0
         with contextlib.suppress(LookupError, TypeError, ValueError, AttributeError):
@@ -184,11 +186,11 @@ class DeletionChooser:
             created_at = (
                 datetime.fromisoformat(body["metadata"]["creationTimestamp"]).timestamp() - self._host_clock_lead
             )
-        volume = at(body, ("spec", "volumeName")) if body.get("kind") == "PersistentVolumeClaim" else ""
-        return Candidate(deletion, copy, copy.record(), keys, name, created_at, volume or "")
+        volume = field_at(body, ("spec", "volumeName")) if body.get("kind") == "PersistentVolumeClaim" else ""
+        return DeletionCandidate(deletion, copy, copy.read_record(), keys, name, created_at, volume or "")
 
-    def _source_note(self, entry: Undelete, selected: Candidate) -> Note:
-        metadata = selected.deletion.about
+    def _source_note(self, entry: Undelete, selected: DeletionCandidate) -> ParcelNote:
+        metadata = selected.deletion.metadata
         description = f"{entry.target} as of revision {metadata.revision}, from {metadata.source or OWN_HISTORY}"
         if metadata.is_recent:
             description = f"{entry.target} from the saved recent deletions, each object as it was before it was deleted"
@@ -196,14 +198,14 @@ class DeletionChooser:
             description = f"{entry.target} from {selected.copy.path}"
         elif metadata.source and metadata.written:
             written_at = datetime.fromtimestamp(metadata.written, UTC)
-            description += f", last written at {utc(written_at)} ({aged(written_at, datetime.now(UTC))})"
+            description += f", last written at {utc(written_at)} ({describe_age(written_at, datetime.now(UTC))})"
         elif metadata.source:
             description += ", whose age is unknown"
-        return Note(note_ids.SOURCE, description, names=[entry.target], copies=[str(selected.copy.path)])
+        return ParcelNote(note_ids.SOURCE, description, names=[entry.target], copies=[str(selected.copy.path)])
 
     def _save_and_describe_alternative(
-        self, entry: Undelete, selected: Candidate, alternative: Candidate, chosen: Iterable[Deletion]
-    ) -> Note:
+        self, entry: Undelete, selected: DeletionCandidate, alternative: DeletionCandidate, chosen: Iterable[Deletion]
+    ) -> ParcelNote:
         """Show another deletion of the object, and save it if it has anything that the chosen ones lack."""
         description = (
             f"{entry.target} was deleted more than once; this run undoes "
@@ -211,25 +213,29 @@ class DeletionChooser:
         )
         chosen_digests = {pair for deletion in chosen for pair in self._object_digests(deletion).items()}
         if self._object_digests(alternative.deletion).items() <= chosen_digests:
-            return Note(note_ids.TWICE, f"{description}, which took nothing else", copies=[str(alternative.copy.path)])
+            return ParcelNote(
+                note_ids.DELETED_TWICE, f"{description}, which took nothing else", copies=[str(alternative.copy.path)]
+            )
         self._save_copy(alternative)
         if alternative.copy.path.exists():
             source = str(alternative.copy.path)
         else:
-            source = f"member://freshest?until={alternative.deletion.about.revision}"
+            source = f"member://freshest?until={alternative.deletion.metadata.revision}"
         remedy = f"for the other one, add --snapshot {shlex.quote(source)}, which is `from:` in a plan"
         remedy += "; if this one is back already, roll its run back first"
-        return Note(note_ids.TWICE, description, remedy, copies=[str(alternative.copy.path)])
+        return ParcelNote(note_ids.DELETED_TWICE, description, remedy, copies=[str(alternative.copy.path)])
 
     def _object_digests(self, deletion: Deletion) -> dict[str, str]:
         if deletion not in self._digests_cache:
-            items = Packing(self._read_object, self._sources.keys, partial=True).add(
+            items = ParcelBuilder(self._read_object, self._sources.keys, partial=True).add(
                 deletion, deletion.roots, named=True
             )
             self._digests_cache[deletion] = dict(_irreplaceable_objects(deletion, items))
         return self._digests_cache[deletion]
 
-    def _record_objects_to_keep(self, selected: Candidate, items: Sequence[Item], all_items: Iterable[Item]) -> None:
+    def _record_objects_to_keep(
+        self, selected: DeletionCandidate, items: Sequence[ParcelItem], all_items: Iterable[ParcelItem]
+    ) -> None:
         """Record what the copy must keep. ``items`` are its own among ``all_items``."""
         uids = {saved.uid for saved in selected.deletion.objects.values()}
         requested = dict(_irreplaceable_objects(selected.deletion, items))
@@ -244,12 +250,12 @@ class DeletionChooser:
             record.shadowed = sorted(from_other_copies.intersection(record.owed) - requested.keys())
             record.settled = [name for name in record.settled if name not in requested]
 
-    def _save_copy(self, candidate: Candidate) -> None:
+    def _save_copy(self, candidate: DeletionCandidate) -> None:
         if not self._save_copies or candidate.copy in self._attempted_copies:
             return
         self._attempted_copies.add(candidate.copy)
         unsaved_warning = "warning: only this process has the deleted objects"
-        saved_deletion = self._saved_deletions.get(candidate.copy) or candidate.copy.opened(self._secret)
+        saved_deletion = self._saved_deletions.get(candidate.copy) or candidate.copy.open_deletion(self._secret)
         if saved_deletion and not candidate.deletion.has_more_than(saved_deletion):
             self._saved_earlier.append(candidate)
         elif not self._secret:
@@ -257,12 +263,12 @@ class DeletionChooser:
         else:
             try:
                 with candidate.copy.recording() as record:
-                    candidate.copy.write(candidate.deletion.dumped(), self._secret)
+                    candidate.copy.write(candidate.deletion.to_stored(), self._secret)
                     record.plan = str(self._plan.file.absolute())
                     record.owed = None
                 if candidate.deletion.aside:
                     with candidate.copy.aside.recording() as record:
-                        candidate.copy.aside.write(candidate.deletion.aside.dumped(), self._secret)
+                        candidate.copy.aside.write(candidate.deletion.aside.to_stored(), self._secret)
                         record.plan = str(self._plan.file.absolute())
                         record.owed = None
             except OSError as error:
@@ -277,7 +283,7 @@ class DeletionChooser:
                 f"in{_format_copy_paths(self._saved_earlier)}"
             )
         if self._saved_now:
-            names = some((label(root) for candidate in self._saved_now for root in candidate.deletion.roots), 2)
+            names = list_briefly((label(root) for candidate in self._saved_now for root in candidate.deletion.roots), 2)
             self._print(
                 f"The deletion of {names} is saved for {DELETIONS_DAYS} days, encrypted, "
                 f"in{_format_copy_paths(self._saved_now)}"
@@ -288,15 +294,15 @@ class DeletionChooser:
 
     @cached_property
     def _legacy_copy(self) -> KeptCopy:
-        return KeptCopy.of(self._plan)
+        return KeptCopy.for_plan(self._plan)
 
     @cached_property
     def _saved_deletions(self) -> dict[KeptCopy, Deletion | None]:
         """The copies that fit an entry; None for those that the secret does not open."""
         deletions = {}
-        for copy in KeptCopy.every():
+        for copy in KeptCopy.list_all():
             try:
-                deletion = copy.opened(self._secret)
+                deletion = copy.open_deletion(self._secret)
             except Refused as error:  # it must not keep another deletion from being saved
                 self._newer_format_errors.append(error)
                 self._print(f"warning: {error.message}, so it is not searched")
@@ -304,7 +310,8 @@ class DeletionChooser:
             if not deletion:
                 self._print(f"The host's key does not open {copy.path}, so it is not searched.")
             if not deletion or any(
-                _copy_matches_entry(entry, copy, deletion, self._legacy_copy) for entry in sight.entries(self._plan)
+                _copy_matches_entry(entry, copy, deletion, self._legacy_copy)
+                for entry in cluster_objects.undelete_entries(self._plan)
             ):
                 deletions[copy] = deletion
         return deletions
@@ -318,7 +325,7 @@ class DeletionChooser:
 
 def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, legacy_copy: KeptCopy) -> bool:
     """An entry with a source takes only what came from that. So does a copy of another cluster's objects."""
-    metadata = deletion.about
+    metadata = deletion.metadata
     name = parse_object(entry.target)
     if metadata.is_aside:
         return False
@@ -333,36 +340,39 @@ def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, leg
     return is_same_source and name.is_single and deletion.has(name)
 
 
-def _format_copy_paths(candidates: Iterable[Candidate]) -> str:
+def _format_copy_paths(candidates: Iterable[DeletionCandidate]) -> str:
     return "".join(f"\n  {candidate.copy.path}" for candidate in candidates)
 
 
-def _saved_copies_note(choices: Sequence[_Choice]) -> Note:
+def _saved_copies_note(choices: Sequence[_Choice]) -> ParcelNote:
     names = [decision.entry.target for decision in choices]
-    oldest = utc(min(decision.selected.copy.saved for decision in choices))
+    oldest = utc(min(decision.selected.copy.saved_at for decision in choices))
     description = f"{names[0]} is from the copy that an earlier command has saved, at {oldest}"
     if len(names) > 1:
-        description = f"these are from copies that were saved earlier, the oldest at {oldest}: {some(names)}"
-    return Note("kept", description, "if you mean a later deletion, name a backup that has it: --snapshot URL", names)
+        description = f"these are from copies that were saved earlier, the oldest at {oldest}: {list_briefly(names)}"
+    return ParcelNote(
+        "kept", description, "if you mean a later deletion, name a backup that has it: --snapshot URL", names
+    )
 
 
-def _late_writes_note(selected: Candidate) -> Note:
-    names = sorted(set(selected.deletion.about.late))
+def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:
+    names = sorted(set(selected.deletion.metadata.late))
     other_states_path = selected.copy.aside.path
     description = (
-        f"these were written while the deletion was under way: {some(names)}; Secrets, ConfigMaps and claims are "
+        f"these were written while the deletion was under way: {list_briefly(names)}; "
+        "Secrets, ConfigMaps and claims are "
         "taken as they were when they first went, and workloads and the rest as they were before the deletion"
     )
     if not other_states_path.exists():
-        return Note(note_ids.MEANWHILE, description, "check them afterwards", names)
+        return ParcelNote(note_ids.MEANWHILE, description, "check them afterwards", names)
     remedy = (
         "if one had another state that you want, delete it, "
         f"and undelete it with --snapshot {shlex.quote(str(other_states_path))}"
     )
-    return Note(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])
+    return ParcelNote(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])
 
 
-def _irreplaceable_objects(deletion: Deletion, items: Sequence[Item]) -> Iterator[tuple[str, str]]:
+def _irreplaceable_objects(deletion: Deletion, items: Sequence[ParcelItem]) -> Iterator[tuple[str, str]]:
     """Yield the name and a digest of each object that Kubernetes cannot make again."""
     mid_rollout_uids = {item.uid for item in items if item.outdated}
     for item in items:
@@ -372,12 +382,12 @@ def _irreplaceable_objects(deletion: Deletion, items: Sequence[Item]) -> Iterato
             yield str(item.id), digest([item.digests, item.annotations])
         elif item.part and item.id.kind != POD and controller_of(item.owners)["uid"] in mid_rollout_uids:
             yield str(item.id), ""  # its name has the hash of its template
-        if item.volume in deletion.about.policies:
+        if item.volume in deletion.metadata.policies:
             yield str(volumes.volume_of(item)), ""
 
 
-def _describe_deletion(candidate: Candidate) -> str:
-    metadata = candidate.deletion.about
+def _describe_deletion(candidate: DeletionCandidate) -> str:
+    metadata = candidate.deletion.metadata
     details = [f"about {utc(datetime.fromtimestamp(metadata.written, UTC))}"] if metadata.written else []
     count = sum(saved.is_taken for saved in candidate.deletion.objects.values())
     details.append(f"with pv/{candidate.volume}" if candidate.volume else plural(count, "object"))

@@ -11,20 +11,20 @@ from typing import IO, TextIO
 from urllib.parse import quote, unquote
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.errors import NotFound
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.objects.index import Index, Wanted, label
-from runbook.etcd_files.objects.lookup import resolved
+from runbook.etcd_files.objects.index import Index, WantedKeys, label
+from runbook.etcd_files.objects.lookup import resolve_names
 from runbook.hosts.connecting import enter_lab
 from runbook.members.recovery import early_copy
-from runbook.members.recovery.disks import host_disks
-from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.disks import open_host_disks
+from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.model.object_name import parse_object
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
@@ -35,13 +35,13 @@ from runbook.operate.snapshots import readable_copy
 from runbook.planfile import load as planfile
 from runbook.sources import earlier_backups
 from runbook.sources.foreign import belonging
-from runbook.stores.host import HostFiles
+from runbook.stores.host import HostStore
 from runbook.stores.registry import open_store
-from runbook.undelete import note_ids, recent, selection, sight
-from runbook.undelete.deletion import Deletion, captured
-from runbook.undelete.history import History
-from runbook.undelete.parcel import Note
-from runbook.undelete.reading import Reader
+from runbook.undelete import cluster_objects, note_ids, recent, selection
+from runbook.undelete.deletion import Deletion, capture
+from runbook.undelete.history import DeletionHistory
+from runbook.undelete.parcel import ParcelNote
+from runbook.undelete.reading import ObjectReader
 from runbook.view.progress import waiting
 
 OWN_HISTORY = "etcd's own history"
@@ -56,9 +56,9 @@ _MAX_DELETIONS_PER_OBJECT = 4
 
 
 def _mark_as_from_earlier_backup(deletion: Deletion, entry: Undelete) -> Deletion:
-    problem = f"the latest backup lacks {entry.target}, so it is taken from {deletion.about.source}"
-    deletion.about.notes.append(vars(Note("earlier-backup", problem, _VERIFY_ADVICE)))
-    deletion.about.source = entry.source
+    problem = f"the latest backup lacks {entry.target}, so it is taken from {deletion.metadata.source}"
+    deletion.metadata.notes.append(vars(ParcelNote("earlier-backup", problem, _VERIFY_ADVICE)))
+    deletion.metadata.source = entry.source
     return deletion
 
 
@@ -70,21 +70,21 @@ class DeletionSources:
     keys: list[EncryptionKey]
     stack: contextlib.ExitStack
     stream: TextIO
-    reader: Reader
-    _open_histories: dict[str, History] = field(default_factory=dict)
-    _warnings: dict[History, list[Note]] = field(default_factory=dict)
+    reader: ObjectReader
+    _open_histories: dict[str, DeletionHistory] = field(default_factory=dict)
+    _warnings: dict[DeletionHistory, list[ParcelNote]] = field(default_factory=dict)
     _captured: dict[tuple[int, bytes], Deletion] = field(default_factory=dict)
-    _longest_history: History | None = None
+    _longest_history: DeletionHistory | None = None
     """The members' own data that reaches furthest back among those that were used."""
 
     def find_recent_deletions(self, namespace: str, chosen: Sequence[Deletion]) -> Deletion | None:
         """Return a namespace's deletions, if etcd's history was read and has more than these. Raises Refused."""
         if not self._longest_history:
             return None
-        with readable():
-            deletion = recent.captured(namespace, chosen, self._longest_history, self.reader.object)
+        with refusing_damage():
+            deletion = recent.capture(namespace, chosen, self._longest_history, self.reader.object)
         if deletion:
-            deletion.about.notes = self._notes_for(self._longest_history)
+            deletion.metadata.notes = self._notes_for(self._longest_history)
         return deletion
 
     def find_deletions(self, entry: Undelete) -> list[Deletion]:
@@ -110,29 +110,35 @@ class DeletionSources:
         if option not in ("latest", LATEST) or source not in self._open_histories:
             return ""
         store = open_store(StoreLocation(store_url, entry.store_endpoint, entry.store_region), self.plan)
-        with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
+        with contextlib.closing(store) if isinstance(store, HostStore) else contextlib.nullcontext():
             revision = self._open_histories[source].database.revision()
-            criteria = belonging.Wanted(self.plan.members)
-            previous_backup = earlier_backups.before(store, revision, self.plan.name, criteria)
+            criteria = belonging.WantedCluster(self.plan.members)
+            previous_backup = earlier_backups.find_before(store, revision, self.plan.name, criteria)
             return earlier_backups.url_of(store, previous_backup) if previous_backup else ""
 
     def _find_in_source(self, entry: Undelete) -> list[Deletion]:
         name = parse_object(entry.target)
         source_label = entry.source or OWN_HISTORY
         try:
-            with readable():
+            with refusing_damage():
                 if entry.source:
                     history = self._open_history(entry.source, entry)
                     revision = 0
                 else:
                     history, revision = self._find_state_before_deletion(entry)
-                (index,) = resolved([Index(source_label, history.database, Wanted((name,)), self.keys, revision)])
-                keys, index = index.named(*index.wanted.names), index.of(Wanted())
+                (index,) = resolve_names(
+                    [Index(source_label, history.database, WantedKeys((name,)), self.keys, revision)]
+                )
+                keys, index = index.find_keys(*index.wanted.names), index.with_wanted(WantedKeys())
                 if entry.source:
                     return [self._capture_from_backup(entry, index, keys, history)]
                 # Two API groups may have an object of that kind and name.
                 key = next(
-                    (candidate_key for candidate_key in keys if history.goes_after(candidate_key, index.revision)),
+                    (
+                        candidate_key
+                        for candidate_key in keys
+                        if history.is_deleted_after(candidate_key, index.revision)
+                    ),
                     keys[0],
                 )
                 return self._capture_from_history(index, key, history)
@@ -141,71 +147,73 @@ class DeletionSources:
                 error.wanted = entry.target
             raise
 
-    def _capture_from_backup(self, entry: Undelete, index: Index, keys: list[bytes], history: History) -> Deletion:
-        deletion = captured(index, keys, self.reader.object)
-        deletion.about.source = entry.source
-        deletion.about.target = entry.target
-        deletion.about.notes = self._notes_for(history)
-        source_metadata = selection.readable(self.reader.object, index, f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode())[
+    def _capture_from_backup(
+        self, entry: Undelete, index: Index, keys: list[bytes], history: DeletionHistory
+    ) -> Deletion:
+        deletion = capture(index, keys, self.reader.object)
+        deletion.metadata.source = entry.source
+        deletion.metadata.target = entry.target
+        deletion.metadata.notes = self._notes_for(history)
+        source_metadata = selection.read_or_empty(self.reader.object, index, f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode())[
             "metadata"
         ]
-        cluster_uid = at(self.reader.current(f"/api/v1{KUBE_SYSTEM}"), ("metadata", "uid"))
+        cluster_uid = field_at(self.reader.current(f"/api/v1{KUBE_SYSTEM}"), ("metadata", "uid"))
         remedy = "decline, unless you mean to create that cluster's objects and Secrets here"
         if not (cluster_uid and source_metadata.get("uid")):
             problem = (
                 f"it is unknown whether {entry.source} is of this cluster: the UIDs of kube-system cannot be compared"
             )
-            deletion.about.notes.append(vars(Note("unknown-cluster", problem, _VERIFY_ADVICE)))
+            deletion.metadata.notes.append(vars(ParcelNote("unknown-cluster", problem, _VERIFY_ADVICE)))
         elif cluster_uid != source_metadata["uid"]:
             problem = (
                 f"{entry.source} is of another cluster: "
                 f"its kube-system has the UID {source_metadata['uid']}, and not {cluster_uid}"
             )
-            deletion.about.notes.append(vars(Note(note_ids.OTHER_CLUSTER, problem, remedy)))
+            deletion.metadata.notes.append(vars(ParcelNote(note_ids.OTHER_CLUSTER, problem, remedy)))
         return deletion
 
-    def _capture_from_history(self, index: Index, key: bytes, history: History) -> list[Deletion]:
+    def _capture_from_history(self, index: Index, key: bytes, history: DeletionHistory) -> list[Deletion]:
         deletions: list[Deletion] = []
         while key in index.live:
-            origin_index, root = selection.origin(index, key, self.reader.object, history)
+            origin_index, root = selection.find_origin(index, key, self.reader.object, history)
             root_deletion = self._capture_with_dependents(origin_index, root, history)
             deletions.append(
                 root_deletion if key in root_deletion.objects else self._capture_with_dependents(index, key, history)
             )
-            if not (revision := history.earlier(key, origin_index.revision)):
+            if not (revision := history.revision_before_key(key, origin_index.revision)):
                 break
             if len(deletions) == _MAX_DELETIONS_PER_OBJECT:
                 problem = f"etcd has still earlier deletions of {label(key)}, which are not saved"
                 remedy = f"for the next one, add --snapshot '{_MEMBERS_URL}?until={revision}'"
-                deletions[0].about.notes.append(vars(Note("more-deletions", problem, remedy)))
+                deletions[0].metadata.notes.append(vars(ParcelNote("more-deletions", problem, remedy)))
                 break
-            index = index.at(revision)
+            index = index.at_revision(revision)
         return deletions
 
-    def _capture_with_dependents(self, index: Index, root: bytes, history: History) -> Deletion:
+    def _capture_with_dependents(self, index: Index, root: bytes, history: DeletionHistory) -> Deletion:
         if (index.revision, root) not in self._captured:
-            self._captured[index.revision, root] = captured(index, [root], self.reader.object, history)
-            self._captured[index.revision, root].about.notes = self._notes_for(history)
+            self._captured[index.revision, root] = capture(index, [root], self.reader.object, history)
+            self._captured[index.revision, root].metadata.notes = self._notes_for(history)
         return self._captured[index.revision, root]
 
-    def _notes_for(self, history: History) -> list[Json]:
+    def _notes_for(self, history: DeletionHistory) -> list[Json]:
         recovery_notes = (
-            Note(fields["id"], fields["saw"], _VERIFY_ADVICE) for fields in history.account.notes if fields["do"]
+            ParcelNote(fields["id"], fields["saw"], _VERIFY_ADVICE) for fields in history.report.notes if fields["do"]
         )
         return [vars(note) for note in (*self._warnings.get(history, ()), *recovery_notes)]
 
-    def _find_state_before_deletion(self, entry: Undelete) -> tuple[History, int]:
+    def _find_state_before_deletion(self, entry: Undelete) -> tuple[DeletionHistory, int]:
         """All entries share one copy of the members' data. The last resort also tries what runs have kept."""
         early_database = self._early_database
         history = self._open_history(_MEMBERS_URL, entry)
         self._longest_history = self._longest_history or history
-        if revision := history.before(entry.target):
+        if revision := history.revision_before(entry.target):
             return history, revision
         if early_database and early_database.compacted() < history.database.compacted():
-            history = History(early_database, self.keys)
-            if revision := history.before(entry.target):
+            history = DeletionHistory(early_database, self.keys)
+            if revision := history.revision_before(entry.target):
                 problem = f"etcd has just compacted, so {entry.target} is from one member alone, and was not compared"
-                self._warnings[history] = [Note("early-copy", problem, _VERIFY_ADVICE)]
+                self._warnings[history] = [ParcelNote("early-copy", problem, _VERIFY_ADVICE)]
                 self._longest_history = history
                 return history, revision
         return self._open_history(f"{_MEMBERS_URL}?until={quote(BEFORE_DELETE + entry.target, safe=':/')}", entry), 0
@@ -213,21 +221,24 @@ class DeletionSources:
     @cached_property
     def _early_database(self) -> Database | None:
         """One serving member's database, if it is large."""
-        api_node = sight.host_of(self.plan, RunInputs()).node
+        api_node = cluster_objects.host_of(self.plan, RunInputs()).node
         member = Target(self.plan, RunInputs(), api_node if api_node.is_member else self.plan.members[0])
 
         def copy_database(file: IO[bytes]) -> bool:
             enter_lab(self.plan)
-            with host_disks([member]) as (disk,):
+            with open_host_disks([member]) as (disk,):
                 return early_copy.take(disk, file, len(self.plan.members))
 
         # The search on all members reports these errors. Only the thread enters a lab, which reaches no store.
-        with contextlib.suppress(NotBolt, OSError), waiting.busy(self.stream, f"reading the data of {member.name}"):
-            file = self.stack.enter_context(scratch.room(0))
-            return opened(file) if beside(partial(copy_database, file)).result() else None
+        with (
+            contextlib.suppress(NotBolt, OSError),
+            waiting.showing_activity(self.stream, f"reading the data of {member.name}"),
+        ):
+            file = self.stack.enter_context(scratch.create_file(0))
+            return open_database(file) if run_in_thread(partial(copy_database, file)).result() else None
         return None
 
-    def _open_history(self, source: str, entry: Undelete) -> History:
+    def _open_history(self, source: str, entry: Undelete) -> DeletionHistory:
         if source not in self._open_histories:
             url = source
             hosts_plan = self.plan
@@ -245,10 +256,10 @@ class DeletionSources:
                 if entry.source or warning_id not in _LOG_END_WARNING_IDS
             }
             self.keys += snapshot.read_bundled_keys()
-            self._open_histories[source] = History(
-                opened(self.stack.enter_context(snapshot.path.open("rb"))), self.keys
+            self._open_histories[source] = DeletionHistory(
+                open_database(self.stack.enter_context(snapshot.path.open("rb"))), self.keys
             )
             self._warnings[self._open_histories[source]] = [
-                Note(warning_id, problem, _VERIFY_ADVICE) for problem, warning_id in warnings.items()
+                ParcelNote(warning_id, problem, _VERIFY_ADVICE) for problem, warning_id in warnings.items()
             ]
         return self._open_histories[source]

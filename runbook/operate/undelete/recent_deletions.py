@@ -13,11 +13,11 @@ from runbook.model import command_lines
 from runbook.model.repairs import Undelete
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.undelete import recent
-from runbook.undelete.choice import Candidate
+from runbook.undelete.choice import DeletionCandidate
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.item import some
-from runbook.undelete.kept_copy import RECENT, KeptCopy
-from runbook.undelete.parcel import Note
+from runbook.undelete.item import list_briefly
+from runbook.undelete.kept_copy import RECENT_SUFFIX, KeptCopy
+from runbook.undelete.parcel import ParcelNote
 
 NOTE_ID = "also-deleted"
 
@@ -30,7 +30,7 @@ class RecentDeletions:
         self._secret = secret
         self._save_copies = save_copies
 
-    def save_and_describe(self, chosen: Sequence[Candidate]) -> Iterator[Note]:
+    def save_and_describe(self, chosen: Sequence[DeletionCandidate]) -> Iterator[ParcelNote]:
         """Yield a warning for each namespace of the chosen objects that has lost others too."""
         deletions = [candidate.deletion for candidate in chosen]
         for namespace in sorted({_namespace_of_key(candidate.keys[0]) for candidate in chosen} - {""}):
@@ -38,7 +38,7 @@ class RecentDeletions:
                 recent_deletion = self._sources.find_recent_deletions(namespace, deletions)
             except Refused as error:
                 problem = f"other deletions in the namespace {namespace} are unknown, and not saved: {error.message}"
-                yield Note(NOTE_ID, problem, "if the accident took more, name those objects at once")
+                yield ParcelNote(NOTE_ID, problem, "if the accident took more, name those objects at once")
                 continue
             if recent_deletion:
                 other_keys = [
@@ -60,37 +60,40 @@ class RecentDeletions:
                 copy, recent_deletion = next(self._saved_copies(recent.target(namespace)), (None, None))
             if recent_deletion:
                 note = self._build_note(namespace, recent_deletion, recent_deletion.roots, copy)
-                names = printable(some(note.names, 20))
+                names = printable(list_briefly(note.names, 20))
                 error.message = f"the namespace {namespace} exists, but these were deleted in it: {names}"
                 error.message += f"; {_describe_retention(copy)}"
                 error.instead = NextStep(note.command, "brings them all back")
 
     def _build_note(
         self, namespace: str, recent_deletion: Deletion, other_keys: Sequence[bytes], copy: KeptCopy | None
-    ) -> Note:
+    ) -> ParcelNote:
         names = sorted(map(label, other_keys))
         problem = (
-            f"the namespace {namespace} has lost these too, and this run does not bring them back: {some(names, 20)}"
+            f"the namespace {namespace} has lost these too, and this run does not bring them back: "
+            f"{list_briefly(names, 20)}"
         )
         remedy = f"{_describe_retention(copy)}; if they went in the same accident, bring all back"
         if copy:
-            command = command_lines.undelete_command(self._sources.plan, [recent_deletion.about.target], str(copy.path))
-            return Note(NOTE_ID, problem, remedy, names, [str(copy.path)], command)
+            command = command_lines.undelete_command(
+                self._sources.plan, [recent_deletion.metadata.target], str(copy.path)
+            )
+            return ParcelNote(NOTE_ID, problem, remedy, names, [str(copy.path)], command)
         command = command_lines.undelete_command(self._sources.plan, sorted(map(label, recent_deletion.roots)))
-        return Note(NOTE_ID, problem, remedy, names, command=command)
+        return ParcelNote(NOTE_ID, problem, remedy, names, command=command)
 
     def _ensure_saved(self, recent_deletion: Deletion) -> KeptCopy | None:
         """Return the copy that has these objects, which may be an earlier command's; None if there can be none."""
-        for copy, saved in self._saved_copies(recent_deletion.about.target):
+        for copy, saved in self._saved_copies(recent_deletion.metadata.target):
             if _object_versions(recent_deletion) <= _object_versions(saved):
                 return copy
         if not (self._save_copies and self._secret):
             return None
         plan = self._sources.plan
-        copy = KeptCopy.called(f"{plan.name}-{recent_deletion.id}{RECENT}")
+        copy = KeptCopy.with_name(f"{plan.name}-{recent_deletion.id}{RECENT_SUFFIX}")
         try:
             with copy.recording() as record:
-                copy.write(recent_deletion.dumped(), self._secret)
+                copy.write(recent_deletion.to_stored(), self._secret)
                 record.plan = str(plan.file.absolute())
                 record.owed = None
         except OSError as error:
@@ -100,11 +103,11 @@ class RecentDeletions:
 
     def _saved_copies(self, target: str) -> Iterator[tuple[KeptCopy, Deletion]]:
         """Yield this cluster's copies of a namespace's recent deletions, the newest first."""
-        copies = [copy for copy in KeptCopy.every() if copy.path.stem.endswith(RECENT)]
-        for copy in sorted(copies, key=lambda copy: copy.saved, reverse=True):
+        copies = [copy for copy in KeptCopy.list_all() if copy.path.stem.endswith(RECENT_SUFFIX)]
+        for copy in sorted(copies, key=lambda copy: copy.saved_at, reverse=True):
             with contextlib.suppress(Refused):  # a later release's copy has its own warning
-                saved = copy.opened(self._secret)
-                if saved and saved.about.target == target:
+                saved = copy.open_deletion(self._secret)
+                if saved and saved.metadata.target == target:
                     yield copy, saved
 
 
@@ -119,5 +122,5 @@ def _object_versions(deletion: Deletion) -> set[tuple[bytes, str, int]]:
 
 def _describe_retention(copy: KeptCopy | None) -> str:
     if copy:
-        return f"they are saved, encrypted, until {utc(copy.expires)}"
+        return f"they are saved, encrypted, until {utc(copy.expires_at)}"
     return "they are not saved, and etcd forgets them at its next compaction"

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
@@ -60,7 +60,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
     ``members`` are all members; ``directory`` is the run's. A restore compares the old data with its own snapshot. A
     rollback compares the discarded data with the snapshot from which that had started.
     """
-    if members[0].plan.restore.snapshot.is_salvaged:
+    if members[0].plan.as_restore.snapshot.is_salvaged:
         return {"why": SALVAGED, "beside": [], **_keep_salvage_list(directory / LOSS_LIST_NAME, history)}
     try:
         with contextlib.ExitStack() as stack:
@@ -70,24 +70,24 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
                 for target, disk in zip(members, disks, strict=True)
                 if target.name not in history.absent
             ]
-            recovery = members[0].plan.restore.snapshot.recovery
+            recovery = members[0].plan.as_restore.snapshot.recovery
             report = None if history.generation.is_rollback else history.recovery
             is_from_set_aside_data = bool(recovery and recovery.member_dir)
             open_baseline = functools.cache(lambda: _open_baseline_snapshot(present, history, stack))
             loss = None if report or history.absent else at_the_stop.count_without_logs(disks, open_baseline)
             if loss is None:
                 at_the_stop.read_ends([member.disk for member in present])
-                loss = at_the_stop.count(disks, open_baseline, report, set_aside=is_from_set_aside_data)
+                loss = at_the_stop.count_loss(disks, open_baseline, report, set_aside=is_from_set_aside_data)
     except (RunbookError, SourceError, OSError) as error:
         return {"why": error.message if isinstance(error, RunbookError) else str(error), "failed": True}
     other_clusters = [
         {
             "hosts": list(other_cluster.hosts),
             "writes": other_cluster.writes,
-            "set_up": other_cluster.set_up,
-            **changes.named(other_cluster.keys),
+            "set_up": other_cluster.is_set_up,
+            **changes.count_and_name(other_cluster.keys),
         }
-        for other_cluster in loss.beside
+        for other_cluster in loss.other_clusters
         if other_cluster.writes
     ]
     fields: dict[str, Any] = {"why": _describe_uncounted(loss, history), "beside": other_clusters}
@@ -99,7 +99,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
         return fields
     accepted = accepted_before_revival(history)
     if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
-        fields["unaccepted"] = changes.named(loss.written_after(accepted.revision))
+        fields["unaccepted"] = changes.count_and_name(loss.written_after(accepted.revision))
     summary = loss.changes.summary()
     counts = {key: summary[key] for key in (*VERBS, "named")}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
@@ -109,10 +109,10 @@ def _keep_salvage_list(path: Path, history: RunHistory) -> Mapping[str, str]:
     """Return the journal's field for the list. If the file is missing, write the part that the journal has."""
     if path.exists():
         return {"list": str(path)}
-    return _write_list(path, list(notes.lines(history.recovery.notes if history.recovery else ())))
+    return _write_list(path, list(notes.format_listing(history.recovery.notes if history.recovery else ())))
 
 
-def _describe_uncounted(loss: at_the_stop.Loss, history: RunHistory) -> str:
+def _describe_uncounted(loss: at_the_stop.LossAtStop, history: RunHistory) -> str:
     """Say what is not counted. A rollback expects data from a restore: this run's own."""
     if loss.changes is None:
         return f"{loss.why}; that leaves out the absent {listed(history.absent)}" if history.absent else loss.why
@@ -123,11 +123,11 @@ def _describe_uncounted(loss: at_the_stop.Loss, history: RunHistory) -> str:
 
 
 def _describe_changes(summary: Mapping[str, Any]) -> list[str]:
-    if not (counts := changes.by_kind(summary)):
+    if not (counts := changes.describe_by_kind(summary)):
         return []
     lines = [f"changes that were undone: {counts}", f"the first names: {changes.first_names(summary)}"]
     if job_names := summary["named"].get("jobs"):
-        lines.append(f"these may have run again: {changes.some(job_names)}")
+        lines.append(f"these may have run again: {changes.format_names(job_names)}")
     return lines
 
 
@@ -154,25 +154,25 @@ def _open_baseline_snapshot(
 
 def _open_run_snapshot(target: Target, disk: HostDisk, stack: contextlib.ExitStack) -> IO[bytes]:
     """Open this machine's copy if it is still the run's snapshot. Otherwise fetch the one that a host has."""
-    source = target.plan.restore.snapshot
+    source = target.plan.as_restore.snapshot
     is_local = not source.node and (source.is_fetched or not source.needs_supply)
     with contextlib.suppress(RunbookError, OSError):
         if is_local and open_snapshot(source, Use.IDENTIFY).facts.sha256 == target.inputs.sha256:
             return stack.enter_context(source.path.open("rb"))
     if path := held_copy.path_of(target.inputs.sha256):
         return stack.enter_context(path.open("rb"))
-    copy = stack.enter_context(scratch.room(0))
+    copy = stack.enter_context(scratch.create_file(0))
     disk.download(str(target.inputs.generation.snapshot_path(target.run_dir)), copy)
     return copy
 
 
-def _write_loss_list(path: Path, loss: at_the_stop.Loss, history: RunHistory) -> Mapping[str, str]:
+def _write_loss_list(path: Path, loss: at_the_stop.LossAtStop, history: RunHistory) -> Mapping[str, str]:
     """Write the list of all objects. The counts do not depend on it."""
     lines = loss.changes.lines("write discarded" if history.generation.is_rollback else "") if loss.changes else []
-    for other_cluster in loss.beside:
+    for other_cluster in loss.other_clusters:
         # The restored cluster may have an object of the same name, so these are not "gone".
         lines += [
-            f"{line}  (in the {'other' if other_cluster.set_up else 'empty'} cluster "
+            f"{line}  (in the {'other' if other_cluster.is_set_up else 'empty'} cluster "
             f"on {', '.join(other_cluster.hosts)})"
             for line in Changes(other_cluster.keys).lines("write discarded")
         ]
@@ -205,7 +205,7 @@ class LossCounter:
         history = active_run.history
         if recount or not history.set_aside_writes or history.set_aside_writes.failed:
             members = [Target(active_run.plan, active_run.inputs, node) for node in active_run.plan.members]
-            self._pending_count = beside(functools.partial(count_final_loss, self._directory, members, history))
+            self._pending_count = run_in_thread(functools.partial(count_final_loss, self._directory, members, history))
 
     def wait_and_record(self) -> None:
         """Wait for the count, and journal it."""
@@ -237,5 +237,5 @@ def _wait_for_count(future: Future[Mapping[str, Any]], timeout: float) -> Mappin
         try:
             return future.result(timeout)
         except TimeoutError:
-            if future.done() or not progress.current():
+            if future.done() or not progress.describe_current():
                 raise

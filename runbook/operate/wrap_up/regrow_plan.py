@@ -8,8 +8,8 @@ from typing import Any
 
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
-from runbook.checks.preflight.unlisted_members import COPY
-from runbook.checks.verify.workloads import OUTSIDE
+from runbook.checks.preflight.unlisted_members import MAKES_A_COPY
+from runbook.checks.verify.workloads import OUTSIDE_PLAN_KEY
 from runbook.model.plan import Plan, default_peer_url
 from runbook.model.repairs import Add
 from runbook.planfile import load as planfile
@@ -32,11 +32,13 @@ def write_rejoin_plan(run: Run, history: RunHistory, plan: Plan) -> None:
     With ``new-directory``, the members have no common data directory that a newcomer could be given. With external
     etcd, a missing control plane is no member. Those that a copy lacks belong to the original.
     """
-    results = history.check_results if aftercare.restored(history) else ()
-    missing_nodes = next((result.data[OUTSIDE] for result in results if result.data.get(OUTSIDE)), None)
+    results = history.check_results if aftercare.has_restored(history) else ()
+    missing_nodes = next(
+        (result.data[OUTSIDE_PLAN_KEY] for result in results if result.data.get(OUTSIDE_PLAN_KEY)), None
+    )
     if not isinstance(missing_nodes, dict) or plan.uses_new_directory or plan.fresh_hosts or not plan.is_stacked:
         return
-    if run.grow_plan_path.exists() or any(result.data == COPY for result in results):
+    if run.grow_plan_path.exists() or any(result.data == MAKES_A_COPY for result in results):
         return
     plan_path = run.plan_path
     base_dir = history.header["plan_base"]

@@ -17,7 +17,7 @@ from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
 from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
 from runbook.model.step import Effect, Result, Scope, Target
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from runbook.operate.nodes import changed_manifests, workers
 from runbook.runs.entries import HostCommand
 from runbook.runs.run_history import RunHistory
@@ -66,7 +66,7 @@ def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str
     """Raises Halted if an address leads to another node. Only the run's directory there shows that, so it must stay."""
     misaddressed = {}
     for host, result in claim_results.items():
-        if result.trouble and result.trouble.cause is Cause.OTHER_NODE:
+        if result.trouble and result.trouble.cause is HostFailureCause.OTHER_NODE:
             misaddressed[host] = describe_command_failure(result)
     if not misaddressed:
         return
@@ -75,8 +75,8 @@ def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str
     raise Halted(
         f"the run's files cannot be removed: {'; '.join(group_hosts_by_message(misaddressed.items()))}",
         reference="removal-incomplete",
-        true="nothing was removed just now",
-        means=f"once the other node is clean, {hosts} would seem clean too, although the run's files stay there",
+        facts="nothing was removed just now",
+        meaning=f"once the other node is clean, {hosts} would seem clean too, although the run's files stay there",
         next=(
             NextStep(f"runbook resume {active_run.inputs.run} --plan FILE", note),
             f"runbook finish {active_run.inputs.run}",
@@ -189,8 +189,8 @@ def _require_data_of_this_run(active_run: RunHandle, nodes: Sequence[Target]) ->
     raise Halted(
         f"this run's data on {listed(answers)} was replaced by a later restore, or removed",
         reference="cluster-not-serving",
-        true="nothing was removed",
-        means="unless a later restore has succeeded, this run may keep the last good copy of the cluster's data",
+        facts="nothing was removed",
+        meaning="unless a later restore has succeeded, this run may keep the last good copy of the cluster's data",
         next=(
             NextStep("runbook runs", "shows whether there is a later run"),
             NextStep(accept, "only if a later restore has succeeded: removes what this run has kept"),
@@ -278,7 +278,7 @@ def _not_serving_error(
     return Halted(
         f"not every host confirms that {cluster} serves: {describe_objections(answers)}",
         reference="cluster-not-serving",
-        true=f"nothing was removed\n{next_steps.describe_situation(history, run_id, answers)['true']}",
-        means=f"{data_at_risk} may be the last good copy of the cluster's data, so `finish` removes nothing",
+        facts=f"nothing was removed\n{next_steps.describe_situation(history, run_id, answers)['facts']}",
+        meaning=f"{data_at_risk} may be the last good copy of the cluster's data, so `finish` removes nothing",
         next=tuple(dict.fromkeys(commands)),
     )

@@ -11,7 +11,7 @@ from runbook.checks.moving.outcome import Moved
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.checks.preflight.api_servers import ApiServerManifest, ApiServersListed
 from runbook.checks.preflight.certificates import (
-    Certificates,
+    CertificatesValid,
     Chain,
     NamedCertificates,
     SameCertificates,
@@ -27,7 +27,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.distribution import Distribution
 from runbook.checks.preflight.encryption import Encryption
-from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVersions, Tools
+from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVersions, ToolsInstalled
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
@@ -78,7 +78,7 @@ PREFLIGHT = CheckList(
         Distribution(),
         Locks(),
         OtherJobs(),
-        Tools(),
+        ToolsInstalled(),
         EtcdTools(),
         EtcdVersion(),
         NewerVersions(),
@@ -123,7 +123,7 @@ PREFLIGHT = CheckList(
         DiskSpace(),
         Quota(),
         WayBack(),
-        Certificates(),
+        CertificatesValid(),
         NamedCertificates(),
         SameCertificates(),
         Chain(),
@@ -199,7 +199,7 @@ BEFORE_LATE_ROLLBACK = CheckList(
         ServicesStart(),
         ListenersAfterUpload(),
         RuntimeAfterUpload(),
-        Certificates(),
+        CertificatesValid(),
         NamedCertificates(),
         SameCertificates(),
         Chain(),

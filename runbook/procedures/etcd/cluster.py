@@ -9,7 +9,7 @@ from runbook.base import untrusted
 from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
 from runbook.cluster.clients import etcd_socket_filter, etcdctl, kubectl
-from runbook.cluster.commands import path_in_generation_dir, path_in_run_dir, script, yes
+from runbook.cluster.commands import judge_exit_code, path_in_generation_dir, path_in_run_dir, script
 from runbook.cluster.ports import client_port, peer_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Probe, Result, Target, probe
@@ -119,7 +119,7 @@ def probe_api_ready(target: Target) -> Probe:
         if result.ok:
             return ""
         try:
-            failing = kubernetes.readyz(result.out + "\n" + result.err)
+            failing = kubernetes.parse_readyz(result.out + "\n" + result.err)
         except untrusted.ParseError:  # no list of checks: refused, timed out, unauthorized, or a proxy's answer
             return f"the API server does not answer: {result.tail(1)}"
         return f"the API server is not ready: {', '.join(failing) or result.tail(1)}"
@@ -134,7 +134,7 @@ def probe_secrets_readable(target: Target) -> Probe:
     for name in target.plan.verify.secrets:
         namespace, secret = name.split("/", 1)
         query = kubectl(target, "get", "--raw", f"/api/v1/namespaces/{namespace}/secrets/{secret}", timeout=10)
-        combined &= probe(f"Secret {name} can be read", discard_output(query), yes)
+        combined &= probe(f"Secret {name} can be read", discard_output(query), judge_exit_code)
     return combined
 
 

@@ -10,11 +10,11 @@ from runbook.cluster import etcd, tools
 from runbook.cluster.clients import client_port, etcdctl
 from runbook.cluster.commands import (
     data_words,
+    judge_no_output,
     path_in_generation_dir,
     restore_words,
     script,
     script_probe,
-    silent,
     swap_words,
 )
 from runbook.model import data_directories
@@ -28,7 +28,7 @@ DATA_OUTPUT_DIR, WAL_OUTPUT_DIR = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
 
 def etcdutl_path(target: Target) -> str:
     """The path of this run's etcdutl on the host."""
-    return tools.staged(target, "etcdutl")
+    return tools.staged_path(target, "etcdutl")
 
 
 def save_snapshot_stats(target: Target) -> Command:
@@ -51,7 +51,7 @@ def probe_snapshot_has_keys(target: Target) -> Probe:
         if not result.ok:
             return result.tail()
         try:
-            status = etcd.snapshot_status(result.out)
+            status = etcd.parse_snapshot_status(result.out)
         except untrusted.ParseError as error:
             return str(error)
         return "" if status.total_key > 0 else "the snapshot has no keys"
@@ -62,7 +62,7 @@ def probe_snapshot_has_keys(target: Target) -> Probe:
 
 def restore(target: Target) -> Command:
     """Restore the staged snapshot next to the data in place, gently, as a new cluster of the plan's members."""
-    cluster = target.plan.restore.cluster
+    cluster = target.plan.as_restore.cluster
     etcdutl_argv = [
         *("nice", "-n", "10", "ionice", "-c", "2", "-n", "7"),
         *(etcdutl_path(target), "snapshot", "restore", path_in_generation_dir(target, "snapshot.db")),
@@ -74,9 +74,9 @@ def restore(target: Target) -> Command:
         etcdutl_argv += ["--wal-dir", WAL_OUTPUT_DIR]
     if cluster.bump_revision:
         etcdutl_argv += ["--bump-revision", str(cluster.bump_revision), "--mark-compacted"]
-    if target.plan.restore.snapshot.allow_missing_trailer:
+    if target.plan.as_restore.snapshot.allow_missing_trailer:
         etcdutl_argv += ["--skip-hash-check"]
-    script_args = (*restore_words(target), target.inputs.sha256, target.plan.restore.owner)
+    script_args = (*restore_words(target), target.inputs.sha256, target.plan.as_restore.owner)
     _, data_dir, _, tag = restore_words(target)
     copies = path_in_generation_dir(target, "snapshot.db"), f"{data_dir}/.{tag}.restoring/data/member/snap/db"
     return replace(
@@ -124,7 +124,7 @@ def probe_restored_removed(target: Target) -> Probe:
 
 def _owner_records(target: Target) -> dict[str, str]:
     """Return the directories that get the plan's owner, each with the file that records the former one."""
-    if target.plan.restore.owner == "keep":
+    if target.plan.as_restore.owner == "keep":
         return {}
     records = {}
     if not target.plan.uses_new_directory:  # a new directory has the owner of its data
@@ -136,7 +136,7 @@ def _owner_records(target: Target) -> dict[str, str]:
 
 def change_owner(target: Target, *, undo: bool = False) -> list[Command]:
     """Give etcd's directories to the plan's owner. Any earlier, that could let etcd start on the wrong data."""
-    owner = "" if undo else target.plan.restore.owner
+    owner = "" if undo else target.plan.as_restore.owner
     return [
         script(scripts.HAND_OVER, directory, owner, record, timeout=target.plan.timeouts.command)
         for directory, record in _owner_records(target).items()
@@ -188,7 +188,9 @@ def _probe_no_later_run(target: Target, data_dir: str, tag: str, directory: str)
     description = "no later run has replaced this run's data"
     marker = "entered" if target.plan.uses_new_directory else "swapped"
     args = (data_dir, tag, directory, marker)
-    return script_probe(description, scripts.DATA_REPLACED, *args, timeout=target.plan.timeouts.command, judge=silent)
+    return script_probe(
+        description, scripts.DATA_REPLACED, *args, timeout=target.plan.timeouts.command, judge=judge_no_output
+    )
 
 
 def probe_old_data_kept(target: Target) -> Probe:
@@ -198,7 +200,7 @@ def probe_old_data_kept(target: Target) -> Probe:
         scripts.KEPT,
         *swap_words(target),
         timeout=target.plan.timeouts.command,
-        judge=silent,
+        judge=judge_no_output,
     ) & new_directory.probe_old_directory_kept(target)
 
 

@@ -39,7 +39,7 @@ def make_dir(target: Target, name: str) -> Command:
 
 def lock(target: Target) -> Command:
     """Lock the host for this run, and record which node it is; fail if another run has locked it."""
-    args = [HOST_LOCK_PATH, target.inputs.run, target.inputs.holder, target.run_dir, str(formats.HOST_LOCK)]
+    args = [HOST_LOCK_PATH, target.inputs.run, target.inputs.user_at_machine, target.run_dir, str(formats.HOST_LOCK)]
     if target.inputs.records_nodes:
         args += [path_in_run_dir(target, NODE_FILE), target.name]
     return script(scripts.LOCK, *args, timeout=target.plan.timeouts.command)
@@ -85,7 +85,7 @@ def probe_large_file(target: Target, name: str, sha256: str) -> Probe:
 
     It is always read if it has no checksum that the restore itself would verify.
     """
-    if target.plan.restore.snapshot.allow_missing_trailer:
+    if target.plan.as_restore.snapshot.allow_missing_trailer:
         return _probe_sha256(target, sha256, scripts.DIGEST, path_in_generation_dir(target, name), slow=True)
     return _probe_sha256(target, sha256, scripts.PROVEN, path_in_generation_dir(target, name), sha256, slow=True)
 
@@ -145,8 +145,8 @@ def stage_tools(target: Target) -> list[Action]:
     checksums = tools.checksums(target.inputs)
     upload_dir = target.plan.tools.upload
     actions: list[Action] = [
-        Upload(f"{tools.directory(target)}/{name}", checksums[name], source=f"{upload_dir}/{name}", mode=0o700)
-        for name in tools.uploaded(target.plan, target.inputs)
+        Upload(f"{tools.tools_directory(target)}/{name}", checksums[name], source=f"{upload_dir}/{name}", mode=0o700)
+        for name in tools.uploaded_tools(target.plan, target.inputs)
         if target.node.is_member or name not in tools.ETCD_TOOLS
     ]
     actions += [tools.with_crictl(target, command) for command in tools.gather(target) if target.node.is_member]
@@ -155,7 +155,7 @@ def stage_tools(target: Target) -> list[Action]:
 
 def upload_snapshot(target: Target) -> Upload:
     """Upload the snapshot to this generation's directory, from this machine or from the node that has it."""
-    source = target.plan.restore.snapshot
+    source = target.plan.as_restore.snapshot
     return Upload(
         path_in_generation_dir(target, "snapshot.db"),
         target.inputs.sha256,

@@ -12,11 +12,11 @@ from __future__ import annotations
 
 from functools import partial
 
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import etcd, member_view
-from runbook.cluster.clients import etcdctl, hashing
+from runbook.cluster.clients import etcdctl, hashing_timeout
 from runbook.cluster.commands import path_in_generation_dir, script
-from runbook.cluster.member_view import total
+from runbook.cluster.member_view import bind_judge
 from runbook.cluster.ports import client_port
 from runbook.model.reason import BUMP_TOO_SMALL, Reason
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, Target, probe
@@ -34,12 +34,12 @@ _ETCD_SILENT_NOW = 4
 
 def _judge_hashes(target: Target, result: Result) -> str:
     revision_line, _, hashes_output = result.out.partition("\n")
-    minimum_revision = whole(revision_line.strip()) or 0
-    hashes = member_view.told_hashes(target, result, hashes_output)
+    minimum_revision = parse_digits(revision_line.strip()) or 0
+    hashes = member_view.parse_hashes(target, result, hashes_output)
     if hashes is None:
         return f"the hashes could not be compared: {result.tail(1)}"
     lagging = [member_hash for member_hash in hashes if member_hash.revision < minimum_revision]
-    if mismatch := member_view.hashes(target, hashes, f"revision {minimum_revision}"):
+    if mismatch := member_view.judge_hashes(target, hashes, f"revision {minimum_revision}"):
         return mismatch
     if lagging:
         return f"{lagging[0].endpoint} is at revision {lagging[0].revision}, below {minimum_revision}"
@@ -58,9 +58,9 @@ def _command_at_restored_revision(
     target: Target, script_text: str, *args: str, everyone: bool = False, revisions_below: int = 0
 ) -> Command:
     """An etcdctl command at a revision that the host computes from the snapshot's figures and the plan's bump."""
-    seconds = hashing(target) if everyone else target.plan.timeouts.command
+    seconds = hashing_timeout(target) if everyone else target.plan.timeouts.command
     command = etcdctl(target, *args, timeout=seconds, everyone=everyone)
-    bump = str(target.plan.restore.cluster.bump_revision - revisions_below)
+    bump = str(target.plan.as_restore.cluster.bump_revision - revisions_below)
     return script(
         script_text,
         path_in_generation_dir(target, "snapshot.json"),
@@ -73,7 +73,7 @@ def _command_at_restored_revision(
 
 def _all_hashes_command(target: Target) -> Command:
     # API servers that have run for a while have compacted the restored revision. Use one that all members have.
-    if target.inputs.joining or target.inputs.was_revived:
+    if target.inputs.returning_node or target.inputs.was_revived:
         return _command_at_restored_revision(target, scripts.REVISION_NOW, everyone=True)
     return _command_at_restored_revision(
         target, scripts.SNAPSHOT_REVISION, "endpoint", "hashkv", "-w", "json", everyone=True
@@ -84,7 +84,10 @@ def probe_planned_members(target: Target) -> Probe:
     """This host's member is in the restored cluster. Unlike the hashes, that can be asked after a compaction too."""
     list_command = etcdctl(target, "member", "list", "-w", "json", timeout=REQUEST_TIMEOUT)
     return probe(
-        "the restored cluster has the planned members", list_command, total(member_view.members, target), slow=True
+        "the restored cluster has the planned members",
+        list_command,
+        bind_judge(member_view.judge_members, target),
+        slow=True,
     )
 
 
@@ -96,21 +99,26 @@ def probe_same_data_everywhere(target: Target, *, brief: bool = False) -> Probe:
     if not brief:
         # Before the members' status, which also reports alarms, but not as something that the step mends.
         proof &= probe(
-            "no alarms", etcdctl_command("alarm", "list", "-w", "json"), total(member_view.alarms, target), slow=True
+            "no alarms",
+            etcdctl_command("alarm", "list", "-w", "json"),
+            bind_judge(member_view.judge_alarms, target),
+            slow=True,
         )
-        proof &= probe("every member answers", status_command, total(member_view.endpoints, target))
-    if target.name in (target.present_members[0].name, target.inputs.joining):
+        proof &= probe("every member answers", status_command, bind_judge(member_view.judge_endpoints, target))
+    if target.name in (target.present_members[0].name, target.inputs.returning_node):
         proof &= probe(
             "equal hashes at the restored revision",
             _all_hashes_command(target),
-            total(_judge_hashes, target),
+            bind_judge(_judge_hashes, target),
             slow=True,
         )
-    if target.plan.restore.cluster.mark_compacted and not brief:
+    if target.plan.as_restore.cluster.mark_compacted and not brief:
         read_old_revision = _command_at_restored_revision(
             target, scripts.SNAPSHOT_REVISION, "get", "runbook", "--keys-only", revisions_below=1
         )
-        proof &= probe("older revisions are compacted", read_old_revision, total(_judge_compacted, target), slow=True)
+        proof &= probe(
+            "older revisions are compacted", read_old_revision, bind_judge(_judge_compacted, target), slow=True
+        )
     return proof
 
 
@@ -124,21 +132,21 @@ def probe_bump_is_enough(target: Target) -> Probe:
 
     An etcd that refuses the plan's certificate counts as silent, because the restore may be the cure for that.
     """
-    if target.inputs.joining:
+    if target.inputs.returning_node:
         return EMPTY_PROBE
 
     def judge(target: Target, result: Result) -> str | Reason:
         if result.code not in (0, _ETCD_SILENT_NOW):
             return result.tail()
         snapshot_output, _, status_output = result.out.partition("\n\n" if "\n\n" in result.out else "\n")
-        snapshot = etcd.snapshot_status(snapshot_output)
-        statuses = etcd.endpoint_status(status_output) if status_output.strip() else ()
-        if not statuses or target.plan.restore.cluster.bump_revision == 0:
+        snapshot = etcd.parse_snapshot_status(snapshot_output)
+        statuses = etcd.parse_endpoint_status(status_output) if status_output.strip() else ()
+        if not statuses or target.plan.as_restore.cluster.bump_revision == 0:
             return ""
         is_silent = result.code == _ETCD_SILENT_NOW
         seen_revision = max(status.revision for status in statuses)
         last_revision = seen_revision + MAX_UNSEEN_REVISIONS if is_silent else seen_revision
-        restored_revision = snapshot.revision + target.plan.restore.cluster.bump_revision
+        restored_revision = snapshot.revision + target.plan.as_restore.cluster.bump_revision
         if restored_revision > last_revision:
             return ""
         sufficient_bump = last_revision - snapshot.revision + 1_000_000_000

@@ -8,7 +8,7 @@ from runbook.cluster import kept_server
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.commands import path_in_generation_dir, script
 from runbook.cluster.ports import client_port
-from runbook.etcd_files.wal.source import Source
+from runbook.etcd_files.wal.source import ReplaySource
 from runbook.model import data_directories
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Target
 from runbook.procedures.etcd import scripts, source_snapshot
@@ -53,17 +53,17 @@ def _is_source_host(target: Target) -> bool:
     return target.name == target.inputs.generation.source_host
 
 
-def build_source(target: Target) -> Source:
+def build_source(target: Target) -> ReplaySource:
     """The paths and settings for making the snapshot, on the host that makes it."""
     tag = target.previous_data_tag
     paths = target.node.paths
     cut = target.inputs.generation.wal_cut
-    return Source(
+    return ReplaySource(
         data=set_aside_data_dir(target),
         wal=f"{paths.wal_dir}/.{tag}.old" if paths.wal_dir else "",
         work=f"{data_directories.hidden_dirs_parent(target)}/.{target.data_tag}.source",
         out=path_in_generation_dir(target, "snapshot.db"),
-        server=kept_server.server(target),
+        server=kept_server.server_path(target),
         index=int(cut["index"]),
         file=str(cut["file"]),
         offset=int(cut["offset"]),

@@ -12,7 +12,7 @@ from runbook.procedures.etcd import scripts
 
 def clear_alarms(target: Target) -> list[Command]:
     """Return the command for the whole cluster. The first member runs it, or else the one that catches up."""
-    if target.name != (target.inputs.joining or target.present_members[0].name):
+    if target.name != (target.inputs.returning_node or target.present_members[0].name):
         return []
     timeout = target.plan.timeouts.restore
     command = script(
@@ -20,7 +20,7 @@ def clear_alarms(target: Target) -> list[Command]:
         scripts.COMPACT,
         scripts.DEFRAGMENT,
         path_in_generation_dir(target, "snapshot.json"),
-        str(target.plan.restore.cluster.bump_revision),
+        str(target.plan.as_restore.cluster.bump_revision),
         ",".join(node.client_urls[0] for node in target.present_members),
         target.node.client_urls[0],
         *clients.etcdctl_words(target, timeout, early=False),

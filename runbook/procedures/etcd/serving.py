@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
-from runbook.cluster.member_view import total
+from runbook.cluster.member_view import bind_judge
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Probe, Result, Target, probe
 from runbook.procedures.etcd import data
@@ -23,7 +23,9 @@ RETRY_SECONDS = 5.0
 def probe_serves_restored(target: Target) -> Probe:
     """The manifests are as saved, this run's data is in place, etcd answers, and the API server is ready."""
     query = etcdctl(target, "endpoint", "status", "-w", "json", timeout=REQUEST_TIMEOUT, early=True)
-    member_probe = probe("etcd serves the restored cluster", query, total(_judge_restored_member, target), slow=True)
+    member_probe = probe(
+        "etcd serves the restored cluster", query, bind_judge(_judge_restored_member, target), slow=True
+    )
     return _combine_host_probes(
         target, supervisor(target).enabled(*COMPONENTS), data.probe_has_restored_data(target) & member_probe
     )
@@ -32,7 +34,7 @@ def probe_serves_restored(target: Target) -> Probe:
 def probe_serves_old(target: Target) -> Probe:
     """After a rollback: the manifests and the old data are in place, and the old cluster answers."""
     query = etcdctl(target, "member", "list", "-w", "json", timeout=REQUEST_TIMEOUT, early=True)
-    member_probe = probe("etcd serves the old cluster", query, total(_judge_old_cluster, target), slow=True)
+    member_probe = probe("etcd serves the old cluster", query, bind_judge(_judge_old_cluster, target), slow=True)
     return _combine_host_probes(
         target, supervisor(target).config_present(), data.probe_has_old_data(target) & member_probe
     )
@@ -49,11 +51,11 @@ def _judge_restored_member(target: Target, result: Result) -> str:
     """Judge ``endpoint status`` of this host alone. Members that joined the cluster since are allowed."""
     if not result.ok:
         return f"etcd does not answer: {result.tail(1)}"
-    statuses = etcd.endpoint_status(result.out)
+    statuses = etcd.parse_endpoint_status(result.out)
     if len(statuses) != 1:
         return f"{len(statuses)} members answer for this host"
     status = statuses[0]
-    (cluster_id, nodes_by_id) = member_view.planned(target)
+    (cluster_id, nodes_by_id) = member_view.planned_cluster(target)
     if status.cluster_id != cluster_id:
         return f"etcd serves cluster {status.cluster_id:x}, not the restored cluster, {cluster_id:x}"
     if status.member_id not in nodes_by_id or nodes_by_id[status.member_id].name != target.name:
@@ -70,8 +72,8 @@ def _judge_old_cluster(target: Target, result: Result) -> str:
     """
     if not result.ok:
         return f"etcd does not answer: {result.tail(1)}"
-    member_list = etcd.member_list(result.out)
-    restored_cluster_id, _ = member_view.planned(target)
+    member_list = etcd.parse_member_list(result.out)
+    restored_cluster_id, _ = member_view.planned_cluster(target)
     if member_list.cluster_id == restored_cluster_id:
         return f"etcd still runs with the restored data (cluster ID {restored_cluster_id:x})"
     urls = {url for member in member_list.members for url in member.peer_urls}

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from runbook.cluster.commands import script, script_probe
-from runbook.cluster.kept_server import server
-from runbook.cluster.tools import staged
-from runbook.etcd_files.wal.source import Source
+from runbook.cluster.kept_server import server_path
+from runbook.cluster.tools import staged_path
+from runbook.etcd_files.wal.source import ReplaySource
 from runbook.model import check_ids
 from runbook.model.finding import reference_of_check
 from runbook.model.ignoring import ignores_any
@@ -20,22 +20,22 @@ def keep_etcd_server(target: Target, series: str = "") -> Command:
 
     ``series``: accept only a server of this series ("3.5"), and replace a kept server of another series.
     """
-    return supervisor(target).keep_etcd_server(server(target), series)
+    return supervisor(target).keep_etcd_server(server_path(target), series)
 
 
-def take_snapshot(target: Target, source: Source) -> Command:
+def take_snapshot(target: Target, source: ReplaySource) -> Command:
     """Make a snapshot of the old data: copy it, cut its log, start etcd on the copy, save, clean up."""
     wait_seconds = max(30, int(target.plan.timeouts.restore) - 30)
     needs_room = "no" if ignores_any(target.plan, target.inputs, reference_of_check(check_ids.DISK_SPACE)) else "yes"
     args = (
-        *(source.data, source.wal, source.work, source.out, source.server, staged(target, "etcdctl")),
+        *(source.data, source.wal, source.work, source.out, source.server, staged_path(target, "etcdctl")),
         *(str(source.index), str(source.quota), source.file, str(source.offset), source.record),
         *("yes" if source.gently else "no", str(wait_seconds), needs_room, *source.beyond),
     )
     return script(scripts.TAKE_SOURCE, *args, timeout=target.plan.timeouts.restore)
 
 
-def probe_snapshot_taken(target: Target, source: Source) -> Probe:
+def probe_snapshot_taken(target: Target, source: ReplaySource) -> Probe:
     """The snapshot of the old data exists, without leftovers."""
     args = (source.work, source.out)
     return script_probe(
@@ -43,12 +43,12 @@ def probe_snapshot_taken(target: Target, source: Source) -> Probe:
     )
 
 
-def remove_snapshot(target: Target, source: Source) -> Command:
+def remove_snapshot(target: Target, source: ReplaySource) -> Command:
     """Remove the snapshot of the old data, and all leftovers."""
     return script(scripts.UNTAKE, source.work, source.out, timeout=target.plan.timeouts.restore)
 
 
-def probe_snapshot_removed(target: Target, source: Source) -> Probe:
+def probe_snapshot_removed(target: Target, source: ReplaySource) -> Probe:
     """No snapshot of the old data is left, and no leftovers."""
     args = (source.work, source.out)
     return script_probe(
@@ -56,7 +56,7 @@ def probe_snapshot_removed(target: Target, source: Source) -> Probe:
     )
 
 
-def snapshot_stats_command(target: Target, source: Source) -> Command:
+def snapshot_stats_command(target: Target, source: ReplaySource) -> Command:
     """Read-only: the snapshot's SHA-256, size and revision; see ``kept_data.parse_snapshot_stats``."""
     return script(
         scripts.SOURCE_FIGURES, etcdutl_path(target), source.out, timeout=target.plan.timeouts.restore, changes=False

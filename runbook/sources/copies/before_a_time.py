@@ -10,10 +10,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
-from runbook.base.text import some, utc
+from runbook.base.text import list_first_few, utc
 from runbook.model.plan import ChoiceWarning
-from runbook.sources.copies.copy import CLOCKS_DIFFER
-from runbook.sources.copies.reading import FEW, Lead, Read, read
+from runbook.sources.copies.copy import CLOCK_TOLERANCE
+from runbook.sources.copies.reading import FEW_FILES, BackupLead, ReadBackup, read_backup
 from runbook.sources.foreign import names
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.stored import Backup
@@ -27,12 +27,12 @@ class LaterFiles:
     until: datetime
     unfetched: list[str] = field(default_factory=list)
 
-    def misdated(self, newest_first: Sequence[Backup]) -> set[Backup]:
+    def find_misdated(self, newest_first: Sequence[Backup]) -> set[Backup]:
         """Return those of these files whose content is from before the time. Raises OSError."""
         series: dict[str, list[Backup]] = {}
         for backup in reversed(newest_first):
             if names.is_likely(backup.entry) and not names.delta_end(backup.entry.name):
-                series.setdefault(names.shape(backup.entry.name), []).append(backup)
+                series.setdefault(names.name_pattern(backup.entry.name), []).append(backup)
         early: set[Backup] = set()
         for files in series.values():
             unordered = _find_unordered(files)
@@ -57,27 +57,30 @@ class LaterFiles:
     def _is_early(self, backup: Backup) -> bool | None:
         """Return None for a file that is unusable. The date stands for one that the store does not deliver."""
         try:
-            copy = read(Lead(backup)).copy
+            copy = read_backup(BackupLead(backup)).copy
         except StoreTrouble as error:
             self.unfetched.append(f"{backup.entry.name} ({error.what})")
             return False
         held_copy.release(backup.place)
         if copy.unusable:
             return None
-        _, has_time = names.date_in(backup.entry.name) or (None, False)
-        if has_time and backup.taken.timestamp() - copy.last_write < CLOCKS_DIFFER:
+        _, has_time = names.parse_date(backup.entry.name) or (None, False)
+        if has_time and backup.taken.timestamp() - copy.last_write < CLOCK_TOLERANCE:
             return False  # the content confirms the name, which is more exact than a Lease
         return 0 < copy.last_write <= self.until.timestamp()
 
 
-def about_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
+def warn_of_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
     """Yield a warning if files were left out by their dates alone."""
     if files:
-        saw = f"only its date says that such a backup is too late, because it cannot be fetched: {some(files, 2)}"
+        saw = (
+            "only its date says that such a backup is too late, "
+            f"because it cannot be fetched: {list_first_few(files, 2)}"
+        )
         yield ChoiceWarning("backups-unread", saw, "if the dates are not in UTC, name the file that you mean")
 
 
-def about_the_date(chosen: Read, until: datetime | None) -> Iterator[ChoiceWarning]:
+def warn_of_later_date(chosen: ReadBackup, until: datetime | None) -> Iterator[ChoiceWarning]:
     """Yield a warning if only its Leases say that the chosen file is old enough."""
     if until and chosen.backup.taken > until:
         saw = f"{chosen.backup.entry.name} is dated after {utc(until)}, but its Leases were last renewed before that"
@@ -88,10 +91,10 @@ def about_the_date(chosen: Read, until: datetime | None) -> Iterator[ChoiceWarni
 
 def _find_unordered(oldest_first: Sequence[Backup]) -> set[Backup]:
     """Return the files whose times may be those of a copy. Files that were copied together have them in any order."""
-    if all(names.date_in(file.entry.name) for file in oldest_first):
+    if all(names.parse_date(file.entry.name) for file in oldest_first):
         return set()
     copied = set()
     for earlier, later in itertools.pairwise(oldest_first):
-        if (later.taken - earlier.taken).total_seconds() < CLOCKS_DIFFER / 2:
+        if (later.taken - earlier.taken).total_seconds() < CLOCK_TOLERANCE / 2:
             copied |= {earlier, later}
-    return copied if len(oldest_first) - len(copied) > FEW else set(oldest_first)
+    return copied if len(oldest_first) - len(copied) > FEW_FILES else set(oldest_first)

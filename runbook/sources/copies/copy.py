@@ -9,20 +9,20 @@ from datetime import UTC, datetime
 from enum import IntEnum, StrEnum, auto
 
 from runbook.base.text import utc
-from runbook.cluster.identity import SYSTEM_NAMESPACES, Identity, Profile, Stage
+from runbook.cluster.identity import SYSTEM_NAMESPACES, ClusterProfile, Identity, SetupStage
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.position import Position
-from runbook.sources.foreign.belonging import Wanted, public_keys
+from runbook.sources.foreign.belonging import WantedCluster, public_keys
 from runbook.stores.sidecar import Sidecar
 
-CLOCKS_DIFFER = 300
+CLOCK_TOLERANCE = 300
 """Seconds by which two machines may date the same moment."""
 BUMP = 100_000_000
 """Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
 _LOOPBACK_ADDRESSES = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
 
 
-class Kind(StrEnum):
+class CopyKind(StrEnum):
     """Where a copy is from."""
 
     MEMBER = "member"
@@ -30,7 +30,7 @@ class Kind(StrEnum):
     BACKUP = "backup"
 
 
-class State(StrEnum):
+class CopyState(StrEnum):
     """What reading a copy has shown."""
 
     VERIFIED = "verified"
@@ -38,7 +38,7 @@ class State(StrEnum):
     UNREAD = "unread"
 
 
-class Evidence(IntEnum):
+class SetupEvidence(IntEnum):
     """What shows that data is not of a cluster that has started empty. Clients can write all but the last."""
 
     NONE = auto()
@@ -59,7 +59,7 @@ class Presence(IntEnum):
 
 
 @dataclass(frozen=True)
-class Raft:
+class RaftPosition:
     """Where a copy stands in its Raft log. IDs are in hex. Each field is empty if unknown."""
 
     index: int = 0
@@ -73,7 +73,7 @@ class Raft:
 
 
 @dataclass(frozen=True)
-class Writes:
+class ObjectRevisions:
     """The revision of each live object, and of each deletion since ``compacted``, packed as an ``inventory``."""
 
     live: tuple[str, ...]
@@ -89,15 +89,15 @@ class Copy:
     """One candidate for a restore. ``source`` is unique among them. Figures are 0 and texts are "" if unknown."""
 
     source: str
-    kind: Kind = Kind.BACKUP
-    state: State = State.VERIFIED
+    kind: CopyKind = CopyKind.BACKUP
+    state: CopyState = CopyState.VERIFIED
     revision: int = 0
     last_write: int = 0
     """In seconds since 1970: by its Leases, or else the time in the metadata file."""
     uid: str = ""
     """That of the namespace kube-system."""
-    evidence: Evidence = Evidence.KUBEADM
-    writes: Writes | None = field(default=None, compare=False, repr=False)
+    evidence: SetupEvidence = SetupEvidence.KUBEADM
+    writes: ObjectRevisions | None = field(default=None, compare=False, repr=False)
     history: str = ""
     """A label for copies that the caller has proven to be of one history."""
     log_end: tuple[int, int] = (0, 0)
@@ -112,14 +112,14 @@ class Copy:
     """Why it is taken only if no other copy may be."""
     remark: str = ""
     """What a person must know of it, although it has no say in the choice."""
-    raft: Raft = Raft()
+    raft: RaftPosition = RaftPosition()
     authorities: frozenset[bytes] = field(default=frozenset(), repr=False)
     """The public keys of the CAs that its API servers trust."""
     committed: Copy | None = field(default=None, compare=False, repr=False)
     """Its state without the last writes of its log, if those may never have been committed."""
     presence: Presence = Presence.NONE
     misfits: int = 0
-    """See ``Wanted.misfits``."""
+    """See ``WantedCluster.count_misfits``."""
     abandoned: bool = False
     """Whether a run has replaced this data."""
     by_clock: bool = False
@@ -128,7 +128,7 @@ class Copy:
     """How many unread files it stands for."""
 
     @property
-    def began(self) -> int:
+    def revision_at_log_start(self) -> int:
         """A revision that it had at least when its log began. A restore keeps the revision, and resets the index."""
         by_index = self.revision - self.raft.index if self.raft.index else 0
         return max(by_index, self.raft.restored_at, self.writes.bumped_to if self.writes else 0)
@@ -136,69 +136,69 @@ class Copy:
     @property
     def is_restored(self) -> bool:
         """Whether it has the marks of a restore."""
-        return self.began > 0 or (not self.raft.index and self.revision >= BUMP)
+        return self.revision_at_log_start > 0 or (not self.raft.index and self.revision >= BUMP)
 
 
-def raft_of(position: Position) -> Raft:
+def raft_of(position: Position) -> RaftPosition:
     """Describe a database's position."""
     ids = (f"{number:x}" for number in (*position.members, *position.removed))
     urls = (url for peer in position.members.values() for url in peer.peer_urls | peer.client_urls)
     return _make_raft_position(position.applied, position.term, ids, urls)
 
 
-def _make_raft_position(index: int, term: int, ids: Iterable[str], urls: Iterable[str]) -> Raft:
+def _make_raft_position(index: int, term: int, ids: Iterable[str], urls: Iterable[str]) -> RaftPosition:
     if index <= 1:  # a snapshot that was built from a log has no position
         index = term = 0
-    return Raft(
+    return RaftPosition(
         index, term, "", frozenset(ids), frozenset(url for url in urls if not url.endswith(_LOOPBACK_ADDRESSES))
     )
 
 
-def on_hosts(copy: Copy, wanted: Wanted) -> Copy:
+def with_misfits(copy: Copy, wanted: WantedCluster) -> Copy:
     """Add how well a copy fits the hosts."""
-    return replace(copy, misfits=wanted.misfits(copy.authorities, copy.raft.addresses))
+    return replace(copy, misfits=wanted.count_misfits(copy.authorities, copy.raft.addresses))
 
 
-def of_content(source: str, content: Content) -> Copy:
+def copy_from_content(source: str, content: Content) -> Copy:
     """Describe a snapshot that was read."""
-    evidence = _evidence(content.identity, content.kinds)
-    if evidence is Evidence.NONE and set(content.namespaces) - SYSTEM_NAMESPACES:
-        evidence = Evidence.NAMESPACES
+    evidence = _judge_evidence(content.identity, content.kinds)
+    if evidence is SetupEvidence.NONE and set(content.namespaces) - SYSTEM_NAMESPACES:
+        evidence = SetupEvidence.NAMESPACES
     ids = (*(member.id for member in content.members), *content.removed)
     urls = (url for member in content.members for url in (*member.peer_urls, *member.client_urls))
     compacted = max(content.compacted, content.compacting)
     return Copy(
         source,
         revision=max(content.revision, content.compacted),
-        last_write=believed(content.renewed),
+        last_write=plausible_time(content.renewed),
         uid=content.identity.uid,
         evidence=evidence,
-        writes=Writes(content.inventory, content.deleted, compacted, content.created, content.bumped_to),
+        writes=ObjectRevisions(content.inventory, content.deleted, compacted, content.created, content.bumped_to),
         raft=_make_raft_position(content.index, content.term, ids, urls),
         authorities=public_keys(content.authorities),
     )
 
 
-def of_sidecar(source: str, sidecar: Sidecar) -> Copy:
+def copy_from_sidecar(source: str, sidecar: Sidecar) -> Copy:
     """Describe a good snapshot of runbook. It was read when it was stored, and has passed the test for suspects."""
     identity = sidecar.identity or Identity()
     return Copy(
         source,
         revision=sidecar.revision,
-        last_write=int(sidecar.taken.timestamp()),
+        last_write=int(sidecar.taken_at.timestamp()),
         by_clock=True,
-        raft=Raft(cluster_id=sidecar.cluster_id),
+        raft=RaftPosition(cluster_id=sidecar.cluster_id),
         uid=identity.uid,
-        evidence=max(_evidence(identity, sidecar.kinds), Evidence.NAMESPACES),
+        evidence=max(_judge_evidence(identity, sidecar.kinds), SetupEvidence.NAMESPACES),
     )
 
 
 def without_kubeadm(copy: Copy) -> Copy:
     """Judge a copy for hosts that kubeadm has not made. There, workloads are all the evidence that data can have."""
-    return replace(copy, evidence=Evidence.KUBEADM) if copy.evidence is Evidence.WORKLOADS else copy
+    return replace(copy, evidence=SetupEvidence.KUBEADM) if copy.evidence is SetupEvidence.WORKLOADS else copy
 
 
-def described(source: str, revision: int, last_write: int) -> str:
+def describe_copy(source: str, revision: int, last_write: int) -> str:
     """Name a copy with what is known of its age."""
     known = [f"revision {revision}"] if revision else []
     if last_write:
@@ -206,12 +206,12 @@ def described(source: str, revision: int, last_write: int) -> str:
     return f"{source} ({', '.join(known)})" if known else source
 
 
-def believed(seconds: float) -> int:
+def plausible_time(seconds: float) -> int:
     """Return 0 for a time in the future. It shows a wrong clock, and not the age of the data."""
-    return int(seconds) if 0 < seconds <= time.time() + CLOCKS_DIFFER else 0
+    return int(seconds) if 0 < seconds <= time.time() + CLOCK_TOLERANCE else 0
 
 
-def _evidence(identity: Identity, kinds: Mapping[str, int]) -> Evidence:
+def _judge_evidence(identity: Identity, kinds: Mapping[str, int]) -> SetupEvidence:
     if identity.kubeadm_config:
-        return Evidence.KUBEADM
-    return Evidence.WORKLOADS if Profile(identity, kinds).stage is Stage.SET_UP else Evidence.NONE
+        return SetupEvidence.KUBEADM
+    return SetupEvidence.WORKLOADS if ClusterProfile(identity, kinds).stage is SetupStage.SET_UP else SetupEvidence.NONE

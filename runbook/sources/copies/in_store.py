@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 
-from runbook.base.text import plural, some
+from runbook.base.text import list_first_few, plural
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES
 from runbook.sources.copies import before_a_time, lineage
-from runbook.sources.copies.copy import Copy, described
+from runbook.sources.copies.copy import Copy, describe_copy
 from runbook.sources.copies.ranking import Ranking
-from runbook.sources.copies.reading import Lead, Read, Reading
+from runbook.sources.copies.reading import BackupLead, BackupReader, ReadBackup
 from runbook.sources.foreign import names
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import is_name
@@ -28,22 +28,22 @@ NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name
 
 
 @dataclass(frozen=True)
-class Shelf:
+class StoreFiles:
     """A store's files. ``backups`` are other tools', by their dates the newest first."""
 
     store: Store
     backups: tuple[Backup, ...]
-    own: tuple[str, ...]
+    runbook_folders: tuple[str, ...]
     """The folders with snapshots of runbook; "" for the store itself. Each of them is a store."""
-    filled: frozenset[str]
+    nonempty_folders: frozenset[str]
     """The first part of each file's path."""
-    wanted: Wanted
+    wanted: WantedCluster
     """The hosts for which a backup is chosen. They tell their cluster from a clone."""
     unfetched: tuple[str, ...] = ()
     """The backups that :meth:`up_to` has left out by their dates alone, each with the store's trouble."""
 
     @classmethod
-    def of(cls, store: Store, wanted: Wanted | None = None) -> Shelf:
+    def from_store(cls, store: Store, wanted: WantedCluster | None = None) -> StoreFiles:
         """List a store. Raises StoreTrouble, but not for the folders beside snapshots of runbook."""
         try:
             entries = store.tree()
@@ -54,64 +54,73 @@ class Shelf:
             store.unlisted = tuple(store.folders())
         runbook_snapshots = {entry.name for entry in entries if is_name(posixpath.basename(entry.name))}
         others = [entry for entry in entries if entry.name not in runbook_snapshots and names.may_be_backup(entry.name)]
-        others.sort(key=names.order_among(others), reverse=True)
+        others.sort(key=names.make_sort_key(others), reverse=True)
         folders, filled = (
             set(map(posixpath.dirname, runbook_snapshots)),
             frozenset(entry.name.partition("/")[0] for entry in entries),
         )
         backups = tuple(Backup(store, entry) for entry in others)
-        return cls(store, backups, tuple(sorted(folders)), filled, wanted or Wanted())
+        return cls(store, backups, tuple(sorted(folders)), filled, wanted or WantedCluster())
 
     @property
-    def is_another_tools(self) -> bool:
+    def is_foreign(self) -> bool:
         """Whether it has backups, and none of runbook. No shipped log continues those."""
-        return bool(self.backups) and "" not in self.own
+        return bool(self.backups) and "" not in self.runbook_folders
 
     @property
-    def at_home(self) -> list[Backup]:
+    def top_level_backups(self) -> list[Backup]:
         """The backups in the store itself and in its dated folders. Other folders may be of other clusters."""
-        return self.near("")
+        return self.backups_near("")
 
-    def near(self, name: str) -> list[Backup]:
+    def backups_near(self, name: str) -> list[Backup]:
         """Return the backups in the same part of the store as this file."""
         return [backup for backup in self.backups if _top_folder(backup.entry.name) == _top_folder(name)]
 
-    def up_to(self, until: datetime | None) -> Shelf:
+    def up_to(self, until: datetime | None) -> StoreFiles:
         """Leave out the backups that are dated after a time, unless their content is from before it. Raises OSError."""
         if not until:
             return self
         later = before_a_time.LaterFiles(until)
-        misdated = later.misdated([backup for backup in self.backups if backup.taken > until])
+        misdated = later.find_misdated([backup for backup in self.backups if backup.taken > until])
         backups = tuple(backup for backup in self.backups if backup.taken <= until or backup in misdated)
         return replace(self, backups=backups, unfetched=tuple(later.unfetched))
 
-    def unsearched(self) -> list[str]:
+    def find_unsearched(self) -> list[str]:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
         all_folders = self.store.folders()
         empty = (
-            name for name in all_folders if name.startswith(".") or not (name in self.filled or names.has_date(name))
+            name
+            for name in all_folders
+            if name.startswith(".") or not (name in self.nonempty_folders or names.has_date(name))
         )
         folders = {f"{name}/" for name in (*empty, *self.store.unlisted) if name != "lost+found"}
         places = (*folders, *self.store.unfollowed_links())
         return sorted(name for name in places if names.may_hide_backups(name))
 
-    def read(self, reading: Reading, known: Sequence[Copy] = (), withheld: str = "") -> None:
+    def read(self, reading: BackupReader, known: Sequence[Copy] = (), withheld: str = "") -> None:
         """Read what may be the best backup. Raises StoreTrouble and OSError."""
         likely = {backup for backup in self.backups if names.is_likely(backup.entry)}
         likely |= {
-            backup for backup in self.at_home if backup.entry.name.endswith(PACKED_SUFFIXES) or not (likely or known)
+            backup
+            for backup in self.top_level_backups
+            if backup.entry.name.endswith(PACKED_SUFFIXES) or not (likely or known)
         }
-        folders: dict[str, list[Lead]] = {"": []}
+        folders: dict[str, list[BackupLead]] = {"": []}
         for backup in self.backups:
-            folders.setdefault(_top_folder(backup.entry.name), []).append(Lead(backup, withheld, backup in likely))
+            folders.setdefault(_top_folder(backup.entry.name), []).append(
+                BackupLead(backup, withheld, backup in likely)
+            )
         reading.add(folders.pop(""), known)
-        if top_level_best := reading.ranked(known).chosen:
+        if top_level_best := reading.rank(known).chosen:
             leads = [lead for folder_leads in folders.values() for lead in folder_leads]
             reading.add(
                 leads,
                 known,
                 partial(
-                    _judge_in_folder, top_level_best, reading.of(top_level_best), knows_hosts=bool(reading.wanted.cas)
+                    _judge_in_folder,
+                    top_level_best,
+                    reading.file_of(top_level_best),
+                    knows_hosts=bool(reading.wanted.cas),
                 ),
             )
         else:
@@ -127,7 +136,7 @@ def _top_folder(name: str) -> str:
 
 
 def _judge_in_folder(
-    top_level_best: Copy, file: Read | None, copy: Copy, content: Content, *, knows_hosts: bool
+    top_level_best: Copy, file: ReadBackup | None, copy: Copy, content: Content, *, knows_hosts: bool
 ) -> Copy:
     """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
     if not lineage.have_one_uid(copy, top_level_best) and copy.evidence <= top_level_best.evidence:
@@ -143,17 +152,17 @@ def _judge_in_folder(
 
 
 @dataclass(frozen=True)
-class Choice:
+class StoreChoice:
     """How the copies of one store were ranked."""
 
-    reading: Reading
+    reading: BackupReader
     ranking: Ranking
-    of_the_place: tuple[ChoiceWarning, ...] = ()
+    store_warnings: tuple[ChoiceWarning, ...] = ()
 
     @property
-    def chosen(self) -> Read | None:
+    def chosen(self) -> ReadBackup | None:
         """The best copy, if it is another tool's file."""
-        return self.reading.of(self.ranking.chosen)
+        return self.reading.file_of(self.ranking.chosen)
 
     @property
     def effort(self) -> str:
@@ -163,21 +172,29 @@ class Choice:
 
     def warnings(self) -> tuple[ChoiceWarning, ...]:
         """Return the warnings about what was passed over, and about the places that were not searched."""
-        newer = about_newer(self.ranking.newer, self.ranking)
-        return (*about_reading(self.reading, self.ranking), *newer, *about_clones(self.ranking), *self.of_the_place)
+        newer = warn_of_newer(self.ranking.newer, self.ranking)
+        return (
+            *warn_of_skipped(self.reading, self.ranking),
+            *newer,
+            *warn_of_clones(self.ranking),
+            *self.store_warnings,
+        )
 
 
-def about_reading(reading: Reading, ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warn_of_skipped(reading: BackupReader, ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield the warnings about files that claim to be newer than the chosen copy, and were of no use or not read."""
-    if skipped := [file for file in reading.skipped(ranking) if file.copy.unusable]:
-        saw = f"skipped {plural(len(skipped), 'newer backup' if ranking.chosen else 'backup')}: {faults(skipped)}"
+    if skipped := [file for file in reading.find_skipped(ranking) if file.copy.unusable]:
+        saw = (
+            f"skipped {plural(len(skipped), 'newer backup' if ranking.chosen else 'backup')}: "
+            f"{describe_faults(skipped)}"
+        )
         yield ChoiceWarning("newer-faulty", saw, "if you have a good copy of a newer backup, name that instead")
-    yield from about_deltas(reading.deltas, ranking.chosen)
-    for saw in reading.limits():
+    yield from warn_of_deltas(reading.deltas, ranking.chosen)
+    for saw in reading.describe_limits():
         yield ChoiceWarning("backups-unread", saw, "if you know the newest file, name it instead")
 
 
-def about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
+def warn_of_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
     """Yield a warning if another tool's delta files go beyond the chosen copy."""
     ends = {delta.place: names.delta_end(delta.entry.name) for delta in deltas}
     if newer := [place for place, end in ends.items() if not chosen or end > chosen.revision]:
@@ -188,43 +205,52 @@ def about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[Choi
         yield ChoiceWarning("newer-deltas", saw, do)
 
 
-def faults(skipped: Sequence[Read]) -> str:
+def describe_faults(skipped: Sequence[ReadBackup]) -> str:
     """Name files with the reasons against them."""
-    return some([f"{file.backup.entry.name} ({file.copy.unusable or file.copy.withheld})" for file in skipped])
+    return list_first_few(
+        [f"{file.backup.entry.name} ({file.copy.unusable or file.copy.withheld})" for file in skipped]
+    )
 
 
-def about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warn_of_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield a warning if usable copies have writes that the chosen one lacks."""
     if newer:
-        named = [f"{described(copy.source, copy.revision, copy.last_write)}: {ranking.reason(copy)}" for copy in newer]
-        yield ChoiceWarning("newer-copy", f"newer writes may be in {some(named, 3)}", "to use such a file, name it")
+        named = [
+            f"{describe_copy(copy.source, copy.revision, copy.last_write)}: {ranking.explain(copy)}" for copy in newer
+        ]
+        yield ChoiceWarning(
+            "newer-copy", f"newer writes may be in {list_first_few(named, 3)}", "to use such a file, name it"
+        )
 
 
-def about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warn_of_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield a warning if only a date has chosen between backups that may be of two clusters."""
     chosen = ranking.chosen
     others = [rival.source for rival in ranking.rivals if chosen and lineage.may_be_two_clusters(rival, chosen)]
     if chosen and others:
-        saw = f"{chosen.source} was chosen only by its date, and may be of another cluster than {some(others, 3)}"
+        saw = (
+            f"{chosen.source} was chosen only by its date, "
+            f"and may be of another cluster than {list_first_few(others, 3)}"
+        )
         yield ChoiceWarning("several-clusters", saw, "name this cluster's file or folder")
 
 
-def about_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:
+def warn_of_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:
     """Yield a warning if there are such places."""
     if places:
-        saw = f"these folders or links were not searched, and may have newer backups: {some(places)}"
+        saw = f"these folders or links were not searched, and may have newer backups: {list_first_few(places)}"
         yield ChoiceWarning(UNSEARCHED, saw, NAME_ONE)
 
 
-def missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
+def warn_of_missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
     """Return the warnings about a store's disks that are not mounted, whoever wrote it. Raises StoreTrouble."""
     do = "note the date of the newest backup there, mount the disk, and compare"
     return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
 
 
-def strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
+def warn_of_strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
     """Return a warning if somebody else has put this file into a store that the user has named. Raises StoreTrouble."""
-    if not (owner := store.strange_owner(name)):
+    if not (owner := store.untrusted_owner(name)):
         return ()
     saw = f"{store.url}/{name} is owned by the user {owner}, who is not root, the login, "
     saw += "or the owner of that directory or of etcd's data"

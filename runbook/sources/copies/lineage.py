@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from runbook.etcd_files.format import inventory
-from runbook.etcd_files.format.object_names import ROUTINE
+from runbook.etcd_files.format.object_names import ROUTINE_KEYS
 from runbook.model.generation import BUMP_UNIT
-from runbook.sources.copies.copy import BUMP, CLOCKS_DIFFER, Copy, Kind, Writes
+from runbook.sources.copies.copy import BUMP, CLOCK_TOLERANCE, Copy, CopyKind, ObjectRevisions
 
 
 class Relation(StrEnum):
@@ -90,7 +90,7 @@ def fit_one_log(first: Copy, second: Copy) -> bool:
         return False
     if _have_other_members(earlier, later) or 0 < new.term < old.term:
         return False
-    if later.began > earlier.revision:  # an entry adds at most one revision
+    if later.revision_at_log_start > earlier.revision:  # an entry adds at most one revision
         return False
     if old.index and new.index:
         return later.revision - earlier.revision <= new.index - old.index
@@ -109,7 +109,7 @@ def spans_a_bump(revision: int, other: int) -> bool:
 
 def is_dated_before(first: Copy, second: Copy) -> bool:
     """Return True if both have a date, and the first is older. That may raise a doubt, and proves nothing."""
-    tolerance = 0 if first.by_clock == second.by_clock else CLOCKS_DIFFER
+    tolerance = 0 if first.by_clock == second.by_clock else CLOCK_TOLERANCE
     return 0 < first.last_write < second.last_write - tolerance
 
 
@@ -183,7 +183,7 @@ def _may_reuse_revisions(later: Copy, earlier: Copy) -> bool:
         signs = (later.is_restored, not _lacks_every_trace(later, earlier))
         if not all(signs):  # in time, either sign fades
             return not (any(signs) and is_dated_before(earlier, later))
-    if earlier.by_clock and later.kind is Kind.MEMBER:  # snapshots are also saved while no Lease is renewed
+    if earlier.by_clock and later.kind is CopyKind.MEMBER:  # snapshots are also saved while no Lease is renewed
         return False
     may_be_restored = earlier.is_restored or not earlier.raft.index
     return may_be_restored and is_dated_before(later, earlier)
@@ -201,7 +201,9 @@ def _was_restored_from(later: Copy, earlier: Copy) -> bool:
         return False
     # Another history may have reached that revision too.
     has_reused_revisions = earlier.is_restored and not earlier.writes.bumped_to
-    if has_reused_revisions and not _knows_the_last_creation(later.writes, earlier.writes, earlier.began):
+    if has_reused_revisions and not _knows_the_last_creation(
+        later.writes, earlier.writes, earlier.revision_at_log_start
+    ):
         return False
     return not (_lacks_every_trace(later, earlier) or is_dated_before(later, earlier))
 
@@ -210,17 +212,17 @@ def _lacks_every_trace(later: Copy, earlier: Copy) -> bool:
     """Return True if the earlier copy has created objects since its restore, and the later one knows none of them."""
     if not (earlier.is_restored and later.writes and earlier.writes):
         return False
-    return not _has_a_trace(later.writes, earlier.writes, earlier.began)
+    return not _has_a_trace(later.writes, earlier.writes, earlier.revision_at_log_start)
 
 
 @functools.lru_cache(maxsize=1024)
-def _has_a_trace(later: Writes, earlier: Writes, since: int) -> bool:
+def _has_a_trace(later: ObjectRevisions, earlier: ObjectRevisions, since: int) -> bool:
     keys = _created_since(earlier, since)
     return not keys or not keys.keys().isdisjoint(_unpack_revisions(later.live + later.deleted))
 
 
 @functools.lru_cache(maxsize=1024)
-def _knows_the_last_creation(later: Writes, earlier: Writes, since: int) -> bool:
+def _knows_the_last_creation(later: ObjectRevisions, earlier: ObjectRevisions, since: int) -> bool:
     """``since`` may be below the source's revision, so an earlier creation may be one that both have inherited."""
     created = _created_since(earlier, since)
     if not created:
@@ -229,16 +231,16 @@ def _knows_the_last_creation(later: Writes, earlier: Writes, since: int) -> bool
     return _created_since(later, since).get(last) == created[last] or last in _unpack_revisions(later.deleted)
 
 
-def _created_since(writes: Writes, since: int) -> dict[bytes, int]:
+def _created_since(writes: ObjectRevisions, since: int) -> dict[bytes, int]:
     created = _unpack_lasting(writes.live) | _unpack_lasting(writes.created)
     return {key: revision for key, revision in created.items() if revision > since}
 
 
-def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
+def _source_revision(restored: Copy, writes: ObjectRevisions, end: int) -> int:
     """Return a revision that the source of a restored copy had at least, in a history that has reached ``end``."""
     has_bump = writes.bumped_to > end
     if not (has_bump or spans_a_bump(restored.revision, end)):
-        return restored.began
+        return restored.revision_at_log_start
     limit = min(writes.bumped_to, end + BUMP) if has_bump else end + BUMP
     inherited = max((revision for _, revision in inventory.unpack(writes.live) if revision < limit), default=0)
     if not has_bump:
@@ -251,7 +253,7 @@ def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
 
 
 @functools.lru_cache(maxsize=1024)
-def _contradicts(later: Writes, earlier: Writes, end: int) -> bool:
+def _contradicts(later: ObjectRevisions, earlier: ObjectRevisions, end: int) -> bool:
     """Return True if the later objects cannot have come from the earlier ones, which are those at revision ``end``."""
     new = _unpack_revisions(later.live)
     old = _unpack_revisions(earlier.live)
@@ -267,7 +269,7 @@ def _contradicts(later: Writes, earlier: Writes, end: int) -> bool:
 
 
 @functools.lru_cache(maxsize=1024)
-def _has_own_writes(writes: Writes, other: Writes, end: int) -> bool:
+def _has_own_writes(writes: ObjectRevisions, other: ObjectRevisions, end: int) -> bool:
     """Return True if an object was written or deleted after the last write that both have, and up to ``end``."""
     live = _unpack_lasting(writes.live)
     other_live = _unpack_lasting(other.live)
@@ -282,7 +284,7 @@ def _has_own_writes(writes: Writes, other: Writes, end: int) -> bool:
 
 def _unpack_lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
     """Two histories can renew the same Lease at the same revision, and nobody misses such a write."""
-    return {key: revision for key, revision in inventory.unpack(packed) if not key.startswith(ROUTINE)}
+    return {key: revision for key, revision in inventory.unpack(packed) if not key.startswith(ROUTINE_KEYS)}
 
 
 def _unpack_revisions(packed: tuple[str, ...]) -> dict[bytes, int]:

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, Evidence, Presence
+from runbook.sources.copies.copy import Copy, Presence, SetupEvidence
 from runbook.sources.copies.lineage import Relation
 
 EMPTY = "it is of an empty cluster"
@@ -36,7 +36,9 @@ class Ranking:
     def newer(self) -> list[Copy]:
         """The usable copies with writes that the chosen one lacks; without one, the end of each history."""
         return (
-            self.newer_than(self.chosen) if self.chosen else ends([copy for copy in self.copies if not copy.unusable])
+            self.newer_than(self.chosen)
+            if self.chosen
+            else find_history_ends([copy for copy in self.copies if not copy.unusable])
         )
 
     def newer_than(self, reference: Copy) -> list[Copy]:
@@ -57,7 +59,7 @@ class Ranking:
                 return False
         return True
 
-    def reason(self, copy: Copy) -> str:
+    def explain(self, copy: Copy) -> str:
         """Say why a copy was chosen, or why not."""
         if copy == self.chosen:
             return copy.obeyed or "it is the latest copy of the present history that may be chosen"
@@ -82,7 +84,7 @@ def rank(candidates: Sequence[Copy]) -> Ranking:
     eligible = [copy for copy in usable if not copy.withheld]
     abandoned = [copy for copy in usable if copy.abandoned]
     best = _keep_undefeated(
-        ends(
+        find_history_ends(
             [copy for copy in eligible if copy.obeyed]
             or _drop_from_other_hosts(_keep_present_history(eligible, abandoned))
         )
@@ -96,26 +98,26 @@ def rank(candidates: Sequence[Copy]) -> Ranking:
 
 
 def _is_beyond_doubt(copy: Copy) -> bool:
-    return not (copy.unusable or copy.withheld or copy.doubt) and copy.evidence >= Evidence.WORKLOADS
+    return not (copy.unusable or copy.withheld or copy.doubt) and copy.evidence >= SetupEvidence.WORKLOADS
 
 
 def _rule_out_empty(candidates: Sequence[Copy]) -> list[Copy]:
     """Return all copies. Those of an empty cluster have become ``unusable``."""
     trusted = [copy for copy in candidates if not (copy.unusable or copy.withheld)]
-    best_evidence = max((copy.evidence for copy in trusted), default=Evidence.NONE)
+    best_evidence = max((copy.evidence for copy in trusted), default=SetupEvidence.NONE)
     real_uids = {copy.uid for copy in trusted if copy.evidence is best_evidence} - {""}
     return [_mark_empty(copy) if _is_empty(copy, best_evidence, real_uids) else copy for copy in candidates]
 
 
 def _mark_empty(copy: Copy) -> Copy:
-    return replace(copy, unusable=_NOT_SET_UP if copy.evidence is Evidence.WORKLOADS else EMPTY)
+    return replace(copy, unusable=_NOT_SET_UP if copy.evidence is SetupEvidence.WORKLOADS else EMPTY)
 
 
-def _is_empty(copy: Copy, best_evidence: Evidence, real_uids: set[str]) -> bool:
+def _is_empty(copy: Copy, best_evidence: SetupEvidence, real_uids: set[str]) -> bool:
     """A cluster that has lost kubeadm's ConfigMap keeps its UID. One that has started empty has a new one."""
     if copy.unusable:
         return False
-    return copy.evidence is Evidence.NONE or (copy.evidence < best_evidence and copy.uid not in real_uids)
+    return copy.evidence is SetupEvidence.NONE or (copy.evidence < best_evidence and copy.uid not in real_uids)
 
 
 def _keep_present_history(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
@@ -165,10 +167,12 @@ def has_replaced(restored: Copy, other: Copy) -> bool:
         or lineage.is_dated_before(restored, other)
     ):
         return False
-    return not other.is_restored or (restored.began or restored.revision) > (other.began or other.revision)
+    return not other.is_restored or (restored.revision_at_log_start or restored.revision) > (
+        other.revision_at_log_start or other.revision
+    )
 
 
-def ends(copies: Sequence[Copy]) -> list[Copy]:
+def find_history_ends(copies: Sequence[Copy]) -> list[Copy]:
     """Return the last copy of each history."""
     return [history[0] for history in _group_histories(copies)]
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from cryptography.exceptions import UnsupportedAlgorithm
 
 from runbook.base.text import listed, printable
-from runbook.cluster.identity import Marks
+from runbook.cluster.identity import ClusterMarks
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import Node
 
@@ -21,8 +21,11 @@ UNPROVEN = "neither a UID nor a CA could be compared, and other clusters may hav
 
 
 @dataclass(frozen=True)
-class Wanted:
-    """What the hosts show of their cluster; see :func:`objection`. ``by_kubeadm``: it has had kubeadm's ConfigMap."""
+class WantedCluster:
+    """What the hosts show of their cluster; see :func:`find_objection`.
+
+    ``by_kubeadm``: it has had kubeadm's ConfigMap.
+    """
 
     members: Sequence[Node] = ()
     cas: Sequence[str] = ()
@@ -31,26 +34,26 @@ class Wanted:
     fingerprints: Mapping[str, str] = field(default_factory=dict)
     """Of the CAs, as a sidecar names them."""
 
-    def objection(self, content: Content) -> str:
+    def find_objection(self, content: Content) -> str:
         """Return why a snapshot is of another cluster, or ""."""
-        return objection(content, self.members, self.cas, self.uids)
+        return find_objection(content, self.members, self.cas, self.uids)
 
     def is_certain(self, content: Content) -> bool:
         """Return True if that rests on more than the members' names."""
         return is_certain(content, self.cas, self.uids)
 
-    def other_uid(self, uid: str) -> str:
-        """Like :meth:`objection`, for data of which only the UID is known."""
+    def find_objection_to_uid(self, uid: str) -> str:
+        """Like :meth:`find_objection`, for data of which only the UID is known."""
         return f"it is of another cluster: {_OTHER_UID}" if uid and self.uids and uid not in self.uids else ""
 
-    def objection_to_disk(self, marks: Marks) -> str:
-        """Like :meth:`objection`, for a database whose members fit."""
+    def find_objection_to_disk(self, marks: ClusterMarks) -> str:
+        """Like :meth:`find_objection`, for a database whose members fit."""
         if marks.readable_uid and self.uids:
-            return self.other_uid(marks.readable_uid)
+            return self.find_objection_to_uid(marks.readable_uid)
         host_keys, data_keys = public_keys(self.cas), public_keys(marks.authorities)
         return OTHER_CA if host_keys and data_keys and host_keys.isdisjoint(data_keys) else ""
 
-    def misfits(self, authorities: frozenset[bytes], addresses: frozenset[str]) -> int:
+    def count_misfits(self, authorities: frozenset[bytes], addresses: frozenset[str]) -> int:
         """Count how many of the two differ from the hosts': the CA, and the members' addresses."""
         our_keys = public_keys(self.cas)
         our_urls = {url for node in self.members for url in (*node.peer_urls, *node.client_urls)}
@@ -66,11 +69,11 @@ class Wanted:
 
 
 def is_certain(content: Content, cas: Iterable[str], uids: Collection[str]) -> bool:
-    """Return True if :func:`objection` has better evidence than the members."""
+    """Return True if :func:`find_objection` has better evidence than the members."""
     return bool((content.identity.uid and uids) or (public_keys(cas) and public_keys(content.authorities)))
 
 
-def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uids: Collection[str] = ()) -> str:
+def find_objection(content: Content, members: Iterable[Node], cas: Iterable[str], uids: Collection[str] = ()) -> str:
     """Return why the snapshot is of another cluster; "" if nothing shows that. The best evidence decides.
 
     ``cas`` are the hosts' ca.crt in PEM. ``uids`` are those of kube-system in the hosts' data, unless that is empty.

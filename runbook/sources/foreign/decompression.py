@@ -14,31 +14,31 @@ from typing import Any
 
 import zstandard
 
-from runbook.base.packing import HEAD, packing
+from runbook.base.packing import HEAD_BYTES, detect_format
 from runbook.base.tars import Stream
 from runbook.base.text import size
-from runbook.etcd_files.zipped import UNUSED
+from runbook.etcd_files.zipped import MAX_UNUSED_BYTES
 
 _PIECE = 1 << 20
-STRAY = 512
+MAX_STRAY_BYTES = 512
 """Bytes other than zeros that may follow the data, such as a script's last line."""
 _USUAL_BLOCK, _LARGEST_BLOCK = 64 << 10, 4 << 20
 """tar, and dd with conv=sync, fill their last block with zeros. GNU tar's has 10 KiB unless it is told otherwise."""
 
 
-def decompressed(stream: Stream, kind: str) -> Iterator[bytes]:
-    """Yield the data of one of the ``KINDS``. Raises Damaged, and what the stream raises."""
+def decompress(stream: Stream, kind: str) -> Iterator[bytes]:
+    """Yield the data of one of the ``DECOMPRESSORS``. Raises Damaged, and what the stream raises."""
     zeros = 0
-    while packing(stream.peek(HEAD)) == kind:
-        yield from filter(None, KINDS[kind](stream))
+    while detect_format(stream.peek(HEAD_BYTES)) == kind:
+        yield from filter(None, DECOMPRESSORS[kind](stream))
         end = stream.tell()
         _skip_padding(stream)
         zeros = stream.tell() - end
-    require_harmless_end(zeros=zeros, stray=len(stream.peek(STRAY + 1)), padded_to=stream.tell())
+    require_harmless_end(zeros=zeros, stray=len(stream.peek(MAX_STRAY_BYTES + 1)), padded_to=stream.tell())
 
 
 def _skip_padding(stream: Stream) -> None:
-    end = stream.tell() + UNUSED
+    end = stream.tell() + MAX_UNUSED_BYTES
     while stream.peek(1) == b"\0" and stream.tell() < end:
         ahead = stream.peek(_PIECE)
         stream.read(len(ahead) - len(ahead.lstrip(b"\0")))
@@ -49,11 +49,11 @@ def _decompress_in_steps(stream: Stream, decompressor: Any, step: int) -> Iterat
     while not decompressor.eof:
         packed = stream.peek(step)
         if not packed:
-            raise Damaged("is cut short")
+            raise DamagedStream("is cut short")
         try:
             piece = decompressor.decompress(packed)
         except (zlib.error, zstandard.ZstdError):
-            raise Damaged("is damaged") from None
+            raise DamagedStream("is damaged") from None
         stream.read(len(packed) - len(decompressor.unused_data))
         yield piece
 
@@ -70,11 +70,11 @@ def _decompress_with_limit(
             packed = stream.peek(_PIECE)
             given = len(packed)
             if not packed:
-                raise Damaged("is cut short")
+                raise DamagedStream("is cut short")
         try:
             piece = decompressor.decompress(packed, _PIECE)
         except (OSError, lzma.LZMAError):
-            raise Damaged("is damaged") from None
+            raise DamagedStream("is damaged") from None
         yield piece
     stream.read(given - len(decompressor.unused_data))
 
@@ -83,7 +83,7 @@ def _decompress_zstd(stream: Stream) -> Iterator[bytes]:
     return _decompress_in_steps(stream, zstandard.ZstdDecompressor(max_window_size=1 << 31).decompressobj(), 2 << 10)
 
 
-KINDS: dict[str, Callable[[Stream], Iterator[bytes]]] = {
+DECOMPRESSORS: dict[str, Callable[[Stream], Iterator[bytes]]] = {
     "gzip": lambda stream: _decompress_in_steps(stream, zlib.decompressobj(wbits=31), 16 << 10),
     "bzip2": lambda stream: _decompress_with_limit(stream, bz2.BZ2Decompressor()),
     "xz": lambda stream: _decompress_with_limit(stream, lzma.LZMADecompressor()),
@@ -92,14 +92,14 @@ KINDS: dict[str, Callable[[Stream], Iterator[bytes]]] = {
 
 
 # What may follow the end of an archive or a compressed file, without hiding a second, newer snapshot.
-class Damaged(Exception):
+class DamagedStream(Exception):
     """The message continues a sentence about the file."""
 
 
 def require_harmless_end(*, zeros: int, stray: int, padded_to: int) -> None:
     """Raise Damaged unless these bytes are a short message, or fill a block. A power cut can leave zeros for data."""
-    if stray > STRAY:
-        raise Damaged("has other data behind its end: it is damaged, or two in a row")
+    if stray > MAX_STRAY_BYTES:
+        raise DamagedStream("has other data behind its end: it is damaged, or two in a row")
     largest_power_of_two = padded_to & -padded_to
     if zeros > max(_USUAL_BLOCK, min(largest_power_of_two, _LARGEST_BLOCK)):
-        raise Damaged(f"ends in {size(zeros)} of zeros: data was lost there, or it was written in unusual blocks")
+        raise DamagedStream(f"ends in {size(zeros)} of zeros: data was lost there, or it was written in unusual blocks")

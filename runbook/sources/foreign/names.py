@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 
-from runbook.stores.base import Entry
+from runbook.stores.base import StoreEntry
 
 _PAGE, _CHECKSUM = 4096, 32
 _DATE = re.compile(
@@ -74,13 +74,13 @@ def suggests_cluster(path: str) -> bool:
     return may_be_backup(path) and bool(_CLUSTER_PATH.search(path))
 
 
-def is_likely(entry: Entry) -> bool:
+def is_likely(entry: StoreEntry) -> bool:
     """Return True if a file's path suggests a backup of etcd, or if it has a snapshot's size: pages and a checksum."""
     has_the_size = entry.size > 4 * _PAGE and entry.size % _PAGE == _CHECKSUM
     return suggests_cluster(f"/{entry.name}") or (has_the_size and may_be_backup(entry.name))
 
 
-def date_in(name: str, day_first: bool | None = None) -> tuple[datetime, bool] | None:
+def parse_date(name: str, day_first: bool | None = None) -> tuple[datetime, bool] | None:
     """Return the last date in a name, as if in UTC, and whether it has a time.
 
     A date counts only if its year comes first, its month is a word, or its numbers or ``day_first`` tell the day.
@@ -116,34 +116,34 @@ def _rewrite_year_first(date: re.Match[str], day_first: bool | None) -> str:
     return date.expand(r" \g<year>-\g<second>-\g<first>" if day_first else r" \g<year>-\g<first>-\g<second>")
 
 
-def shape(name: str) -> str:
+def name_pattern(name: str) -> str:
     """Return what the names from one script have in common: all but their dates, numbers and random parts."""
     return _VARYING.sub("0", name)
 
 
 def are_alike(name: str, other: str) -> bool:
     """Return True if two names may be from one script."""
-    return shape(name) == shape(other)
+    return name_pattern(name) == name_pattern(other)
 
 
 def has_date(name: str) -> bool:
     """Return True also for a date that cannot be read with certainty."""
-    return bool(date_in(name) or _YEAR_LAST.search(name))
+    return bool(parse_date(name) or _YEAR_LAST.search(name))
 
 
-def taken(entry: Entry, day_first: bool | None = None) -> datetime:
+def time_taken(entry: StoreEntry, day_first: bool | None = None) -> datetime:
     """Return when a backup was taken: by its name, because a copy gets a new time; else when it was written."""
-    date = date_in(entry.name, day_first)
+    date = parse_date(entry.name, day_first)
     if not date:
-        return entry.at
+        return entry.modified_at
     named, has_time = date
-    return entry.at if not has_time and entry.at.astimezone(UTC).date() == named.date() else named
+    return entry.modified_at if not has_time and entry.modified_at.astimezone(UTC).date() == named.date() else named
 
 
-def order_among(entries: Iterable[Entry]) -> Callable[[Entry], tuple[datetime, datetime, str]]:
+def make_sort_key(entries: Iterable[StoreEntry]) -> Callable[[StoreEntry], tuple[datetime, datetime, str]]:
     """Return the key that sorts older backups first. 25-04-2026 tells how to read 03-04-2026 in a name like it."""
     seen: dict[str, set[bool | None]] = {}
     for entry in entries:
-        seen.setdefault(shape(entry.name), set()).update(map(_is_day_first, _YEAR_LAST.finditer(entry.name)))
+        seen.setdefault(name_pattern(entry.name), set()).update(map(_is_day_first, _YEAR_LAST.finditer(entry.name)))
     day_first = {pattern: True in orders for pattern, orders in seen.items() if len(orders - {None}) == 1}
-    return lambda entry: (taken(entry, day_first.get(shape(entry.name))), entry.at, entry.name)
+    return lambda entry: (time_taken(entry, day_first.get(name_pattern(entry.name))), entry.modified_at, entry.name)

@@ -16,18 +16,18 @@ from typing import IO
 
 from runbook.base import scratch, tars
 from runbook.base.errors import Refused
-from runbook.base.packing import HEAD, READABLE, packing
+from runbook.base.packing import HEAD_BYTES, READABLE_FORMATS, detect_format
 from runbook.base.tars import Stream
 from runbook.base.text import listed, printable, size
 from runbook.etcd_files import zipped
 from runbook.etcd_files.format.bolt import MAGIC, Database, NotBolt
 from runbook.etcd_files.format.trailer import TRAILER
-from runbook.etcd_files.zipped import LIMIT, UNUSED
+from runbook.etcd_files.zipped import MAX_UNPACKED_BYTES, MAX_UNUSED_BYTES
 from runbook.model.bundle import File
 from runbook.sources.foreign import decompression, names
-from runbook.stores.sealing import Counted
+from runbook.stores.sealing import HashedStream
 
-ENTRIES = 20_000
+MAX_ENTRIES = 20_000
 """The most entries of an archive."""
 _PIECE = 1 << 20
 _PAGE = 4096
@@ -39,10 +39,10 @@ _MAX_SMALL_FILE, _MAX_ALL_SMALL_FILES = 4 << 20, 64 << 20
 
 
 class BadArchive(Refused):
-    """A file gives no snapshot. ``found`` says why, without the file's name."""
+    """A file gives no snapshot. ``saw`` says why, without the file's name."""
 
     def __init__(self, name: str, saw: str, *, reference: str) -> None:
-        self.found, self.reference = saw, reference
+        self.saw, self.reference = saw, reference
         super().__init__(f"{name}: {saw}", reference=self.reference)
 
 
@@ -68,19 +68,19 @@ def unpack(
     A file that is not packed is copied as it is, unless it is no database and ``only_snapshots`` is set.
     Raises Refused, OSError, and what ``pieces`` raises.
     """
-    stored = Counted(pieces)
+    stored = HashedStream(pieces)
     stream, search = Stream(stored), _Search(name, into, directory)
-    kind = packing(stream.peek(HEAD))
+    kind = detect_format(stream.peek(HEAD_BYTES))
     if kind == "zip":
-        with scratch.room(0) as whole:  # a zip has its list of files at its end
-            scratch.write(stream, whole, scratch.place())
-            with zipped.opened(os.dup(whole.fileno()), name) as inside:
+        with scratch.create_file(0) as whole:  # a zip has its list of files at its end
+            scratch.write(stream, whole, scratch.directory())
+            with zipped.open_zip(os.dup(whole.fileno()), name) as inside:
                 scratch.require_room(directory, inside.size)
                 inside.unpack(into)
-    elif kind in READABLE:
-        search.look(stream)
+    elif kind in READABLE_FORMATS:
+        search.scan(stream)
         search.require_one(kind)
-    elif only_snapshots and not _is_database(stream.peek(HEAD)):
+    elif only_snapshots and not _is_database(stream.peek(HEAD_BYTES)):
         saw = "it is encrypted, or not an etcd snapshot" if stream.peek(1) else "the file is empty"
         raise NoSnapshot(name, f"runbook does not unpack {kind}" if kind else saw, reference="snapshot-invalid")
     else:
@@ -89,10 +89,10 @@ def unpack(
     return Unpacked(kind, search.files, stored.sha256)
 
 
-def small_files(pieces: Iterable[bytes], name: str) -> list[File]:
+def read_small_files(pieces: Iterable[bytes], name: str) -> list[File]:
     """Return the small files of an archive; none for any other file. Raises Refused, and what ``pieces`` raises."""
     search = _Search(name, None, "")
-    search.look(Stream(pieces))
+    search.scan(Stream(pieces))
     return search.files
 
 
@@ -114,18 +114,18 @@ class _Search:
         self._decompressed_bytes = [0] * _MAX_LAYERS
         """The decompressed bytes of each layer. An archive's headers do not show those of a compressed entry."""
 
-    def look(
+    def scan(
         self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0, *, as_stored: bool = True
     ) -> None:
         """``as_stored`` is False for data that was decompressed: that is no small file of the archive."""
-        head = stream.peek(HEAD)
-        kind = packing(head)
+        head = stream.peek(HEAD_BYTES)
+        kind = detect_format(head)
         if _is_database(head):
             self._take_database(stream, entry)
         elif kind and layer >= _MAX_LAYERS:
             self._too_deep = True
-        elif kind in decompression.KINDS:
-            self.look(Stream(self._decompressed(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
+        elif kind in decompression.DECOMPRESSORS:
+            self.scan(Stream(self._decompress(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
         elif kind == "tar":
             self._scan_archive(stream, entry, layer)
         elif entry and as_stored:
@@ -164,14 +164,14 @@ class _Search:
             self._in_memory += entry.size
             self.files.append(File(entry.name, stream.read(_MAX_SMALL_FILE), entry.mode))
 
-    def _decompressed(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
+    def _decompress(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
         try:
-            for piece in decompression.decompressed(stream, kind):
+            for piece in decompression.decompress(stream, kind):
                 self._decompressed_bytes[layer] += len(piece)
-                if self._decompressed_bytes[layer] > LIMIT:
-                    raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
+                if self._decompressed_bytes[layer] > MAX_UNPACKED_BYTES:
+                    raise self._too_large(f"it unpacks to more than the limit of {size(MAX_UNPACKED_BYTES)}")
                 yield piece
-        except decompression.Damaged as error:
+        except decompression.DamagedStream as error:
             raise self._damaged(f"this {kind} file {error}", entry) from None
         if not (layer or self._decompressed_bytes[layer]):
             raise self._damaged(f"this {kind} file is empty", entry)
@@ -183,32 +183,34 @@ class _Search:
                 self._in_memory += entry.offset_data - entry.offset  # a small file is kept with its name
                 if file:
                     had_one = bool(self._snapshots)
-                    self.look(Stream(_pieces(file)), entry, layer + 1)
+                    self.scan(Stream(_read_pieces(file)), entry, layer + 1)
                     if self._snapshots and not had_one:
                         self._holders.append(entry.name)
-        except tars.DAMAGE:
+        except tars.DAMAGE_ERRORS:
             raise self._damaged("this tar archive is cut short or damaged", outer) from None
         self._require_end(stream, outer)
 
     def _require_end(self, stream: Stream, outer: tarfile.TarInfo | None) -> None:
         """Read what follows an archive's end marker, up to the checksum of the compression. It must hide no entry."""
         marker = stream.tell()
-        stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
+        stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, MAX_UNUSED_BYTES // _PIECE))
         if stream.peek(1):
-            raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
+            raise self._too_large(f"more than {size(MAX_UNUSED_BYTES)} follow the end of the archive")
         padded_to = stream.tell() - stray
         try:
             decompression.require_harmless_end(zeros=padded_to - marker, stray=stray, padded_to=padded_to)
-        except decompression.Damaged as error:
+        except decompression.DamagedStream as error:
             raise self._damaged(f"this tar archive {error}", outer) from None
 
     def _count(self, octets: int) -> None:
         self._declared += octets
         self._entries += 1
-        if self._declared > LIMIT:
-            raise self._too_large(f"it unpacks to at least {size(self._declared)}, but the limit is {size(LIMIT)}")
-        if self._entries > ENTRIES or self._in_memory > 2 * _MAX_ALL_SMALL_FILES:
-            raise self._too_large(f"its list of files is too long; the limit is {ENTRIES} entries")
+        if self._declared > MAX_UNPACKED_BYTES:
+            raise self._too_large(
+                f"it unpacks to at least {size(self._declared)}, but the limit is {size(MAX_UNPACKED_BYTES)}"
+            )
+        if self._entries > MAX_ENTRIES or self._in_memory > 2 * _MAX_ALL_SMALL_FILES:
+            raise self._too_large(f"its list of files is too long; the limit is {MAX_ENTRIES} entries")
 
     def _take_database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
         is_raw = entry is not None and (entry.size % 512 != TRAILER and "/snap/" in f"/{entry.name}")
@@ -221,11 +223,11 @@ class _Search:
             used = Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
         except NotBolt as error:
             raise self._damaged(f"the database in it {error}", entry) from None
-        if used > LIMIT:
-            raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(LIMIT)}")
+        if used > MAX_UNPACKED_BYTES:
+            raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(MAX_UNPACKED_BYTES)}")
         self._into.truncate(self._into.seek(0))
         scratch.require_room(self._where, used)
-        scratch.write(itertools.islice(stream, (used + UNUSED) // _PIECE + 1), self._into, self._where)
+        scratch.write(itertools.islice(stream, (used + MAX_UNUSED_BYTES) // _PIECE + 1), self._into, self._where)
         if stream.peek(1):
             raise self._too_large(f"it unpacks to far more than the {size(used)} of the database in it")
 
@@ -240,8 +242,8 @@ class _Search:
 
 def _is_database(head: bytes) -> bool:
     """Zstd may leave the magic number uncompressed, and at the same offset."""
-    return head[16:20] == MAGIC.to_bytes(4, "little") and not packing(head)
+    return head[16:20] == MAGIC.to_bytes(4, "little") and not detect_format(head)
 
 
-def _pieces(file: IO[bytes]) -> Iterator[bytes]:
+def _read_pieces(file: IO[bytes]) -> Iterator[bytes]:
     return iter(lambda: file.read(_PIECE), b"")

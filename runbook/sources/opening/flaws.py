@@ -1,7 +1,8 @@
 """What can be wrong with a snapshot, and which uses each flaw rules out.
 
-A rule in :func:`of_file` or :func:`of_content` reaches every command. The command refuses the snapshot if the flaw
-stops its use, and otherwise warns. The readers raise the flaws that leave nothing to read: see :func:`of_error`.
+A rule in :func:`find_file_flaws` or :func:`find_content_flaws` reaches every command. The command refuses the snapshot
+if the flaw stops its use, and otherwise warns. The readers raise the flaws that leave nothing to read: see
+:func:`flaw_from_error`.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused
 from runbook.base.references import references
 from runbook.base.text import plural
-from runbook.cluster.identity import Profile, Stage
+from runbook.cluster.identity import ClusterProfile, SetupStage
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import Changed, Content
+from runbook.etcd_files.format.content import Content, FileChanged
 from runbook.etcd_files.format.integrity import SnapshotDamaged
 from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.model.repairs import CORRUPT
@@ -45,16 +46,16 @@ NO_SNAPSHOT, NO_TRAILER, CHANGED, BAD_PAGE = "no-snapshot", "no-trailer", "chang
 NO_KEYS, NO_OBJECTS, EMPTY_CLUSTER, GAP = "no-keys", "no-objects", "empty-cluster", "missing-revisions"
 WORLD_READABLE, STORED_DIFFERS = "world-readable", "stored-differs"
 ALARM = "alarm"
-OLDER = "use an older snapshot, from before the cluster lost its data"
+USE_OLDER_SNAPSHOT = "use an older snapshot, from before the cluster lost its data"
 _CIRCUMSTANCES = ("missing", "unreadable", "kind", "part", "packed", CHANGED)
 
 
 @dataclass(frozen=True)
 class Flaw:
-    """``found`` says what is wrong, without the file's name. ``stops`` is the first use that it rules out, if any."""
+    """``saw`` says what is wrong, without the file's name. ``stops`` is the first use that it rules out, if any."""
 
     id: str
-    found: str
+    saw: str
     do: str = ""
     stops: Use | None = None
     reference: str = "snapshot-invalid"
@@ -68,11 +69,11 @@ class Flaw:
         """True if no later attempt, on any machine, would find the file intact."""
         return self.rules_out(Use.TRUST) and self.id not in _CIRCUMSTANCES
 
-    def text(self, name: str) -> str:
+    def describe(self, name: str) -> str:
         """Return the message for the snapshot of that name."""
         if not self.do:
-            return f"{name}: {self.found}"
-        return f"{name}: {self.found}{'.' if self.do[0].isupper() else ';'} {self.do}"
+            return f"{name}: {self.saw}"
+        return f"{name}: {self.saw}{'.' if self.do[0].isupper() else ';'} {self.do}"
 
 
 class Flawed(Refused):
@@ -84,15 +85,15 @@ class Flawed(Refused):
         if "://" in name:
             others = f"runbook snapshot list {shlex.quote(name.rpartition('/')[0])}"
         super().__init__(
-            flaw.text(name),
+            flaw.describe(name),
             reference=flaw.reference,
-            true="nothing was sent to any host",
-            means="this command has not changed the cluster",
+            facts="nothing was sent to any host",
+            meaning="this command has not changed the cluster",
             next=(NextStep(others, "look for another snapshot"),),
         )
 
 
-def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
+def find_file_flaws(facts: SnapshotFacts) -> Iterator[Flaw]:
     """Yield the flaws that show before the keys are read."""
     if facts.world_readable:
         saw = "it holds every Secret of the cluster, and every user on that machine can read it"
@@ -108,7 +109,7 @@ def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
         yield Flaw(ALARM, "it has an active alarm", do)
 
 
-def of_content(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
+def find_content_flaws(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
     """Yield the flaws of the keys. ``is_raw``: the file is a copy of ``member/snap/db``."""
     if content.lacks:
         saw = f"it lacks {content.lacks}, so writes are missing"
@@ -130,16 +131,18 @@ def of_content(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
         )
     elif is_empty(content):
         yield Flaw(
-            EMPTY_CLUSTER, "it is of an empty cluster, without kubeadm's ConfigMap, a Secret or a workload", OLDER
+            EMPTY_CLUSTER,
+            "it is of an empty cluster, without kubeadm's ConfigMap, a Secret or a workload",
+            USE_OLDER_SNAPSHOT,
         )
 
 
 def is_empty(content: Content) -> bool:
     """Return True if nothing shows that a snapshot's cluster was ever set up."""
-    return Profile(content.identity, content.kinds).stage is not Stage.SET_UP
+    return ClusterProfile(content.identity, content.kinds).stage is not SetupStage.SET_UP
 
 
-def of_sidecar(sidecar: Sidecar, facts: SnapshotFacts, content: Content) -> Iterator[Flaw]:
+def find_sidecar_flaws(sidecar: Sidecar, facts: SnapshotFacts, content: Content) -> Iterator[Flaw]:
     """Yield the differences from the metadata file.
 
     The checksum already identifies the file. Object counts may differ, because the sidecar's come from a key listing
@@ -158,20 +161,20 @@ def of_sidecar(sidecar: Sidecar, facts: SnapshotFacts, content: Content) -> Iter
             yield Flaw("counts-differ", f"it has {actual} {kind}, but its metadata file says {declared}")
 
 
-def of_error(error: Refused | Unsealable | NotBolt | Changed, name: str = "") -> Flaw:
+def flaw_from_error(error: Refused | Unsealable | NotBolt | FileChanged, name: str = "") -> Flaw:
     """Return the flaw at which a reader has given up on the file of that name."""
     if isinstance(error, SnapshotDamaged):
-        return Flaw(error.reason, error.found, error.do, Use.IDENTIFY)
+        return Flaw(error.reason, error.saw, error.do, Use.IDENTIFY)
     if isinstance(error, NoSnapshot):
-        return Flaw(NO_SNAPSHOT, error.found, "", Use.IDENTIFY)
+        return Flaw(NO_SNAPSHOT, error.saw, "", Use.IDENTIFY)
     if isinstance(error, BadArchive):
-        return Flaw(error.reference, error.found, references()[error.reference].remedy, Use.IDENTIFY, error.reference)
+        return Flaw(error.reference, error.saw, references()[error.reference].remedy, Use.IDENTIFY, error.reference)
     if isinstance(error, Refused):
         return Flaw(error.reference, error.message.removeprefix(f"{name}: "), "", Use.IDENTIFY, error.reference)
     if isinstance(error, Unsealable):
         do = "the file or its metadata file was changed: use another snapshot"
         return Flaw(STORED_DIFFERS, str(error), do, Use.IDENTIFY, "snapshot-altered")
-    if isinstance(error, Changed):
+    if isinstance(error, FileChanged):
         return Flaw(CHANGED, f"it {error}", "wait until nothing writes to the file, then try again", Use.IDENTIFY)
     do = "use another snapshot: with this one, etcd would fail or lose keys"
     return Flaw(BAD_PAGE, f"its database {error}", do, Use.READ)

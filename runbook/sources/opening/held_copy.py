@@ -48,23 +48,23 @@ _HELD: list[HeldCopy] = []
 
 
 @contextlib.contextmanager
-def new(size: int, name: str = OF_A_NODE) -> Iterator[HeldCopy]:
+def create(size: int, name: str = OF_A_NODE) -> Iterator[HeldCopy]:
     """Yield an empty copy in place of any of that name. It is held unless the block fails. Raises OSError."""
     release(name)
     with contextlib.ExitStack() as stack:
-        file, path = stack.enter_context(scratch.held(size, _private_directory))
+        file, path = stack.enter_context(scratch.file_with_path(size, _private_directory))
         copy = HeldCopy(file, path, {name})
         yield copy
         copy.closing = stack.pop_all()
         _HELD.append(copy)
 
 
-def named(name: str) -> HeldCopy | None:
+def find(name: str) -> HeldCopy | None:
     """Return the copy that a URL means."""
     return next((copy for copy in _HELD if name in copy.names), None)
 
 
-def also_known_as(name: str, other: str) -> None:
+def add_alias(name: str, other: str) -> None:
     """Let another URL, such as one with ``?latest``, mean this copy and no other."""
     for copy in _HELD:
         if name in copy.names:
@@ -73,9 +73,9 @@ def also_known_as(name: str, other: str) -> None:
             copy.names.discard(other)
 
 
-def reopened(name: str) -> IO[bytes] | None:
+def reopen(name: str) -> IO[bytes] | None:
     """Open the copy that a URL means."""
-    return copy.path.open("rb") if (copy := named(name)) else None
+    return copy.path.open("rb") if (copy := find(name)) else None
 
 
 def path_of(sha256: str) -> Path | None:
@@ -85,7 +85,7 @@ def path_of(sha256: str) -> Path | None:
 
 def release(name: str) -> None:
     """Give up the copy that a URL means, if there is one."""
-    if copy := named(name):
+    if copy := find(name):
         copy.release()
 
 

@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import IO
 
 from runbook.base import scratch
-from runbook.base.background import beside
+from runbook.base.background import run_in_thread
 from runbook.base.shell import load
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.etcd_files.format.bolt import MAGIC
-from runbook.etcd_files.format.content import WRITTEN, Changed, Content
-from runbook.etcd_files.format.integrity import SnapshotDamaged, refuse_part
+from runbook.etcd_files.format.content import CONTENT_ATTRIBUTES, Content, FileChanged
+from runbook.etcd_files.format.integrity import SnapshotDamaged, require_no_part_file
 from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
@@ -34,18 +34,18 @@ from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.stores.copying.host_files import HostFiles
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
 GONE = 3
 """The exit code of ``LOOK`` if the file does not exist."""
 
 LOOK = load(__file__, "look_at_snapshot", "on_node.LOOK")
-"""Prints the mode; the attributes that change when the file is written to or replaced, as in ``content.touched``, with
-the date repeated for its fractions; then the magic number of bbolt at offset 16."""
+"""Prints the mode; the attributes that change when the file is written to or replaced, as in
+``content.file_attributes``, with the date repeated for its fractions; then the magic number of bbolt at offset 16."""
 
 
 @dataclass(frozen=True)
-class There:
+class HostSnapshot:
     """A snapshot on a host's disk.
 
     ``address`` is the host's, as :meth:`runbook.hosts.address.Address.to_json` writes it. ``wanted`` are etcd keys.
@@ -67,21 +67,21 @@ class Fetched:
     content: Content
 
 
-_UNDER_WAY: dict[There, Future[Fetched]] = {}
-_KNOWN: dict[tuple[There, tuple[int, ...], int], Fetched] = {}
+_UNDER_WAY: dict[HostSnapshot, Future[Fetched]] = {}
+_KNOWN: dict[tuple[HostSnapshot, tuple[int, ...], int], Fetched] = {}
 """By the file's attributes and mode."""
 _LOCK = threading.Lock()
 
 
-def begin_there(snapshot: There) -> Future[Fetched]:
+def begin_fetch(snapshot: HostSnapshot) -> Future[Fetched]:
     """Start :func:`fetch`. Calls share its result while it runs; later ones ask whether the file has changed."""
     with _LOCK:
         if snapshot not in _UNDER_WAY or _UNDER_WAY[snapshot].done():
-            _UNDER_WAY[snapshot] = beside(lambda: fetch(snapshot))
+            _UNDER_WAY[snapshot] = run_in_thread(lambda: fetch(snapshot))
         return _UNDER_WAY[snapshot]
 
 
-def fetch(snapshot: There) -> Fetched:
+def fetch(snapshot: HostSnapshot) -> Fetched:
     """Fetch a snapshot, verify it and read it, unless this command has it already.
 
     Raises:
@@ -92,11 +92,11 @@ def fetch(snapshot: There) -> Fetched:
     link = Link(Address.from_json(snapshot.address))
     path = Path(snapshot.path)
     try:
-        refuse_part(path)
+        require_no_part_file(path)
         before, mode = _stat_snapshot(link, path)
         if (known := _KNOWN.get((snapshot, before, mode))) and held_copy.path_of(known.facts.sha256):
             return known
-        with held_copy.new(before[2]) as held:
+        with held_copy.create(before[2]) as held:
             _stream(link, path, held.file, before)
             sha256, raw = snapshot.sha256 or None, snapshot.allow_missing_trailer
             opened = open_snapshot(
@@ -104,8 +104,8 @@ def fetch(snapshot: There) -> Fetched:
             )
             facts = replace(opened.facts, world_readable=bool(mode & stat.S_IROTH))  # the original's, not the copy's
             held.sha256 = facts.sha256
-    except (SnapshotDamaged, Changed) as error:
-        raise Flawed(snapshot.path, flaws.of_error(error)) from error
+    except (SnapshotDamaged, FileChanged) as error:
+        raise Flawed(snapshot.path, flaws.flaw_from_error(error)) from error
     finally:
         link.drop()
     fetched = _KNOWN[snapshot, before, mode] = Fetched(facts, replace(opened.content, touched=before))
@@ -125,20 +125,20 @@ def _stat_snapshot(link: Link, path: Path) -> tuple[tuple[int, ...], int]:
     if not result.ok:
         why = result.tail() or f"the size and date of {path} cannot be read (exit code {result.code})"
         raise OSError(f"{link.address.label}: {why}")
-    touched, mode, magic = _parsed(result.out)
+    touched, mode, magic = _parse_stat(result.out)
     if magic != MAGIC.to_bytes(4, "little").hex():
         raise SnapshotDamaged(path, "not-bolt", "not an etcd snapshot: bbolt's magic number is missing", "")
     return touched, mode
 
 
-def _parsed(text: str) -> tuple[tuple[int, ...], int, str]:
+def _parse_stat(text: str) -> tuple[tuple[int, ...], int, str]:
     """Return (device, inode, size, mtime, ctime), times in nanoseconds; the mode; and the magic number in hex."""
     line, _, magic = text.partition("\n")
     words = line.split(maxsplit=6)
     is_malformed = (
         len(words) < 7
-        or None in map(whole, words[:4])
-        or None in (whole(word, 11) for word in words[4:6])
+        or None in map(parse_digits, words[:4])
+        or None in (parse_digits(word, 11) for word in words[4:6])
         or set(words[0]) & {"8", "9"}
     )
     if is_malformed:
@@ -156,12 +156,14 @@ def _stream(link: Link, path: Path, copy: IO[bytes], before: tuple[int, ...]) ->
     try:
         HostFiles(link).download(str(path), copy)
     except SourceError as error:
-        trouble = OSError(str(error)) if isinstance(error, Failed) else TimeoutError(str(error))
-    with scratch.own_disk(scratch.place()):
+        trouble = OSError(str(error)) if isinstance(error, CannotSend) else TimeoutError(str(error))
+    with scratch.naming_local_errors(scratch.directory()):
         copy.flush()
     after = _ask(link, path)
-    if after.code == GONE or (after.ok and _parsed(after.out)[0][:WRITTEN] != before[:WRITTEN]):
-        raise Changed("was changed or replaced while it was being fetched")
+    if after.code == GONE or (
+        after.ok and _parse_stat(after.out)[0][:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]
+    ):
+        raise FileChanged("was changed or replaced while it was being fetched")
     if trouble:
         raise trouble
     if not after.ok:

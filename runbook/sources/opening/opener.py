@@ -17,15 +17,15 @@ from runbook.base.errors import Refused
 from runbook.base.packing import is_packed
 from runbook.etcd_files.format import reader
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import Changed, Content, read, read_open
-from runbook.etcd_files.format.integrity import inspect_once, inspect_open, refuse_part
+from runbook.etcd_files.format.content import Content, FileChanged, read, read_open
+from runbook.etcd_files.format.integrity import inspect_once, inspect_open, require_no_part_file
 from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.model.plan import Snapshot
 from runbook.sources.foreign.unpacking import Unpacked, unpack
 from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.flaws import Flaw, Flawed, Use
 from runbook.sources.opening.held_copy import HeldCopy
-from runbook.sources.opening.stored import Backup, Coming, bring, from_the_start
+from runbook.sources.opening.stored import Backup, DownloadProgress, download_plain, read_from_start
 from runbook.stores.base import NotThere
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar
@@ -35,7 +35,7 @@ _SMALL_FILE_BYTES = 2 << 20
 
 
 @dataclass(eq=False)
-class Opened:
+class OpenedSnapshot:
     """A plain snapshot on this machine, whose checksum is right. ``name`` is for messages, ``url`` for a plan.
 
     A download stays in ``held_copy`` until :meth:`release`. A ``with`` block takes it over, and releases it at its end.
@@ -58,9 +58,9 @@ class Opened:
     @cached_property
     def flaws(self) -> tuple[Flaw, ...]:
         """All that is wrong with it."""
-        differences = flaws.of_sidecar(self.sidecar, self.facts, self.content) if self.sidecar else ()
-        content_flaws = flaws.of_content(self.content, is_raw=not self.facts.has_trailer)
-        return (*flaws.of_file(self.facts), *content_flaws, *differences)
+        differences = flaws.find_sidecar_flaws(self.sidecar, self.facts, self.content) if self.sidecar else ()
+        content_flaws = flaws.find_content_flaws(self.content, is_raw=not self.facts.has_trailer)
+        return (*flaws.find_file_flaws(self.facts), *content_flaws, *differences)
 
     @property
     def cluster(self) -> str:
@@ -84,25 +84,25 @@ class Opened:
         """How another tool had packed it."""
         return self.copy.unpacked if self.copy else Unpacked()
 
-    def obstacle(self, use: Use) -> Flaw | None:
+    def find_obstacle(self, use: Use) -> Flaw | None:
         """Return the first flaw that rules out this use."""
         return next((flaw for flaw in self.flaws if flaw.rules_out(use)), None)
 
     def require(self, use: Use) -> None:
         """Raise Flawed if a flaw rules out this use."""
-        if flaw := self.obstacle(use):
+        if flaw := self.find_obstacle(use):
             raise Flawed(self.name, flaw)
 
     def warnings(self) -> tuple[str, ...]:
         """Return the message of each flaw."""
-        return tuple(flaw.text(self.name) for flaw in self.flaws)
+        return tuple(flaw.describe(self.name) for flaw in self.flaws)
 
     def release(self) -> None:
         """Give up the plain copy, if there is one. What was read of it stays."""
         if self.copy:
             self.copy.release()
 
-    def __enter__(self) -> Opened:
+    def __enter__(self) -> OpenedSnapshot:
         if self.copy:
             self.copy.take()
         return self
@@ -113,13 +113,13 @@ class Opened:
 
 @dataclass(frozen=True)
 class Download:
-    """How to get a stored snapshot. ``identities`` decrypt it, and ``coming`` shows the progress."""
+    """How to get a stored snapshot. ``identities`` decrypt it, and ``progress`` shows the progress."""
 
     identities: Sequence[Any] = ()
-    coming: Coming | None = None
+    progress: DownloadProgress | None = None
     into: HeldCopy | None = None
-    """The caller's own empty file, in the directory ``where``."""
-    where: str = ""
+    """The caller's own empty file, in the directory ``directory``."""
+    directory: str = ""
     may_be_anything: bool = False
     """Nobody has named the file, so the download ends as soon as it shows to be no snapshot."""
 
@@ -134,7 +134,7 @@ def open_snapshot(  # the sources differ in what is known of them
     sidecar: Sidecar | None = None,
     wanted: Sequence[str] = (),
     download: Download | None = None,
-) -> Opened:
+) -> OpenedSnapshot:
     """Open a snapshot for a use. The caller shows the flaws that do not rule it out.
 
     Args:
@@ -160,13 +160,13 @@ def open_snapshot(  # the sources differ in what is known of them
     name = name or place
     raw = use is Use.READ if allow_raw is None else allow_raw
 
-    def open_path(path: Path) -> Opened:
+    def open_path(path: Path) -> OpenedSnapshot:
         content = partial(_content, path, wanted)
         if use > Use.IDENTIFY:
             begin_reading(path, wanted)
         expected = sidecar.sha256 if sidecar else sha256
         facts = inspect_once(path, allow_missing_trailer=raw, sha256=expected, shown=name)
-        return Opened(name, path, facts, content, sidecar)
+        return OpenedSnapshot(name, path, facts, content, sidecar)
 
     with _as_flaws(name, place), contextlib.ExitStack() as on_failure:
         if isinstance(source, Backup):
@@ -180,7 +180,7 @@ def open_snapshot(  # the sources differ in what is known of them
             source.flush()
             fd = source.fileno()
             facts = inspect_open(name, fd, allow_missing_trailer=raw, sha256=sha256)
-            opened = Opened(name, Path(f"/dev/fd/{fd}"), facts, partial(read_open, fd, wanted), sidecar)
+            opened = OpenedSnapshot(name, Path(f"/dev/fd/{fd}"), facts, partial(read_open, fd, wanted), sidecar)
         elif is_packed(source) and not is_sent_as_it_is:
             copy = _unpack(source)
             on_failure.callback(copy.release)
@@ -194,14 +194,14 @@ def open_snapshot(  # the sources differ in what is known of them
     return opened
 
 
-def open_candidate(backup: Backup, identities: Sequence[Any] = ()) -> Opened | Flaw:
+def open_candidate(backup: Backup, identities: Sequence[Any] = ()) -> OpenedSnapshot | Flaw:
     """Open a file that a search has found, or return why it cannot be read. Raises Locked, StoreTrouble and OSError."""
     try:
         return open_snapshot(backup, Use.READ, download=Download(identities, may_be_anything=True))
     except Flawed as error:
         return error.flaw
     except NotThere:
-        return flaws.of_error(Changed("was removed before it could be read"))
+        return flaws.flaw_from_error(FileChanged("was removed before it could be read"))
 
 
 def begin_reading(path: Path, wanted: Sequence[str]) -> None:
@@ -221,29 +221,32 @@ def _as_flaws(name: str, place: str = "") -> Iterator[None]:
         yield
     except (Flawed, Locked):
         raise
-    except (Refused, Unsealable, NotBolt, Changed) as error:
-        raise Flawed(name, flaws.of_error(error, place)) from error
+    except (Refused, Unsealable, NotBolt, FileChanged) as error:
+        raise Flawed(name, flaws.flaw_from_error(error, place)) from error
 
 
 def _download(backup: Backup, download: Download) -> HeldCopy:
-    refuse_part(Path(backup.entry.name))
-    progress, directory = download.coming or Coming(backup.place, backup.entry.size), download.where or scratch.place()
-    held = held_copy.named(backup.place)
+    require_no_part_file(Path(backup.entry.name))
+    progress, directory = (
+        download.progress or DownloadProgress(backup.place, backup.entry.size),
+        download.directory or scratch.directory(),
+    )
+    held = held_copy.find(backup.place)
     if held and held.version != backup.version:
         held = None
     if held:
-        progress.came = progress.size
+        progress.received = progress.size
         if not download.into:
             return held
     size = backup.sidecar.size if backup.sidecar else backup.entry.size
     size = 0 if download.may_be_anything and not backup.sidecar else size
-    with contextlib.nullcontext(download.into) if download.into else held_copy.new(size, backup.place) as copy:
+    with contextlib.nullcontext(download.into) if download.into else held_copy.create(size, backup.place) as copy:
         if held:
-            scratch.write(from_the_start(held.file), copy.file, directory)
+            scratch.write(read_from_start(held.file), copy.file, directory)
             copy.unpacked = held.unpacked
             held.release()
         else:
-            copy.unpacked = bring(
+            copy.unpacked = download_plain(
                 backup, download.identities, copy.file, directory, progress, only_snapshots=download.may_be_anything
             )
         copy.version = backup.version
@@ -252,8 +255,8 @@ def _download(backup: Backup, download: Download) -> HeldCopy:
 
 
 def _unpack(path: Path) -> HeldCopy:
-    with path.open("rb") as packed, held_copy.new(0, str(path)) as copy:
-        copy.unpacked = unpack(from_the_start(packed), str(path), copy.file, scratch.place())
+    with path.open("rb") as packed, held_copy.create(0, str(path)) as copy:
+        copy.unpacked = unpack(read_from_start(packed), str(path), copy.file, scratch.directory())
         _set_date(copy, os.fstat(packed.fileno()).st_mtime)
     return copy
 

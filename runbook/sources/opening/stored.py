@@ -12,16 +12,16 @@ from functools import partial
 from typing import IO, Any
 
 from runbook.base import scratch
-from runbook.base.packing import HEAD, packing
-from runbook.base.text import duration, size, so_far
+from runbook.base.packing import HEAD_BYTES, detect_format
+from runbook.base.text import duration, format_progress, size
 from runbook.base.waits import WAITS
 from runbook.planfile.sources import store_file_url
 from runbook.sources.foreign import names
 from runbook.sources.foreign.unpacking import Unpacked, unpack
 from runbook.stores import sealing
-from runbook.stores.base import Entry, Store
+from runbook.stores.base import Store, StoreEntry
 from runbook.stores.copying import shared_copy
-from runbook.stores.sealing import PIECE, Unsealable
+from runbook.stores.sealing import PIECE_BYTES, Unsealable
 from runbook.stores.sidecar import Sidecar
 
 
@@ -30,7 +30,7 @@ class Backup:
     """A file in a store that may hold a snapshot. Only runbook's own have a ``sidecar``."""
 
     store: Store
-    entry: Entry
+    entry: StoreEntry
     sidecar: Sidecar | None = field(default=None, compare=False)
 
     @property
@@ -41,27 +41,29 @@ class Backup:
     @property
     def taken(self) -> datetime:
         """When the sidecar, the name or the store says that it was taken."""
-        return self.sidecar.taken if self.sidecar else names.taken(self.entry)
+        return self.sidecar.taken_at if self.sidecar else names.time_taken(self.entry)
 
     @property
     def version(self) -> str:
         """What changes when the file does."""
-        return repr((self.store.endpoint, self.sidecar.stored if self.sidecar else (self.entry.size, self.entry.at)))
+        return repr(
+            (self.store.endpoint, self.sidecar.stored if self.sidecar else (self.entry.size, self.entry.modified_at))
+        )
 
     def url(self, packed_as: str = "") -> str:
         """Return the URL that names exactly this file."""
         is_sealed = self.sidecar and (self.sidecar.stored.compressed or self.sidecar.stored.recipients)
         return store_file_url(self.store.url, self.entry.name, plain=not (packed_as or is_sealed))
 
-    def stored(self) -> Generator[bytes, None, None]:
+    def read_stored(self) -> Generator[bytes, None, None]:
         """Yield the file as the store has it, perhaps from an earlier command's download."""
         version, read = partial(self.store.version, self.entry.name), partial(self.store.read, self.entry.name)
-        return shared_copy.downloaded_once(self.place, self.entry.size, version, read)
+        return shared_copy.download_once(self.place, self.entry.size, version, read)
 
-    def pieces(self) -> Generator[bytes, None, None]:
+    def read_pieces(self) -> Generator[bytes, None, None]:
         """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
         received, size = 0, self.entry.size
-        for piece in self.stored():
+        for piece in self.read_stored():
             received += len(piece)
             if received > size:
                 raise Unsealable(f"the store sent more than the {size} bytes that it lists")
@@ -70,30 +72,30 @@ class Backup:
             raise Unsealable(f"the download is incomplete: {received} of {size} bytes")
 
 
-class Coming:
+class DownloadProgress:
     """The progress of a download. Read by a different thread than the one that downloads."""
 
     def __init__(self, what: str, size: int) -> None:
         """``what`` names the snapshot in messages, ``size`` is its stored size in bytes."""
-        self.what, self.size, self.came = what, size, 0
+        self.what, self.size, self.received = what, size, 0
         self._began = time.monotonic()
 
     def __str__(self) -> str:
-        received = so_far(self.came, self.size)
-        if self.came >= self.size:
+        received = format_progress(self.received, self.size)
+        if self.received >= self.size:
             return f"{self.what}: {received} downloaded, verifying"
-        if self.came and (seconds := time.monotonic() - self._began) >= WAITS.first_notice:
-            rate = self.came / seconds
-            received += f", {size(round(rate))}/s, {duration(round((self.size - self.came) / rate))} left"
-        return f"{self.what}: {received if self.came else 'waiting for the store'}"
+        if self.received and (seconds := time.monotonic() - self._began) >= WAITS.first_notice:
+            rate = self.received / seconds
+            received += f", {size(round(rate))}/s, {duration(round((self.size - self.received) / rate))} left"
+        return f"{self.what}: {received if self.received else 'waiting for the store'}"
 
 
-def bring(
+def download_plain(
     backup: Backup,
     identities: Sequence[Any],
     into: IO[bytes],
     directory: str,
-    progress: Coming,
+    progress: DownloadProgress,
     *,
     only_snapshots: bool,
 ) -> Unpacked:
@@ -107,29 +109,29 @@ def bring(
     """
     name = backup.entry.name
     if backup.sidecar:
-        stored = _count_progress(backup.stored(), progress)
-        with contextlib.closing(sealing.Opened(stored, backup.sidecar, identities)) as plain:
+        stored = _count_progress(backup.read_stored(), progress)
+        with contextlib.closing(sealing.UnsealedStream(stored, backup.sidecar, identities)) as plain:
             scratch.write(plain, into, directory)
         return Unpacked()
     # Any other file than a .db is streamed, because its first bytes may show that it is none.
     if only_snapshots and name.endswith(".db") and backup.store.copy_compressed(name, into):
-        if not packing(os.pread(into.fileno(), HEAD, 0)):
+        if not detect_format(os.pread(into.fileno(), HEAD_BYTES, 0)):
             return Unpacked()
-        with scratch.room(backup.entry.size) as packed:
-            scratch.write(from_the_start(into), packed, scratch.place())
+        with scratch.create_file(backup.entry.size) as packed:
+            scratch.write(read_from_start(into), packed, scratch.directory())
             into.truncate(into.seek(0))
-            return unpack(from_the_start(packed), backup.place, into, directory)
-    with contextlib.closing(backup.pieces()) as pieces:
+            return unpack(read_from_start(packed), backup.place, into, directory)
+    with contextlib.closing(backup.read_pieces()) as pieces:
         return unpack(_count_progress(pieces, progress), backup.place, into, directory, only_snapshots=only_snapshots)
 
 
-def from_the_start(file: IO[bytes]) -> Iterator[bytes]:
+def read_from_start(file: IO[bytes]) -> Iterator[bytes]:
     """Yield a whole open file in pieces."""
     file.seek(0)
-    yield from iter(lambda: file.read(PIECE), b"")
+    yield from iter(lambda: file.read(PIECE_BYTES), b"")
 
 
-def _count_progress(pieces: Iterable[bytes], progress: Coming) -> Iterator[bytes]:
+def _count_progress(pieces: Iterable[bytes], progress: DownloadProgress) -> Iterator[bytes]:
     for piece in pieces:
-        progress.came += len(piece)
+        progress.received += len(piece)
         yield piece

@@ -30,11 +30,11 @@ from runbook.model.step import Command, Result
 from runbook.stores.copying import progress, wire
 from runbook.stores.copying.on_host import BLOCK
 from runbook.stores.copying.shared_copy import Blocks
-from runbook.stores.copying.wire import Failed
+from runbook.stores.copying.wire import CannotSend
 
 SEND = load(__file__, "send", "copying.SEND")
 MEASURE = load(__file__, "measure", "copying.MEASURE")
-LARGE = 4 * BLOCK
+LARGE_FILE_BYTES = 4 * BLOCK
 """Bytes from which a file is kept for the next command, and a lost host is waited for."""
 _TRAILER_BYTES = 32
 T = TypeVar("T")
@@ -42,16 +42,19 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class HostFile:
-    """A file on a host. After its first ``used`` bytes, it had only zeros. ``packed`` is their compressed size."""
+    """A file on a host.
+
+    After its first ``used`` bytes, it had only zeros. ``compressed_size`` is their compressed size.
+    """
 
     path: str
     size: int
     used: int
-    packed: int = 0
+    compressed_size: int = 0
 
 
 @dataclass(frozen=True)
-class AtHand:
+class LocalParts:
     """Parts of a host's file that ``read(offset, length)`` has: each with its offset there, length, and offset here."""
 
     parts: Sequence[tuple[int, int, int]]
@@ -100,11 +103,11 @@ class HostFiles:
                 self._used |= {file.path: file.used for file in files}
                 return files
         why = result.err.strip() or "the host did not report its size"
-        error_class = SourceError if result.unknown else Failed
+        error_class = SourceError if result.unknown else CannotSend
         raise error_class(f"cannot read {listed(paths)} on {self._link.address.label}: {why}")
 
-    def whole(
-        self, path: str, local_parts: Callable[[HostFile], AtHand | None] = lambda _: None
+    def read_whole(
+        self, path: str, local_parts: Callable[[HostFile], LocalParts | None] = lambda _: None
     ) -> Generator[bytes, None, None]:
         """Yield all of a file, for a reader that needs no copy on this machine's disk."""
         (file,) = self.measure([path])
@@ -120,19 +123,19 @@ class HostFiles:
         out.seek(file.size)
         return file
 
-    def copy(self, file: HostFile, out: IO[bytes], local_parts: AtHand | None = None) -> None:
+    def copy(self, file: HostFile, out: IO[bytes], local_parts: LocalParts | None = None) -> None:
         """Replace the content of ``out`` with the used bytes of a file."""
         _make_room(out, file.used)
         with contextlib.closing(self.blocks(file, local_parts)) as blocks:
             for block in blocks:
                 _write(block, out)
 
-    def blocks(self, file: HostFile, local_parts: AtHand | None = None) -> Generator[bytes, None, None]:
+    def blocks(self, file: HostFile, local_parts: LocalParts | None = None) -> Generator[bytes, None, None]:
         """Yield the used bytes of a file."""
-        kept = self.kept(file.used)
-        with progress.shown(self._link.address.name, file.used) as transfer:
+        kept = self.kept_blocks(file.used)
+        with progress.track(self._link.address.name, file.used) as transfer:
             reconnect = self._make_reconnector(transfer)
-            while transfer.came < file.used:
+            while transfer.received < file.used:
                 try:
                     yield from self._fetch_rest(file, local_parts, kept, transfer)
                 except SourceError as error:
@@ -140,25 +143,25 @@ class HostFiles:
                         raise type(error)(f"cannot read {file.path} on {self._link.address.label}: {error}") from error
 
     def _fetch_rest(
-        self, file: HostFile, local_parts: AtHand | None, kept: Blocks, transfer: progress.Copy
+        self, file: HostFile, local_parts: LocalParts | None, kept: Blocks, transfer: progress.Transfer
     ) -> Iterator[bytes]:
-        first = transfer.came
+        first = transfer.received
         parts = local_parts.by_block() if local_parts else {}
         blanks = {
             offset: [part[:2] for part in block_parts] for offset, block_parts in parts.items() if offset >= first
         }
         arguments = ("file", file.path, str(first), str(file.used))
-        with self._received(arguments, kept, blanks, python=bool(blanks or kept.names())) as data:
-            for block in _blocks(data):
-                if len(block) != min(BLOCK, file.used - transfer.came):
+        with self._receive(arguments, kept, blanks, python=bool(blanks or kept.names())) as data:
+            for block in _split_into_blocks(data):
+                if len(block) != min(BLOCK, file.used - transfer.received):
                     break
-                for offset, length, local_offset in parts.get(transfer.came, ()):
+                for offset, length, local_offset in parts.get(transfer.received, ()):
                     block[offset : offset + length] = local_parts.read(local_offset, length) if local_parts else b""
                 kept.add(bytes(block))
-                transfer.reached(transfer.came + len(block))
+                transfer.advance_to(transfer.received + len(block))
                 yield bytes(block)
-        if transfer.came == first:
-            raise Failed(f"only {first} of {file.used} bytes arrived")
+        if transfer.received == first:
+            raise CannotSend(f"only {first} of {file.used} bytes arrived")
 
     def snapshot(self, arguments: Sequence[str], size: int, out: IO[bytes]) -> bool:
         """Replace the content of ``out`` with the database of a running etcd. Return False if etcd gives none.
@@ -167,27 +170,27 @@ class HostFiles:
         most of whose blocks are then in the shared copy.
         """
         _make_room(out, size)
-        kept = self.kept(size)
+        kept = self.kept_blocks(size)
 
         def attempt() -> bool:
             out.truncate(out.seek(0))
             digest = hashlib.sha256()
             last = b""
             try:
-                with self._received(("snapshot", *arguments), kept, python=bool(kept.names())) as data:
-                    for block in map(bytes, _blocks(data)):
+                with self._receive(("snapshot", *arguments), kept, python=bool(kept.names())) as data:
+                    for block in map(bytes, _split_into_blocks(data)):
                         _write(block, out)
                         kept.add(block)
-                        transfer.reached(out.tell())
+                        transfer.advance_to(out.tell())
                         digest.update((last + block)[:-_TRAILER_BYTES])
                         last = (last + block)[-_TRAILER_BYTES:]
             except SourceError:
-                if transfer.came:  # otherwise the silence may be etcd's own
+                if transfer.received:  # otherwise the silence may be etcd's own
                     raise
             out.truncate(out.seek(max(0, out.tell() - _TRAILER_BYTES)))
             return last == digest.digest()
 
-        with progress.shown(self._link.address.name, size) as transfer:
+        with progress.track(self._link.address.name, size) as transfer:
             return self._retry(attempt, transfer)
 
     def read(self, path: str, first: int, end: int) -> bytes:
@@ -195,40 +198,42 @@ class HostFiles:
 
         def attempt() -> bytes:
             content = bytearray()
-            with self._received(("range", path, str(first), str(end)), Blocks()) as data:
+            with self._receive(("range", path, str(first), str(end)), Blocks()) as data:
                 for piece in data:
                     content += piece
                     if len(content) > end - first:
-                        raise Failed(f"{path}: the host's answer has more data than requested")
+                        raise CannotSend(f"{path}: the host's answer has more data than requested")
             return bytes(content)
 
         return self._retry(attempt)
 
-    def task(self, name: str, *arguments: str, order: object = None, kept: Blocks | None = None) -> Iterator[list[Any]]:
+    def run_task(
+        self, name: str, *arguments: str, order: object = None, kept: Blocks | None = None
+    ) -> Iterator[list[Any]]:
         """Yield the rows of a task in ``on_host``. Raises NoPython if the host cannot run it."""
         rest = b""
-        with self._received((name, *arguments), kept or Blocks(), order, python=True) as data:
+        with self._receive((name, *arguments), kept or Blocks(), order, python=True) as data:
             for piece in data:
                 *lines, rest = (rest + piece).split(b"\n")
                 try:
                     yield from map(json.loads, lines)
                 except ValueError:
-                    raise Failed("the host's answer is damaged") from None
+                    raise CannotSend("the host's answer is damaged") from None
 
-    def kept(self, size: int) -> Blocks:
+    def kept_blocks(self, size: int) -> Blocks:
         """Return the shared copy for a file of this size."""
-        return Blocks(self._link.address.host, size) if size >= LARGE else Blocks()
+        return Blocks(self._link.address.host, size) if size >= LARGE_FILE_BYTES else Blocks()
 
     @contextlib.contextmanager
-    def _received(
+    def _receive(
         self, arguments: Sequence[str], kept: Blocks, order: object = None, *, python: bool = False
     ) -> Iterator[Iterator[bytes]]:
         program = Path(__file__).with_name("on_host.py").read_text(encoding="utf-8") if python else ""
         script_arguments = (program, json.dumps(order, separators=(",", ":")), " ".join(kept.names()), *arguments)
         with contextlib.closing(self._output(script_arguments)) as pieces:
-            yield wire.unpacked(pieces, kept.get)
+            yield wire.unpack(pieces, kept.get)
 
-    def _retry(self, attempt: Callable[[], T], transfer: progress.Copy | None = None) -> T:
+    def _retry(self, attempt: Callable[[], T], transfer: progress.Transfer | None = None) -> T:
         reconnect = self._make_reconnector(transfer)
         while True:
             try:
@@ -237,24 +242,24 @@ class HostFiles:
                 if not reconnect(error):
                     raise
 
-    def _make_reconnector(self, transfer: progress.Copy | None) -> Callable[[SourceError], bool]:
+    def _make_reconnector(self, transfer: progress.Transfer | None) -> Callable[[SourceError], bool]:
         """Return a function that prepares another attempt after an error, or else returns False.
 
         Once much data is at stake, the attempts go on until there was no progress for as long as a reboot takes.
         """
         furthest = -1
         until = 0.0
-        if transfer and transfer.whole >= LARGE:
+        if transfer and transfer.total >= LARGE_FILE_BYTES:
             self._waits_for_host = True
 
         def reconnect(error: SourceError) -> bool:
             nonlocal furthest, until
-            if isinstance(error, Failed) or not self._waits_for_host:
+            if isinstance(error, CannotSend) or not self._waits_for_host:
                 return False
             self._link.drop()
             if transfer:
-                transfer.lost = True
-            received = transfer.came if transfer else 0
+                transfer.is_disconnected = True
+            received = transfer.received if transfer else 0
             if received > furthest:
                 furthest = received
                 until = time.monotonic() + WAITS.lost_host
@@ -272,7 +277,7 @@ class HostFiles:
         return script_output(self._link, SEND, arguments)
 
 
-def _blocks(data: Iterable[bytes]) -> Iterator[bytearray]:
+def _split_into_blocks(data: Iterable[bytes]) -> Iterator[bytearray]:
     waiting = bytearray()
     for piece in data:
         waiting += piece
@@ -285,12 +290,12 @@ def _blocks(data: Iterable[bytes]) -> Iterator[bytearray]:
 
 def _make_room(out: IO[bytes], size: int) -> None:
     out.truncate(out.seek(0))
-    if size >= LARGE:
-        scratch.require_room(scratch.place(), size)
+    if size >= LARGE_FILE_BYTES:
+        scratch.require_room(scratch.directory(), size)
 
 
 def _write(block: bytes, out: IO[bytes]) -> None:
-    with scratch.own_disk(scratch.place()):
+    with scratch.naming_local_errors(scratch.directory()):
         out.write(block)
         out.flush()
 

@@ -60,27 +60,27 @@ class Output:
     def __init__(self, packer: str, known: str) -> None:
         self.packer = packer.split()
         self.known = set(known.split())
-        self.spoke = time.monotonic()
+        self.last_write_at = time.monotonic()
 
     def write(self, data: bytes) -> None:
         """Send bytes as they are."""
         sys.stdout.buffer.write(data)
         sys.stdout.buffer.flush()
-        self.spoke = time.monotonic()
+        self.last_write_at = time.monotonic()
 
     def tick(self) -> None:
         """Show that the work goes on."""
-        if time.monotonic() > self.spoke + 2:
+        if time.monotonic() > self.last_write_at + 2:
             self.write(b"\n")
 
-    def packed(self, data: bytes) -> None:
+    def write_compressed(self, data: bytes) -> None:
         """Send data compressed."""
         if self.packer[:1] == ["zstd"]:
             self.write(subprocess.run(self.packer, input=data, stdout=subprocess.PIPE, check=True).stdout)
         else:
             self.write(gzip.compress(data, 1))
 
-    def block(self, data: bytes, blanks: Iterable[list[int]] = ()) -> None:
+    def write_block(self, data: bytes, blanks: Iterable[list[int]] = ()) -> None:
         """Send a block's name if that is enough, or else the block with zeros at each offset and length."""
         if self.known and (name := checksum(data)) in self.known:
             self.write(b"=" + name.encode())
@@ -88,17 +88,17 @@ class Output:
         rest = bytearray(data)
         for at, length in blanks:
             rest[at : at + length] = bytes(length)
-        self.packed(bytes(rest))
+        self.write_compressed(bytes(rest))
 
-    def rows(self, rows: Iterable[list[Any]]) -> None:
+    def write_rows(self, rows: Iterable[list[Any]]) -> None:
         """Send lines of JSON. Bytes are in base64."""
         lines = bytearray()
         for row in rows:
             lines += json.dumps(row, default=lambda data: base64.b64encode(data).decode()).encode() + b"\n"
             if len(lines) >= BLOCK:
-                self.packed(bytes(lines))
+                self.write_compressed(bytes(lines))
                 lines.clear()
-        self.packed(bytes(lines))
+        self.write_compressed(bytes(lines))
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
@@ -413,13 +413,13 @@ def main(packer: str, task: str, *arguments: str) -> None:
         if task == "file":
             with open(arguments[0], "rb") as file:
                 for at in range(file.seek(int(arguments[1])), int(arguments[2]), BLOCK):
-                    out.block(file.read(min(BLOCK, int(arguments[2]) - at)), order.get(str(at), ()))
+                    out.write_block(file.read(min(BLOCK, int(arguments[2]) - at)), order.get(str(at), ()))
         elif task == "snapshot":
             with open(3, "rb") as stream:
                 while block := stream.read(BLOCK):
-                    out.block(block)
+                    out.write_block(block)
         else:
-            out.rows(TASKS[task](out, order, *arguments))
+            out.write_rows(TASKS[task](out, order, *arguments))
     except Exception as error:
         out.write(f"!{getattr(error, 'strerror', '') or type(error).__name__}\n".encode())
     else:

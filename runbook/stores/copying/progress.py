@@ -7,44 +7,44 @@ import time
 from collections import deque
 from collections.abc import Iterator
 
-from runbook.base.text import duration, listed, size, so_far
+from runbook.base.text import duration, format_progress, listed, size
 
-SLOW = 30.0
+SLOW_COPY_SECONDS = 30.0
 """Seconds of a copy from which a restore takes minutes, because it sends the data back to each host."""
 _RATE_WINDOW = 20
 """Seconds. Blocks from the shared copy arrive at once, and must soon stop counting."""
 _MIN_RATE_SECONDS = 2.0
 
 
-class Copy:
+class Transfer:
     """One file on its way. Bytes are those of the file, not the compressed ones."""
 
     def __init__(self, host: str, total: int) -> None:
         self.host = host
-        self.whole = total
-        self.came = 0
-        self.lost = False
+        self.total = total
+        self.received = 0
+        self.is_disconnected = False
         self._marks = deque([(time.monotonic(), 0)], _RATE_WINDOW)
 
-    def reached(self, received: int) -> None:
+    def advance_to(self, received: int) -> None:
         """Note the bytes so far. The rate counts from the first data, and anew after a lost connection."""
         now = time.monotonic()
-        if self.lost or not self.came:
+        if self.is_disconnected or not self.received:
             self._marks = deque([(now, received)], _RATE_WINDOW)
         elif now >= self._marks[-1][0] + 1:
             self._marks.append((now, received))
-        self.came = received
-        self.lost = False
+        self.received = received
+        self.is_disconnected = False
 
     @property
     def rate(self) -> float:
         """Bytes per second; 0 if that is not known yet."""
         then, received = self._marks[0]
         seconds = time.monotonic() - then
-        return (self.came - received) / seconds if seconds >= _MIN_RATE_SECONDS and not self.lost else 0
+        return (self.received - received) / seconds if seconds >= _MIN_RATE_SECONDS and not self.is_disconnected else 0
 
 
-_RUNNING: list[Copy] = []
+_RUNNING: list[Transfer] = []
 _WARNINGS: deque[str] = deque()
 
 
@@ -61,9 +61,9 @@ def warnings() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def shown(host: str, total: int) -> Iterator[Copy]:
-    """Yield a copy that :func:`current` reports."""
-    copy = Copy(host, total)
+def track(host: str, total: int) -> Iterator[Transfer]:
+    """Yield a copy that :func:`describe_current` reports."""
+    copy = Transfer(host, total)
     _RUNNING.append(copy)
     try:
         yield copy
@@ -71,20 +71,20 @@ def shown(host: str, total: int) -> Iterator[Copy]:
         _RUNNING.remove(copy)
 
 
-def _seconds_left(copies: list[Copy]) -> float:
+def _seconds_left(copies: list[Transfer]) -> float:
     rate = sum(copy.rate for copy in copies)
-    return sum(max(0, copy.whole - copy.came) for copy in copies) / rate if rate else 0
+    return sum(max(0, copy.total - copy.received) for copy in copies) / rate if rate else 0
 
 
-def current() -> str:
+def describe_current() -> str:
     """Return bytes, rate and time left of all copies together; "" if there is none."""
     copies = list(_RUNNING)
     if not copies:
         return ""
-    received = sum(copy.came for copy in copies)
-    total = sum(copy.whole for copy in copies)
-    text = f"copying from {listed(sorted({copy.host for copy in copies}))}: {so_far(received, total)}"
-    if any(copy.lost for copy in copies):
+    received = sum(copy.received for copy in copies)
+    total = sum(copy.total for copy in copies)
+    text = f"copying from {listed(sorted({copy.host for copy in copies}))}: {format_progress(received, total)}"
+    if any(copy.is_disconnected for copy in copies):
         return f"{text}, connecting again"
     if left := _seconds_left(copies):
         return f"{text}, {size(round(sum(copy.rate for copy in copies)))}/s, {duration(round(left))} left"
@@ -94,7 +94,7 @@ def current() -> str:
 def advice() -> str:
     """Return what to say once if the copies take minutes; "" if they do not."""
     left = _seconds_left(list(_RUNNING))
-    if left < SLOW:
+    if left < SLOW_COPY_SECONDS:
         return ""
     return (
         f"This copy takes about {duration(round(left))} on this connection, and a restore sends as much to each host. "

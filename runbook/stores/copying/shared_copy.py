@@ -32,9 +32,9 @@ from runbook.model.plan import Plan
 from runbook.stores.copying import boot_key, spare_keys
 from runbook.stores.copying.on_host import BLOCK, checksum
 
-LONGEST = 24 * 3600
+MAX_AGE = 24 * 3600
 """Seconds after a screen has last named a copy, at which it is given up."""
-_MAX_AGE_IF_HELD = 7 * LONGEST
+_MAX_AGE_IF_HELD = 7 * MAX_AGE
 _NONCE_BYTES = 12
 _ORDER_SUFFIX = ".order"
 _HELD_SUFFIX = ".held"
@@ -43,11 +43,14 @@ _LOCK = threading.Lock()
 
 
 @dataclass(eq=False)
-class Keeping:
-    """A command that adds to the copy. It has ``used`` some directories, and ``begun`` some of these."""
+class KeepingCommand:
+    """A command that adds to the copy.
 
-    used: set[Path] = field(default_factory=set)
-    begun: set[Path] = field(default_factory=set)
+    It has ``used_directories`` some directories, and ``created_directories`` some of these.
+    """
+
+    used_directories: set[Path] = field(default_factory=set)
+    created_directories: set[Path] = field(default_factory=set)
     failure: str = ""
     hosts: Plan | None = None
     is_brief: bool = False
@@ -57,27 +60,30 @@ class Keeping:
 
     def discard(self) -> None:
         """Remove the copies that this command has begun, because no later one needs them."""
-        for directory in self.begun:
+        for directory in self.created_directories:
             _remove(directory)
-        self.used = self.used - self.begun
+        self.used_directories = self.used_directories - self.created_directories
         self.failure = ""
 
     def make_spare_keys(self) -> None:
         """Ask the hosts, if a copy has no spare key yet. For the only copy, their secrets must be today's."""
-        if not self.hosts or (all(map(spare_keys.holders, self.used)) and not self.has_the_only_copy):
+        if not self.hosts or (all(map(spare_keys.holders, self.used_directories)) and not self.has_the_only_copy):
             return
-        host_secrets = dict(spare_keys.secrets(self.hosts))
-        for directory in self.used:
+        host_secrets = dict(spare_keys.fetch_secrets(self.hosts))
+        for directory in self.used_directories:
             with contextlib.suppress(OSError):
                 if host_secrets and (key := _read_key(directory)):
                     spare_keys.add(directory, key, host_secrets)
 
     def notes(self) -> Iterator[str]:
         """Yield what the screen must say about the copy."""
-        if self.used:
-            note = f"An encrypted copy of the data is kept in {place()} for a day, so that it travels only once."
+        if self.used_directories:
+            note = (
+                f"An encrypted copy of the data is kept in {copies_directory()} for a day, "
+                "so that it travels only once."
+            )
             note += " `runbook finish` removes it."
-            holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used))
+            holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used_directories))
             local = {node.name for node in self.hosts.members if node.ssh.is_local} if self.hosts else set()
             if holders - local:
                 yield f"{note} Its key is in memory, and {' or '.join(sorted(holders - local))} can give it again."
@@ -87,16 +93,19 @@ class Keeping:
                 yield note
                 yield "warning: no host has given a key for this copy, so a logout or a reboot here can destroy it"
         if self.failure:
-            yield f"New data cannot be kept in {place()}, so the next command fetches it again: {self.failure}."
+            yield (
+                f"New data cannot be kept in {copies_directory()}, "
+                f"so the next command fetches it again: {self.failure}."
+            )
 
 
-_KEEPING_COMMANDS: list[Keeping] = []
+_KEEPING_COMMANDS: list[KeepingCommand] = []
 
 
 @contextlib.contextmanager
-def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[Keeping]:
+def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[KeepingCommand]:
     """Keep what is fetched in this block. Outside of it, a copy is only read. At its end, ``tell`` names the copy."""
-    command = Keeping()
+    command = KeepingCommand()
     _KEEPING_COMMANDS.append(command)
     try:
         _remove_unusable()
@@ -110,7 +119,7 @@ def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterato
         _KEEPING_COMMANDS.remove(command)
         if not command.is_brief:
             command.make_spare_keys()
-            for directory in command.used:
+            for directory in command.used_directories:
                 with contextlib.suppress(OSError):
                     os.utime(directory)
         for note in command.notes():
@@ -118,7 +127,7 @@ def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterato
 
 
 @contextlib.contextmanager
-def meanwhile(hosts: Plan | None = None) -> Iterator[None]:
+def keeping_briefly(hosts: Plan | None = None) -> Iterator[None]:
     """Keep what is fetched for this block alone. A copy that an earlier command has named stays until ``finish``."""
     with keeping(lambda _: None, hosts) as command:
         command.is_brief = True
@@ -135,7 +144,7 @@ def take_keys_from(hosts: Plan) -> None:
     _KEEPING_COMMANDS[-1].hosts = hosts
     locked = [directory for directory in _directories() if not _read_key(directory)]
     names = {name for directory in locked for name in spare_keys.holders(directory)}
-    with contextlib.closing(spare_keys.secrets(hosts, names)) as answers:
+    with contextlib.closing(spare_keys.fetch_secrets(hosts, names)) as answers:
         for name, secret in answers:
             for directory in locked:
                 if key := spare_keys.recover(directory, name, secret):
@@ -152,7 +161,7 @@ def awaited_hosts(cluster: str, name: str) -> list[str]:
     return sorted({host for directory in with_file for host in spare_keys.holders(directory)})
 
 
-def place() -> Path:
+def copies_directory() -> Path:
     """Return the directory that has the copies, one directory for each host and for each file of a store."""
     return state_path() / COPIES
 
@@ -185,7 +194,7 @@ def keep_whole(cluster: str, name: str, metadata: bytes, path: Path) -> bool:
             order: list[str] = []
             for block in itertools.chain([metadata], iter(lambda: file.read(BLOCK), b"")):
                 blocks.add(block)
-                if not blocks.grows:
+                if not blocks.keeps_new_blocks:
                     this_command.discard()
                     return False
                 order.append(checksum(block))
@@ -193,12 +202,12 @@ def keep_whole(cluster: str, name: str, metadata: bytes, path: Path) -> bool:
     except OSError:
         return False
     for command in _KEEPING_COMMANDS:
-        command.used |= this_command.used
+        command.used_directories |= this_command.used_directories
         command.has_the_only_copy = True
     return True
 
 
-def downloaded_once(
+def download_once(
     url: str, size: int, version: Callable[[], str], download: Callable[[], Iterator[bytes]]
 ) -> Generator[bytes, None, None]:
     """Yield a store's file as it is stored: from the copy if that is of its ``version``, else as it is downloaded.
@@ -213,25 +222,25 @@ def downloaded_once(
     yielded_bytes = 0
     command = _KEEPING_COMMANDS[-1]
     with contextlib.suppress(SourceError):
-        for block in whole(url, name):
+        for block in read_whole(url, name):
             yielded_bytes += len(block)
             yield block
         if yielded_bytes == size:
-            command.used.update(filter(_read_key, _directories(url)))
+            command.used_directories.update(filter(_read_key, _directories(url)))
             return
     for directory in _directories(url):  # of another version, or damaged
-        command.used.discard(directory)
+        command.used_directories.discard(directory)
         _remove(directory)
     blocks = Blocks(url, 0 if command.is_brief else size)
     order = list[str]()
     for piece in download():
-        if blocks.grows:
+        if blocks.keeps_new_blocks:
             blocks.add(piece)
             order.append(checksum(piece))
         if yielded_bytes < len(piece):
             yield piece[yielded_bytes:]
         yielded_bytes = max(0, yielded_bytes - len(piece))
-    if blocks.grows and version() == first_version:
+    if blocks.keeps_new_blocks and version() == first_version:
         with contextlib.suppress(OSError):
             blocks.name_file(name, order)
 
@@ -241,13 +250,13 @@ def whole_files(cluster: str) -> list[str]:
     return sorted({file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER_SUFFIX}")})
 
 
-def whole(cluster: str, name: str) -> Iterator[bytes]:
+def read_whole(cluster: str, name: str) -> Iterator[bytes]:
     """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceError."""
     for directory, suffix in itertools.product(filter(_read_key, _directories(cluster)), (_ORDER_SUFFIX, _HELD_SUFFIX)):
         with contextlib.suppress(OSError, ValueError):
             if order := (directory / (name + suffix)).read_text().split():
                 return map(Blocks(among=[directory]).get, order)
-    raise SourceError(f"{place()} has no file of {name}")
+    raise SourceError(f"{copies_directory()} has no file of {name}")
 
 
 def hold(cluster: str, name: str, run: str) -> None:
@@ -278,7 +287,7 @@ def _directories(host: str = "") -> list[Path]:
     any_label = "[0-9a-f]" * 16
     label = _label(host) if host else any_label
     with contextlib.suppress(OSError):
-        return sorted(place().glob(f"{label}.{any_label}"))
+        return sorted(copies_directory().glob(f"{label}.{any_label}"))
     return []
 
 
@@ -301,7 +310,7 @@ def remove_expired() -> None:
     """Remove the copies whose time is over."""
     for directory in _directories():
         with contextlib.suppress(OSError):
-            max_age = _MAX_AGE_IF_HELD if _is_held(directory) else LONGEST
+            max_age = _MAX_AGE_IF_HELD if _is_held(directory) else MAX_AGE
             if directory.stat().st_mtime < time.time() - max_age:
                 _remove(directory)
 
@@ -315,11 +324,11 @@ def _remove_unusable() -> None:
 
 
 class Blocks:
-    """What is kept of one host. Without a host, nothing is. ``grows``: whether new blocks are kept."""
+    """What is kept of one host. Without a host, nothing is. ``keeps_new_blocks``: whether new blocks are kept."""
 
     def __init__(self, host: str = "", incoming_bytes: int = 0, *, among: Sequence[Path] = ()) -> None:
         """``incoming_bytes`` is the size of the file that is about to be fetched. ``among`` are directories to read."""
-        self.grows = False
+        self.keeps_new_blocks = False
         self._directory = Path()
         self._cipher: AESGCM | None = None
         self._unreadable = False
@@ -331,25 +340,25 @@ class Blocks:
             if host and incoming_bytes and _KEEPING_COMMANDS:
                 self._prepare(host, incoming_bytes, _KEEPING_COMMANDS[-1])
 
-    def _prepare(self, host: str, incoming_bytes: int, command: Keeping) -> None:
+    def _prepare(self, host: str, incoming_bytes: int, command: KeepingCommand) -> None:
         try:
             state_path().mkdir(mode=0o700, parents=True, exist_ok=True)
             # The plain file and the snapshot from it come first, if they are on the same disk.
-            is_shared = state_path().stat().st_dev == Path(scratch.place()).stat().st_dev
+            is_shared = state_path().stat().st_dev == Path(scratch.directory()).stat().st_dev
             scratch.require_room(str(state_path()), 4 * incoming_bytes if is_shared else incoming_bytes)
             if not self._cipher:
-                directory = place() / f"{_label(host)}.{secrets.token_hex(8)}"
+                directory = copies_directory() / f"{_label(host)}.{secrets.token_hex(8)}"
                 key = boot_key.create(_key_name(directory))
-                place().mkdir(mode=0o700, exist_ok=True)
+                copies_directory().mkdir(mode=0o700, exist_ok=True)
                 directory.mkdir(mode=0o700)
                 self._cipher = AESGCM(key)
                 self._directory = directory
-                command.begun.add(directory)
-            self.grows = True
+                command.created_directories.add(directory)
+            self.keeps_new_blocks = True
         except OSError as error:
             command.failure = error.strerror or "there is too little room"
         if self._cipher:
-            command.used.add(self._directory)
+            command.used_directories.add(self._directory)
 
     def name_file(self, name: str, order: Sequence[str]) -> None:
         """Record that these blocks make up a whole file. Raises OSError."""
@@ -371,11 +380,11 @@ class Blocks:
                     self._cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], name.encode())
                 )
         self._unreadable = True
-        raise SourceError(f"the copy in {place()} is damaged")
+        raise SourceError(f"the copy in {copies_directory()} is damaged")
 
     def add(self, block: bytes) -> None:
         """Keep a block, as long as that leaves room for the journal."""
-        if not (self.grows and self._cipher):
+        if not (self.keeps_new_blocks and self._cipher):
             return
         path = self._directory / checksum(block)
         nonce = os.urandom(_NONCE_BYTES)
@@ -387,4 +396,4 @@ class Blocks:
                 part.write_bytes(nonce + self._cipher.encrypt(nonce, zstandard.compress(block, 1), path.name.encode()))
                 part.replace(path)
         except OSError:
-            self.grows = False
+            self.keeps_new_blocks = False

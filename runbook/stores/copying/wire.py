@@ -20,11 +20,11 @@ _STEP_BYTES = 1024
 """Bytes that are decompressed at once. They can become 32 MiB."""
 
 
-class Failed(SourceError):
+class CannotSend(SourceError):
     """The host has answered that it cannot send this. Asking again does not help."""
 
 
-class NoPython(Failed):
+class NoPython(CannotSend):
     """The host cannot run ``on_host``."""
 
 
@@ -49,7 +49,7 @@ class _Input:
         return data
 
 
-def unpacked(pieces: Iterable[bytes], get_block: Callable[[str], bytes]) -> Iterator[bytes]:
+def unpack(pieces: Iterable[bytes], get_block: Callable[[str], bytes]) -> Iterator[bytes]:
     """Yield the data. ``get_block`` returns a block by its checksum. Raises SourceError."""
     source = _Input(pieces)
     while (kind := source.peek(1)) != b".":
@@ -68,9 +68,9 @@ def unpacked(pieces: Iterable[bytes], get_block: Callable[[str], bytes]) -> Iter
         elif kind == b"?":
             raise NoPython("it has no Python 3.8")
         elif kind == b"!":
-            raise Failed(printable(source.peek(200)[1:].decode(errors="replace").strip()))
+            raise CannotSend(printable(source.peek(200)[1:].decode(errors="replace").strip()))
         else:
-            raise Failed("the host's answer is damaged")
+            raise CannotSend("the host's answer is damaged")
 
 
 def _unpack_frame(source: _Input, unpacker: Any) -> Iterator[bytes]:
@@ -79,7 +79,7 @@ def _unpack_frame(source: _Input, unpacker: Any) -> Iterator[bytes]:
         try:
             data = unpacker.decompress(packed)
         except (zlib.error, zstandard.ZstdError) as error:
-            raise Failed("the host's answer is damaged") from error
+            raise CannotSend("the host's answer is damaged") from error
         source.buffer = source.buffer[len(packed) - len(unpacker.unused_data) :]
         if data:
             yield data

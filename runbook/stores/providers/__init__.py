@@ -25,7 +25,7 @@ class Access:
     certificate: bytes = b""
 
 
-def refuse_s3_encryption(location: StoreLocation) -> None:
+def require_no_s3_encryption(location: StoreLocation) -> None:
     """Raise StoreTrouble if the place has settings that only S3 knows."""
     if location.server_side or location.kms_key:
         raise StoreTrouble(

@@ -17,7 +17,7 @@ from typing import Any
 
 from runbook.stores.base import StoreTrouble, server_message
 
-INSTALL = 'add botocore: `pipx inject etcd-runbook botocore`, or in a clone of runbook: pip install ".[aws]"'
+INSTALL_ADVICE = 'add botocore: `pipx inject etcd-runbook botocore`, or in a clone of runbook: pip install ".[aws]"'
 _INDIRECT_LOGIN_KEYS = ("role_arn", "sso_session", "sso_start_url", "login_session", "credential_process")
 """Settings with which a profile gets its keys from elsewhere."""
 _CREDENTIALS_LIFETIME = timedelta(minutes=6)
@@ -58,7 +58,7 @@ class Profile:
         """Return the credentials; a role is assumed in ``region``. Raises StoreTrouble."""
         if key := next(filter(self.get, _INDIRECT_LOGIN_KEYS), ""):
             what = f"cannot use {self._url}: the profile {self.name} has {key}, which needs botocore"
-            do = f'{INSTALL}; or first run eval "$(aws configure export-credentials --format env)"'
+            do = f'{INSTALL_ADVICE}; or first run eval "$(aws configure export-credentials --format env)"'
             raise StoreTrouble(what, do, "no-credentials")
         return _as_credentials(*map(self.get, ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")))
 

@@ -7,10 +7,10 @@ from urllib.parse import unquote
 
 from runbook.model.plan import Plan, StoreLocation
 from runbook.stores.base import Store
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.stall_warning import Tell
 
 
 def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
     """Return the store at ``location``."""
-    return Files(Path(unquote(location.url.partition("://")[2])))
+    return LocalStore(Path(unquote(location.url.partition("://")[2])))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from runbook.model.plan import Plan, StoreLocation
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.host import HostFiles
+from runbook.stores.host import HostStore
 from runbook.stores.stall_warning import Tell
 
 
@@ -13,4 +13,4 @@ def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store
     node, _, directory = location.url.partition("://")[2].partition("/")
     if hosts is None or node not in (plan_node.name for plan_node in hosts.nodes):
         raise StoreTrouble(f"{location.url}: node {node} is not in the plan", "use the name of a node in the plan")
-    return HostFiles(hosts, node, f"/{directory}")
+    return HostStore(hosts, node, f"/{directory}")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from runbook.model.plan import Plan, StoreLocation
 from runbook.stores.base import Store
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 from runbook.stores.stall_warning import Tell
 
 
 def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
     """Return the store at ``location``."""
-    return Objects(location, tell)
+    return ObjectStorage(location, tell)

@@ -11,12 +11,12 @@ from urllib.parse import urlsplit
 
 from runbook.base.shell import Script, load
 from runbook.cluster import repair_files
-from runbook.cluster.commands import path_in_run_dir, script, script_probe, silent
+from runbook.cluster.commands import judge_no_output, path_in_run_dir, script, script_probe
 from runbook.model.step import Action, Command, Probe, Target
 from runbook.supervisors.registry import editors
 
 KEEPALIVED = "keepalived.service"
-HANDOVER = 10
+HANDOVER_SECONDS = 10
 """Seconds for keepalived to give its addresses up."""
 
 _ADDRESSES = load(__file__, "addresses")
@@ -26,7 +26,7 @@ LEFT = load(__file__, "left", "fence.LEFT")
 LIFT = load(__file__, "lift", "fence.LIFT")
 
 
-def put_up(target: Target) -> list[Action]:
+def fence_host(target: Target) -> list[Action]:
     """Return the actions that fence the host. The API server stops before etcd."""
     from runbook.supervisors.systemd.supervisor import Units
 
@@ -34,7 +34,7 @@ def put_up(target: Target) -> list[Action]:
     if not target.node.is_api_host:
         return services
     drop = script(DROP_ADDRESS, *_address_words(target), timeout=target.plan.timeouts.command, optional=True)
-    return [Units(target).fence_units(HANDOVER, KEEPALIVED), *services, drop]
+    return [Units(target).fence_units(HANDOVER_SECONDS, KEEPALIVED), *services, drop]
 
 
 def lift(target: Target, *, only_own: bool = False) -> Command:
@@ -47,10 +47,14 @@ def lift(target: Target, *, only_own: bool = False) -> Command:
     )
 
 
-def lifted(target: Target, *, only_own: bool = False) -> Probe:
+def lifted_probe(target: Target, *, only_own: bool = False) -> Probe:
     """Nothing is left that :func:`lift` would start."""
     return script_probe(
-        "no fence is left", LEFT, *_fence_paths(target, only_own), timeout=target.plan.timeouts.command, judge=silent
+        "no fence is left",
+        LEFT,
+        *_fence_paths(target, only_own),
+        timeout=target.plan.timeouts.command,
+        judge=judge_no_output,
     )
 
 
@@ -70,4 +74,4 @@ def _fence_paths(target: Target, only_own: bool) -> tuple[str, ...]:
 
 def _address_words(target: Target) -> tuple[str, str]:
     advertised = (urlsplit(url).hostname or "" for url in (*target.node.peer_urls, *target.node.client_urls))
-    return repair_files.virtual_ips(target), " ".join(dict.fromkeys((target.node.host, *advertised)))
+    return repair_files.virtual_ips_file(target), " ".join(dict.fromkeys((target.node.host, *advertised)))

@@ -9,7 +9,7 @@ from functools import partial
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import repair_files
-from runbook.cluster.address_edits import Change
+from runbook.cluster.address_edits import AddressChange
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.cluster.file_edits import REPLACE_FILE
 from runbook.model.network_address import host_and_port, normalize_host, parse_ip_address
@@ -17,10 +17,10 @@ from runbook.model.plan import Move, Node, Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import edits, manifest_files, pod_manifest
-from runbook.supervisors.static_pods.blank_host import KUBEADMS_OWN
+from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
-Edit = Callable[[Change, str], str]
+Edit = Callable[[AddressChange, str], str]
 ADD_NAMES = Script("moving.ADD_NAMES", repair_files.CERTIFICATES + REPLACE_FILE + load(__file__, "add_names"))
 HOSTS_FILE = "/etc/hosts"
 _KUBELET_FLAGS = ("/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet")
@@ -32,53 +32,58 @@ def old_address(move: Move, peer_urls: tuple[str, ...]) -> str:
     return normalize_host(move.old_address) or (host if parse_ip_address(host) else "")
 
 
-def settings(target: Target) -> dict[str, Edit]:
+def edits_by_file(target: Target) -> dict[str, Edit]:
     """Return the host's files, apart from its manifests. A host need not have all of them."""
     if not isinstance(target.host, Node):
-        return {f"{KUBEADMS_OWN}/kubelet.conf": Change.in_kubeconfig, HOSTS_FILE: Change.in_hosts_file}
+        return {
+            f"{KUBEADM_DIRECTORY}/kubelet.conf": AddressChange.edit_kubeconfig,
+            HOSTS_FILE: AddressChange.edit_hosts_file,
+        }
     admin_kubeconfigs = (
         target.node.paths.kubeconfig,
-        *(f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "super-admin")),
+        *(f"{KUBEADM_DIRECTORY}/{name}.conf" for name in ("admin", "super-admin")),
     )
-    service_kubeconfigs = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("kubelet", "controller-manager", "scheduler"))
+    service_kubeconfigs = (
+        f"{KUBEADM_DIRECTORY}/{name}.conf" for name in ("kubelet", "controller-manager", "scheduler")
+    )
     return {
-        **dict.fromkeys(admin_kubeconfigs, Change.in_kubeconfig),
-        **dict.fromkeys(service_kubeconfigs, partial(Change.in_kubeconfig, own=target.node.address)),
-        **dict.fromkeys(_KUBELET_FLAGS, Change.in_text),
+        **dict.fromkeys(admin_kubeconfigs, AddressChange.edit_kubeconfig),
+        **dict.fromkeys(service_kubeconfigs, partial(AddressChange.edit_kubeconfig, host_address=target.node.address)),
+        **dict.fromkeys(_KUBELET_FLAGS, AddressChange.edit_text),
         "/root/.kube/config": _edit_personal_kubeconfig,
-        HOSTS_FILE: Change.in_hosts_file,
+        HOSTS_FILE: AddressChange.edit_hosts_file,
     }
 
 
-def _edit_personal_kubeconfig(change: Change, text: str) -> str:
+def _edit_personal_kubeconfig(change: AddressChange, text: str) -> str:
     """A person's file may have other clusters, which must not get the endpoint."""
-    return replace(change, endpoint="").in_text(text)
+    return replace(change, endpoint="").edit_text(text)
 
 
-def manifests(target: Target, listing: Result) -> list[str]:
+def manifest_paths(target: Target, listing: Result) -> list[str]:
     """Return the paths of the control plane's manifests, from the listing of the kubelet's directory."""
-    names = manifest_files.programs_by_name(manifest_files.readable(listing) or {})
+    names = manifest_files.programs_by_name(manifest_files.parse_if_readable(listing) or {})
     return [f"{target.node.paths.manifests}/{name}" for name in names]
 
 
-def saved_manifests(target: Target) -> dict[str, Edit]:
+def saved_manifest_edits(target: Target) -> dict[str, Edit]:
     """Return the run's copies of the manifests, from which stopped pods start again."""
-    return {path_in_run_dir(target, f"manifests/{name}.yaml"): in_manifest for name in COMPONENTS}
+    return {path_in_run_dir(target, f"manifests/{name}.yaml"): edit_manifest for name in COMPONENTS}
 
 
-def in_manifest(change: Change, text: str) -> str:
+def edit_manifest(change: AddressChange, text: str) -> str:
     """Edit the addresses of a component: its own, and those of the members."""
-    return edits.with_peers(edits.with_own_addresses(text, change.in_text), change.in_text)
+    return edits.with_peers(edits.with_host_addresses(text, change.edit_text), change.edit_text)
 
 
-def etcd_afterwards(plan: Plan, node: Node, text: str, pod: StaticPod) -> StaticPod:
+def etcd_pod_after_move(plan: Plan, node: Node, text: str, pod: StaticPod) -> StaticPod:
     """Return etcd's pod with the address that the plan gives it; as it is, if the node stays or cannot be edited."""
     move = plan.find_move(node.name)
     old = old_address(move, pod.urls("initial-advertise-peer-urls")) if move else ""
     if not old:
         return pod
     try:
-        return pod_manifest.manifest(edits.readdressed(text, old, node.address), pod.main.elsewhere)
+        return pod_manifest.parse_manifest(edits.with_new_address(text, old, node.address), pod.main.referenced)
     except ParseError:
         return pod
 
@@ -90,7 +95,7 @@ def alternative_name(host: str) -> str:
 
 def new_names(target: Target) -> dict[str, list[str]]:
     """Return the certificates of a node, each with the names that the plan adds."""
-    etcd_pki, pki, _ = repair_files.renewal_places(target)
+    etcd_pki, pki, _ = repair_files.renewal_directories(target)
     member_names = [target.node.address] if target.plan.find_move(target.name) else []
     endpoint, _ = host_and_port(target.plan.endpoint, 0) or ("", 0)
     api_names = list(dict.fromkeys([*member_names, endpoint])) if endpoint and target.node.is_api_host else member_names
@@ -107,5 +112,5 @@ def add_names(target: Target, backup_dir: str = "") -> Command:
     pairs: list[str] = []
     for path, names in new_names(target).items():
         pairs += [path, ",".join(map(alternative_name, names))]
-    words = (*repair_files.renewal_places(target), backup_dir, *pairs)
-    return script(ADD_NAMES, *words, timeout=repair_files.SIGNING, changes=bool(backup_dir))
+    words = (*repair_files.renewal_directories(target), backup_dir, *pairs)
+    return script(ADD_NAMES, *words, timeout=repair_files.SIGNING_TIMEOUT, changes=bool(backup_dir))

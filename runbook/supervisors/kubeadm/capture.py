@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from runbook.base.text import listed, printable
-from runbook.base.untrusted import ParseError, from_yaml, whole
+from runbook.base.untrusted import ParseError, from_yaml, parse_digits
 from runbook.cluster import clients
 from runbook.cluster.commands import script
 from runbook.model.bundle import Bundle, File
@@ -23,27 +23,27 @@ from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.planfile.locations import check_host_path
 from runbook.supervisors.kubeadm import kubelet, needs, scripts
-from runbook.supervisors.kubeadm.needs import Kind, Need
+from runbook.supervisors.kubeadm.needs import Need, NeedKind
 from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
-ASKING = 15.0
+API_REQUEST_SECONDS = 15.0
 """Seconds for one request to the API server."""
-REQUIRED_BYTES = 4_000_000
-OPTIONAL_BYTES = 1_000_000
-ALL_BYTES = 12_000_000
+MAX_REQUIRED_BYTES = 4_000_000
+MAX_OPTIONAL_BYTES = 1_000_000
+MAX_TOTAL_BYTES = 12_000_000
 """The most of one file, and of all. With the archive's own bytes, that stays below ``bundles.MAX_BYTES``."""
-ENTRIES = 300
+MAX_ENTRIES = 300
 """A volume with so many files is not taken for configuration."""
-ROUNDS = 12
+MAX_ROUNDS = 12
 _HEADER_BYTES = 3072
 """The most bytes that an archive adds to a file."""
 _ENDINGS = (".yaml", ".yml", ".json")
-_KUBEADMS_NAMES = {f"{KUBE_SYSTEM}/{program}": name for name, program in manifest_files.FOUR.items()}
+_KUBEADMS_NAMES = {f"{KUBE_SYSTEM}/{program}": name for name, program in manifest_files.COMPONENTS_BY_FILE.items()}
 _REASONS = {"absent": "does not exist", "large": "is too large", "unreadable": "cannot be read"}
 
 
 @dataclass(frozen=True)
-class Captured:
+class CapturedBundle:
     """A host's bundle. ``causes`` say why it lacks what it must have, and ``warnings`` what else was left out."""
 
     bundle: Bundle
@@ -53,34 +53,34 @@ class Captured:
     """The endpoint of the host's container runtime, if the kubelet's settings name it."""
 
 
-def outline(target: Target) -> Command:
+def outline_question(target: Target) -> Command:
     """Return the question for only the manifests and the kubelet's settings."""
     return script(scripts.CAPTURE, target.node.paths.manifests, timeout=target.plan.timeouts.command, changes=False)
 
 
-def question(target: Target, *, with_keys: bool = True) -> Command:
+def bundle_question(target: Target, *, with_keys: bool = True) -> Command:
     """Return the question for the host's bundle. Without keys, a file with a private key gets a placeholder."""
-    first = outline(target)
-    argv = (*first.argv, *clients.kubectl_words(target, ASKING))
+    first = outline_question(target)
+    argv = (*first.argv, *clients.kubectl_words(target, API_REQUEST_SECONDS))
     return replace(first, argv=argv, large_output=True, sequel=_NextRound(target.node, first.timeout, with_keys))
 
 
-def parse(node: Node, result: Result) -> Captured:
+def parse(node: Node, result: Result) -> CapturedBundle:
     """Parse the whole answer to either question. Raises ParseError, which never quotes the output."""
     if not result.ok:
         raise ParseError(Result(result.code, err=result.err).tail(1) or f"exit code {result.code}")
     answer = _CaptureAnswer(node, result.out)
     bundle = answer.bundle
-    wanted = answer.wanted()
-    causes = [answer.why_not(need.path) for need in needs.missing(bundle)]
+    wanted = answer.wanted_files()
+    causes = [answer.explain_absence(need.path) for need in needs.missing_files(bundle)]
     if "failure" in answer.texts:
         causes.append(f"the API server does not answer: {Result(1, err=answer.texts['failure']).tail(1)}")
-    left_out = [need.path for need in wanted if need.kind is Kind.OPTIONAL and answer.is_left_out(need.path)]
+    left_out = [need.path for need in wanted if need.kind is NeedKind.OPTIONAL and answer.is_left_out(need.path)]
     warnings = [*answer.warnings, *answer.volumes_left_out()]
     if left_out:
-        warnings.append(f"some files are left out: {listed(map(answer.why_not, left_out[:10]))}")
-    instance = "".join(line.file().text for line in answer.of_kind("instance"))
-    return Captured(bundle, tuple(causes), tuple(warnings), kubelet.socket(bundle, instance))
+        warnings.append(f"some files are left out: {listed(map(answer.explain_absence, left_out[:10]))}")
+    instance = "".join(line.file().text for line in answer.lines_of_kind("instance"))
+    return CapturedBundle(bundle, tuple(causes), tuple(warnings), kubelet.runtime_socket(bundle, instance))
 
 
 @dataclass(frozen=True)
@@ -90,7 +90,7 @@ class _NextRound:
     node: Node = field(compare=False)
     timeout: float
     with_keys: bool
-    rounds: int = ROUNDS
+    rounds: int = MAX_ROUNDS
 
     def __call__(self, result: Result) -> Command | None:
         try:
@@ -132,64 +132,77 @@ class _CaptureAnswer:
             ]
         except ValueError:
             raise ParseError("the host's answer is incomplete") from None
-        self.states = {line.path: line.kind for line in self.of_kind("file", "other", *_REASONS)}
-        self.sizes = {line.path: whole(line.detail) or 0 for line in self.of_kind("entry")}
-        self.texts = {line.path: line.file().text for line in self.of_kind("text")}
+        self.states = {line.path: line.kind for line in self.lines_of_kind("file", "other", *_REASONS)}
+        self.sizes = {line.path: parse_digits(line.detail) or 0 for line in self.lines_of_kind("entry")}
+        self.texts = {line.path: line.file().text for line in self.lines_of_kind("text")}
         self.warnings: list[str] = []
-        files = (line.file() for line in self.of_kind("file") if not check_host_path(line.path))
+        files = (line.file() for line in self.lines_of_kind("file") if not check_host_path(line.path))
         self.bundle = within_limit(
             Bundle(
                 host=node.name,
                 manifests=node.paths.manifests,
-                files=(*originals((line.file() for line in self.of_kind("manifest")), self.warnings), *files),
+                files=(
+                    *original_manifests((line.file() for line in self.lines_of_kind("manifest")), self.warnings),
+                    *files,
+                ),
                 cluster_configuration=self.texts.get("kubeadm-config", ""),
                 kubelet_configuration=self.texts.get("kubelet-config", ""),
                 etcd_pki=posixpath.dirname(node.paths.etcd_ca),
-                kubelet_flags=kubelet.flags_in(line.file().text for line in self.of_kind("flags")),
-                not_files=tuple(line.path for line in self.of_kind("other")),
+                kubelet_flags=kubelet.parse_flags(line.file().text for line in self.lines_of_kind("flags")),
+                not_files=tuple(line.path for line in self.lines_of_kind("other")),
             )
         )
-        self.needs = needs.of(self.bundle)
+        self.needs = needs.find_needs(self.bundle)
 
-    def of_kind(self, *kinds: str) -> list[_Line]:
+    def lines_of_kind(self, *kinds: str) -> list[_Line]:
         return [line for line in self.lines if line.kind in kinds]
 
     def _entries(self, volume: Need) -> list[str]:
         return [path for path in self.sizes if needs.is_within(path, volume.path)]
 
     def _files_in_volume(self, volume: Need) -> list[Need]:
-        files = (replace(volume, path=path, kind=Kind.OPTIONAL) for path in self._entries(volume))
+        files = (replace(volume, path=path, kind=NeedKind.OPTIONAL) for path in self._entries(volume))
         return needs.worth_copying(self.bundle, files, self.needs)
 
     def _is_copied(self, volume: Need) -> bool:
         sizes = [self.sizes[path] for path in self._entries(volume)]
-        small_bytes = sum(size for size in sizes if size <= OPTIONAL_BYTES)
-        return volume.kind is Kind.CONFIGURATION and len(sizes) < ENTRIES and small_bytes <= REQUIRED_BYTES
+        small_bytes = sum(size for size in sizes if size <= MAX_OPTIONAL_BYTES)
+        return volume.kind is NeedKind.CONFIGURATION and len(sizes) < MAX_ENTRIES and small_bytes <= MAX_REQUIRED_BYTES
 
     def _volumes(self) -> list[Need]:
-        return [need for need in self.needs if need.kind in (Kind.CONFIGURATION, Kind.DATA) and need.path.isprintable()]
+        return [
+            need
+            for need in self.needs
+            if need.kind in (NeedKind.CONFIGURATION, NeedKind.DATA) and need.path.isprintable()
+        ]
 
-    def wanted(self) -> list[Need]:
+    def wanted_files(self) -> list[Need]:
         """Return each file to copy once, as required if anything requires it."""
         files = [
             need for volume in self._volumes() if self._is_copied(volume) for need in self._files_in_volume(volume)
         ]
-        files += [need for kind in (Kind.OPTIONAL, Kind.REQUIRED) for need in self.needs if need.kind is kind]
+        files += [need for kind in (NeedKind.OPTIONAL, NeedKind.REQUIRED) for need in self.needs if need.kind is kind]
         return list({need.path: need for need in files}.values())
 
     def open_questions(self) -> Iterator[str]:
         """Yield the arguments of capture_more.sh."""
-        for need in self.wanted():
+        for need in self.wanted_files():
             if need.path not in self.states and not check_host_path(need.path):
-                yield from ("file", str(REQUIRED_BYTES if need.kind is Kind.REQUIRED else OPTIONAL_BYTES), need.path)
-        for path in sorted({need.path for need in self._volumes()} - {line.path for line in self.of_kind("listed")}):
-            yield from ("list", str(ENTRIES), path)
+                yield from (
+                    "file",
+                    str(MAX_REQUIRED_BYTES if need.kind is NeedKind.REQUIRED else MAX_OPTIONAL_BYTES),
+                    need.path,
+                )
+        for path in sorted(
+            {need.path for need in self._volumes()} - {line.path for line in self.lines_of_kind("listed")}
+        ):
+            yield from ("list", str(MAX_ENTRIES), path)
 
     def is_left_out(self, path: str) -> bool:
         exists = self.states[path] not in ("absent", "other") if path in self.states else path in self.sizes
         return exists and not self.bundle.has_file(path)
 
-    def why_not(self, path: str) -> str:
+    def explain_absence(self, path: str) -> str:
         if fault := check_host_path(path):
             return printable(f"the path {path} {fault}")
         if self.states.get(path) == "file":
@@ -197,22 +210,22 @@ class _CaptureAnswer:
         return f"{path} {_REASONS.get(self.states.get(path, ''), 'was not read')}"
 
     def volumes_left_out(self) -> Iterator[str]:
-        outputs = [need.path for need in self.needs if need.kind is Kind.OUTPUT]
+        outputs = [need.path for need in self.needs if need.kind is NeedKind.OUTPUT]
         for volume in {need.path: need for need in self._volumes() if not self._is_copied(need)}.values():
-            has_output = volume.kind is Kind.DATA and any(needs.is_within(path, volume.path) for path in outputs)
+            has_output = volume.kind is NeedKind.DATA and any(needs.is_within(path, volume.path) for path in outputs)
             if not has_output and any(not self.bundle.has_file(need.path) for need in self._files_in_volume(volume)):
-                why = "is writable and not below /etc" if volume.kind is Kind.DATA else "has too much in it"
+                why = "is writable and not below /etc" if volume.kind is NeedKind.DATA else "has too much in it"
                 yield f"the volume {volume} {why}, so only the files that a setting names are copied"
 
 
 def within_limit(bundle: Bundle) -> Bundle:
     """Return the bundle with as many files as a store takes. Large optional files go first."""
-    if sum(len(file.content) + _HEADER_BYTES for file in bundle.files) <= ALL_BYTES:
+    if sum(len(file.content) + _HEADER_BYTES for file in bundle.files) <= MAX_TOTAL_BYTES:
         return bundle
-    required = {need.path for need in needs.of(bundle) if need.kind is Kind.REQUIRED}
+    required = {need.path for need in needs.find_needs(bundle) if need.kind is NeedKind.REQUIRED}
     required |= {file.path for file in bundle.pods.values()}
     kept = []
-    room = ALL_BYTES
+    room = MAX_TOTAL_BYTES
     for file in sorted(bundle.files, key=lambda file: (file.path not in required, len(file.content))):
         if len(file.content) + _HEADER_BYTES <= room:
             room -= len(file.content) + _HEADER_BYTES
@@ -220,7 +233,7 @@ def within_limit(bundle: Bundle) -> Bundle:
     return replace(bundle, files=tuple(kept))
 
 
-def originals(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
+def original_manifests(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
     """Yield one manifest of each pod. The kubelet reads files with any ending, so a copy would overrule the edits.
 
     The control plane's get kubeadm's names, so that the bundles of all hosts agree.
@@ -248,7 +261,7 @@ def _pod_name(file: File) -> str:
         document = from_yaml(file.text)
         if not isinstance(document, dict) or document.get("kind") != "Pod":
             return ""
-        pod = pod_manifest.manifest(file.text)
+        pod = pod_manifest.parse_manifest(file.text)
     except ParseError:
         return file.path if file.path.endswith(_ENDINGS) else ""
     return f"{pod.namespace}/{pod.name}"

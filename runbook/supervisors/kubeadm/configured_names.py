@@ -29,7 +29,7 @@ _STORED = Script(
 )
 
 
-def ask(target: Target) -> Command:
+def names_question(target: Target) -> Command:
     """Return the question to the kubelet's file, to any other API server, and to the host's etcd. It never fails."""
     path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
     commands: dict[str, tuple[str, ...]] = {
@@ -43,18 +43,20 @@ def ask(target: Target) -> Command:
     return functools.reduce(in_turn, lines)
 
 
-def names(answer: str) -> list[str]:
+def parse_names(answer: str) -> list[str]:
     """Return the Service's name in the cluster's domain, and the endpoint and the certSANs if they can be read."""
     outputs = {name: text for name, _, text in (line.partition(" ") for line in answer.splitlines())}
     for config_map in _config_maps(outputs):
         with contextlib.suppress(ParseError):
-            config = Untrusted(from_yaml(config_map.maybe("data").text("ClusterConfiguration")), "kubeadm-config")
+            config = Untrusted(
+                from_yaml(config_map.optional_child("data").text("ClusterConfiguration")), "kubeadm-config"
+            )
             endpoint = host_and_port(f"https://{config.text('controlPlaneEndpoint', '')}", 0)
-            domain = config.maybe("networking").text("dnsDomain", "") or _DOMAIN
+            domain = config.optional_child("networking").text("dnsDomain", "") or _DOMAIN
             return [
                 f"{SERVICE}.{domain}",
                 *(endpoint[:1] if endpoint else ()),
-                *config.maybe("apiServer").texts("certSANs"),
+                *config.optional_child("apiServer").texts("certSANs"),
             ]
     kubelet_domain = re.match(r"""clusterDomain:[ "']*([\w.-]*\w)""", outputs.get("kubelet", ""))
     return [f"{SERVICE}.{kubelet_domain[1] if kubelet_domain else _DOMAIN}"]

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, is_loopback, parse_ip_address
@@ -35,22 +35,22 @@ class ControlPlane:
         return self.api.flag("advertise-address")
 
     @property
-    def listens(self) -> ApiServer:
+    def api_address(self) -> ApiServer:
         """Where the API server of the bundle's host listens."""
         return self.api.listens or ApiServer()
 
     @property
-    def own_endpoint(self) -> str:
+    def host_endpoint(self) -> str:
         """``HOST:PORT`` of that API server."""
-        return ApiServer(self.address, self.listens.secure_port).socket
+        return ApiServer(self.address, self.api_address.secure_port).socket
 
     @property
     def endpoint(self) -> str:
         """``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
         named = self.named_endpoint
         named = f"[{named}]" if ":" in named and parse_ip_address(named) else named
-        address = host_and_port(f"https://{named}", self.listens.secure_port)
-        return ApiServer(*address).socket if named and address else self.own_endpoint
+        address = host_and_port(f"https://{named}", self.api_address.secure_port)
+        return ApiServer(*address).socket if named and address else self.host_endpoint
 
     @property
     def paths(self) -> Paths:
@@ -72,30 +72,32 @@ class ControlPlane:
     @property
     def images(self) -> list[str]:
         """The images of all static pods."""
-        return sorted({container.image for pod in self.pods.values() for container in (*pod.before, *pod.containers)})
+        return sorted(
+            {container.image for pod in self.pods.values() for container in (*pod.init_containers, *pod.containers)}
+        )
 
     @property
-    def expected(self) -> list[str]:
+    def expected_paths(self) -> list[str]:
         """The volumes and the vital files that the kubelet, the bundle and kubeadm do not provide."""
-        provided = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
+        provided = [*self.files, *blank_host.issued_files(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
         volumes = (volume for pod in self.pods.values() for volume in pod.volumes.values())
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
-        paths |= {need.path for need in needs.missing(self.bundle) if need.is_vital}
+        paths |= {need.path for need in needs.missing_files(self.bundle) if need.is_vital}
         return sorted(path for path in paths if not any(needs.is_within(file, path) for file in provided))
 
-    def naming(self, addresses: Sequence[str]) -> list[str]:
+    def files_naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
         patterns = [edits.whole_word(address) for address in addresses]
         others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
         return [file.path for file in others if any(pattern.search(file.text) for pattern in patterns)]
 
-    def on(self, node: Node, address: str) -> Node:
+    def node_at(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
         old = _url_host_part(self.address)
         new = _url_host_part(address)
         peer_urls = tuple(url.replace(old, new) for url in self.member.peer_urls)
         client_urls = tuple(url.replace(old, new) for url in self.member.client_urls)
-        api_server = self.listens
+        api_server = self.api_address
         if api_server.bind_address == self.address:
             api_server = replace(api_server, bind_address=address)
         paths = replace(self.paths, workspace=node.paths.workspace)
@@ -112,8 +114,8 @@ class ControlPlane:
             yield f"{API_SERVER} has no --advertise-address"
         if not member.data_dir or member.wal_dir is None:
             yield "etcd's data is not on the host"
-        if posixpath.dirname(self.pki) != blank_host.KUBEADMS_OWN:
-            yield f"the certificates are not below {blank_host.KUBEADMS_OWN}"
+        if posixpath.dirname(self.pki) != blank_host.KUBEADM_DIRECTORY:
+            yield f"the certificates are not below {blank_host.KUBEADM_DIRECTORY}"
         urls = (*member.peer_urls, *member.client_urls)
         if not member.peer_urls or {_url_host(url) for url in urls} != {self.address}:
             yield f"etcd does not advertise the API server's address {self.address}, but {','.join(urls)}"
@@ -123,11 +125,11 @@ class ControlPlane:
 
     def with_endpoint(self, endpoint: str) -> Bundle:
         """Return the bundle for a cluster with this endpoint. Raises ParseError."""
-        text = edited(self.bundle.cluster_configuration, lambda data: data.update(controlPlaneEndpoint=endpoint))
+        text = edit_yaml(self.bundle.cluster_configuration, lambda data: data.update(controlPlaneEndpoint=endpoint))
         return replace(self.bundle, cluster_configuration=text)
 
 
-def of(bundle: Bundle) -> ControlPlane:
+def parse_control_plane(bundle: Bundle) -> ControlPlane:
     """Read the bundle. Raises ParseError."""
     pods: dict[str, StaticPod] = {}
     for file in bundle.files:
@@ -137,7 +139,7 @@ def of(bundle: Bundle) -> ControlPlane:
         if not name:
             continue
         try:
-            pods[name] = pod_manifest.manifest(file.text)
+            pods[name] = pod_manifest.parse_manifest(file.text)
         except ParseError as error:
             raise ParseError(f"{file.path}: {error}") from None
     if lacking := [name for name in COMPONENTS if name not in pods]:
@@ -148,8 +150,10 @@ def of(bundle: Bundle) -> ControlPlane:
     endpoint = configuration.text("controlPlaneEndpoint", "")
     if not configuration.text("apiVersion").startswith("kubeadm."):
         raise ParseError("the ClusterConfiguration is not kubeadm's")
-    member = host_config.member(pods[ETCD], bundle.manifests)
-    return ControlPlane(bundle, pods, member, host_config.api_server(pods[API_SERVER], bundle.manifests), endpoint)
+    member = host_config.member_config(pods[ETCD], bundle.manifests)
+    return ControlPlane(
+        bundle, pods, member, host_config.api_server_config(pods[API_SERVER], bundle.manifests), endpoint
+    )
 
 
 def address_of(node: Node) -> str:

@@ -13,24 +13,24 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from runbook.base.errors import Refused
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
-from runbook.cluster.identity import PUBLISHED
+from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.tally import ENCRYPTED
 from runbook.etcd_files.objects import encryption
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.objects.index import Index, Wanted
-from runbook.members.recovery.rebuild import opened
+from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.members.recovery.rebuild import open_database
 from runbook.model.bundle import Bundle
 from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 
-TRUSTED = {"ca": "client-ca-file", "front-proxy-ca": "requestheader-client-ca-file"}
+PUBLISHED_CAS = {"ca": "client-ca-file", "front-proxy-ca": "requestheader-client-ca-file"}
 """The CAs that API servers publish in a ConfigMap, each with its key there."""
 _UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm)
 
 
 @dataclass(frozen=True)
-class Fit:
+class BundleFit:
     """``faults`` would make a restore on new machines fail. ``unproven`` are the things that could not be compared."""
 
     faults: tuple[str, ...]
@@ -39,26 +39,33 @@ class Fit:
     """What keeps the bundle from being complete. A person may be able to put such a file on the machines."""
 
 
-def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
+def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content) -> BundleFit:
     """Compare the CAs and the encryption keys with the snapshot. Raises NotBolt and OSError."""
-    lacks = tuple(needs.lacks(bundle))
+    lacks = tuple(needs.describe_lacks(bundle))
     try:
-        plane = control_plane.of(bundle)
-        keys = keys_of(plane)
+        plane = control_plane.parse_control_plane(bundle)
+        keys = encryption_keys(plane)
     except ParseError as error:
-        return Fit((str(error),), lacks=lacks)
+        return BundleFit((str(error),), lacks=lacks)
     faults = [*plane.obstacles(), *_key_pair_faults(plane)]
     unproven = []
     with snapshot.open("rb") as file:
-        index = Index("the snapshot", opened(file), Wanted(prefix=(plane.api.etcd_prefix + PUBLISHED).encode()), keys)
+        index = Index(
+            "the snapshot",
+            open_database(file),
+            WantedKeys(prefix=(plane.api.etcd_prefix + PUBLISHED_CAS_KEY).encode()),
+            keys,
+        )
         published = _published_cas(index)
-        for name, key in TRUSTED.items():
+        for name, key in PUBLISHED_CAS.items():
             if not published.get(key):
                 unproven.append(f"the snapshot does not show whether {name}.crt is its cluster's")
             elif not _is_trusted(bundle.content(f"{plane.pki}/{name}.crt"), published[key]):
                 faults.append(f"{name}.crt is not a CA that the snapshot's cluster trusts")
         if content.encrypted:
-            faults += _decryption_faults(index.of(Wanted(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys)
+            faults += _decryption_faults(
+                index.with_wanted(WantedKeys(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys
+            )
     known = {(key.provider, key.name) for key in keys}
     path = needs.encryption_file(bundle)
     for encrypted in content.encrypted:
@@ -70,16 +77,16 @@ def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
             )
         elif (encrypted.provider.split()[0], encrypted.key) not in known:
             faults.append(f"the EncryptionConfiguration lacks the {encrypted.provider} key {printable(encrypted.key)}")
-    return Fit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
+    return BundleFit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
 
 
-def keys_of(plane: ControlPlane) -> list[EncryptionKey]:
+def encryption_keys(plane: ControlPlane) -> list[EncryptionKey]:
     """Return the keys of the bundle's EncryptionConfiguration. Raises ParseError."""
     path = needs.encryption_file(plane.bundle)
     if not plane.bundle.has_file(path):
         return []
     try:
-        return encryption.keys_in(plane.bundle.content(path))
+        return encryption.parse_keys(plane.bundle.content(path))
     except ValueError as error:
         raise ParseError(f"{path}: {error}") from None
 
@@ -132,7 +139,7 @@ def _decryption_faults(secrets: Index, keys: list[EncryptionKey]) -> Iterator[st
     """A key may have the right name and another value, so each decrypts one Secret."""
     untried = {f"k8s:enc:{key.provider}:v1:{key.name}:".encode(): key for key in keys}
     for name in secrets.live:
-        _, value = secrets.stored(name)
+        _, value = secrets.read_stored(name)
         header = ENCRYPTED.match(value)
         key = untried.pop(header[0], None) if header else None
         if key:

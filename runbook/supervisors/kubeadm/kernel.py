@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from runbook.base.shell import load
-from runbook.cluster.tested_versions import Series, series
+from runbook.cluster.tested_versions import Series, parse_series
 from runbook.model.bundle import Bundle
 from runbook.supervisors.kubeadm import kubelet
 
@@ -33,16 +33,16 @@ _REFUSALS = (
 )
 
 
-def refusals(output: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
+def find_refusals(output: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
     """Yield why a kubelet of this version would not start with the bundle's settings, and what to do."""
     signs = output.split()
-    kubelet_series = series(version)
+    kubelet_series = parse_series(version)
     for refusal in _REFUSALS:
         if refusal.sign not in signs or f"{refusal.flag}=false" in signs:
             continue
         if any(refusal.setting in patch.text for patch in kubelet.patches(bundle)):
             continue
-        value = kubelet.setting(bundle.kubelet_configuration, refusal.setting).lower()
+        value = kubelet.read_setting(bundle.kubelet_configuration, refusal.setting).lower()
         defaults_to_true = kubelet_series and kubelet_series >= refusal.since
         if value == "true" or (not value and defaults_to_true):
             yield f"{refusal.saw}, so its kubelet would not start", refusal.do

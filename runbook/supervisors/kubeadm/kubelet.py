@@ -24,7 +24,7 @@ _ANY_ADDRESS = ("0.0.0.0", "::")  # noqa: S104 - as --node-ip, these only choose
 _FLAG = re.compile(r"""(?<![\w-])--(\w[\w-]*)(?:(?:=| +(?![-$]))\\?["']?([^\s"'\\]+))?""")
 
 
-def flags_in(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
+def parse_flags(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
     """Return name and value of each flag in the unit's files of variables and its drop-ins. The last one counts."""
     lines = (line for text in texts for line in text.splitlines())
     flag_lines = (line for line in lines if not line.lstrip().startswith(("#", ";", "ExecStartP", "ExecStop")))
@@ -37,17 +37,17 @@ def added_flags(bundle: Bundle) -> dict[str, str]:
     return {name: value for name, value in bundle.kubelet_flags if name not in _KUBEADM_FLAGS}
 
 
-def socket(bundle: Bundle, instance_config: str) -> str:
+def runtime_socket(bundle: Bundle, instance_config: str) -> str:
     """Return the endpoint of the kubelet's runtime, from its flags or from instance-config.yaml; "" if unknown."""
-    return dict(bundle.kubelet_flags).get(_ENDPOINT) or setting(instance_config, "containerRuntimeEndpoint")
+    return dict(bundle.kubelet_flags).get(_ENDPOINT) or read_setting(instance_config, "containerRuntimeEndpoint")
 
 
-def setting(text: str, *keys: str) -> str:
+def read_setting(text: str, *keys: str) -> str:
     """Return a value in a YAML text, by the keys that lead to it; "" if it has none."""
     with contextlib.suppress(ParseError):
         document = Untrusted(from_yaml(text), "")
         for key in keys[:-1]:
-            document = document.maybe(key)
+            document = document.optional_child(key)
         return document.text(keys[-1], "")
     return ""
 
@@ -72,7 +72,7 @@ def takes_patches(bundle: Bundle, address: str) -> bool:
     return bool(texts) and not any("providerID" in text or whole_word(address).search(text) for text in texts)
 
 
-def not_passed_on(bundle: Bundle, address: str, has: Collection[str] = ()) -> Iterator[str]:
+def settings_not_passed_on(bundle: Bundle, address: str, has: Collection[str] = ()) -> Iterator[str]:
     """Yield the settings that another host does not get, unless it ``has`` them. A flag may be one machine's own."""
     flags = {name: value for name, value in added_flags(bundle).items() if name not in has}
     if flags.get(NODE_IP) in (address, *_ANY_ADDRESS):

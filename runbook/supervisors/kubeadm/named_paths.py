@@ -23,7 +23,7 @@ _KUBECONFIG_PATH_KEYS = ("certificate-authority", "client-certificate", "client-
 _PATH_IN_TEXT = re.compile(r"(?<![\w/.])/[\w.][\w./@+%-]*")
 
 
-class Use(Enum):
+class PathUse(Enum):
     """What a program does with a path, as far as the names tell."""
 
     READS = auto()
@@ -31,14 +31,14 @@ class Use(Enum):
     UNKNOWN = auto()
 
 
-class Named(NamedTuple):
+class NamedPath(NamedTuple):
     """An absolute path in the container."""
 
     path: str
-    use: Use
+    use: PathUse
 
 
-def in_container(container: Container) -> Iterator[Named]:
+def find_in_container(container: Container) -> Iterator[NamedPath]:
     """Yield the paths in its command, arguments and variables."""
     flag = ""
     for word in container.command:
@@ -60,7 +60,7 @@ def in_container(container: Container) -> Iterator[Named]:
 
 
 @lru_cache(maxsize=128)
-def in_file(path: str, content: bytes) -> tuple[Named, ...]:
+def find_in_file(path: str, content: bytes) -> tuple[NamedPath, ...]:
     """Return the paths in the file that a container has at ``path``. Cached, because each round of reading asks."""
     if b"\0" in content or content.startswith(b"-----BEGIN"):
         return ()
@@ -72,7 +72,7 @@ def in_file(path: str, content: bytes) -> tuple[Named, ...]:
     return tuple(_find_in_document(path, document) if isinstance(document, dict) else _find_in_text(text))
 
 
-def _find_in_document(path: str, document: dict[str, Any]) -> Iterator[Named]:
+def _find_in_document(path: str, document: dict[str, Any]) -> Iterator[NamedPath]:
     """In a kubeconfig and in an AdmissionConfiguration, a path may be relative to the file."""
     is_kubeconfig = "clusters" in document or "users" in document
     for key, value in _leaf_values("", document):
@@ -81,7 +81,7 @@ def _find_in_document(path: str, document: dict[str, Any]) -> Iterator[Named]:
         else:
             is_path = key == "path" and document.get("kind") == "AdmissionConfiguration"
         if is_path:
-            yield Named(posixpath.normpath(posixpath.join(posixpath.dirname(path), value)), Use.READS)
+            yield NamedPath(posixpath.normpath(posixpath.join(posixpath.dirname(path), value)), PathUse.READS)
         else:
             yield from _find_in_value(key, value)
 
@@ -97,30 +97,30 @@ def _leaf_values(key: str, value: Any) -> Iterator[tuple[str, str]]:
         yield key, value
 
 
-def _find_in_value(name: str, value: str) -> Iterator[Named]:
+def _find_in_value(name: str, value: str) -> Iterator[NamedPath]:
     """A value may be a list of paths, or have one somewhere in it."""
     value = value.removeprefix("file://")
     if not value.startswith("/") or " -" in value or "\n" in value:
         for named in _find_in_text(value):
-            yield Named(named.path, Use.WRITES) if _OUTPUT_SETTING.search(name) else named
+            yield NamedPath(named.path, PathUse.WRITES) if _OUTPUT_SETTING.search(name) else named
         return
     for path in re.split("[,:]", value):
         if path.startswith("/"):
-            yield Named(posixpath.normpath(path), _guess_use(name, path))
+            yield NamedPath(posixpath.normpath(path), _guess_use(name, path))
 
 
-def _guess_use(name: str, path: str) -> Use:
+def _guess_use(name: str, path: str) -> PathUse:
     if _OUTPUT_SETTING.search(name) or path.endswith((".log", ".pid", ".lock", ".sock", ".socket")):
-        return Use.WRITES
+        return PathUse.WRITES
     is_literal = "$" not in path and "*" not in path
     return (
-        Use.READS
+        PathUse.READS
         if is_literal and (_INPUT_SETTING.search(name) or path.endswith(_CONFIGURATION_ENDINGS))
-        else Use.UNKNOWN
+        else PathUse.UNKNOWN
     )
 
 
-def _find_in_text(text: str) -> Iterator[Named]:
+def _find_in_text(text: str) -> Iterator[NamedPath]:
     for line in text.splitlines():
         if not line.lstrip().startswith(("#", ";")):
-            yield from (Named(posixpath.normpath(path), Use.UNKNOWN) for path in _PATH_IN_TEXT.findall(line))
+            yield from (NamedPath(posixpath.normpath(path), PathUse.UNKNOWN) for path in _PATH_IN_TEXT.findall(line))

@@ -18,16 +18,16 @@ from runbook.etcd_files.objects import encryption
 from runbook.model.bundle import Bundle
 from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.supervisors.kubeadm import named_paths
-from runbook.supervisors.kubeadm.named_paths import Named, Use
+from runbook.supervisors.kubeadm.named_paths import NamedPath, PathUse
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
-PATCHES = f"{blank_host.KUBEADMS_OWN}/patches"
+PATCHES = f"{blank_host.KUBEADM_DIRECTORY}/patches"
 _MACHINE_PATHS = (
     *("/proc", "/sys", "/dev", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/var/lib/kubelet/pki"),
     *(f"/etc/{name}" for name in ("hosts", "hostname", "localtime", "machine-id", "nsswitch.conf", "resolv.conf")),
     *(f"/etc/{name}" for name in ("os-release", "passwd", "group", "shadow")),
-    *blank_host.OF_KUBELET,
+    *blank_host.KUBELET_FILES,
 )
 """Each machine has its own. These are never copied, and neither is the system's list of CAs."""
 _SYSTEMS_CAS = ("ca-certificates.crt", "ca-bundle.crt", "tls-ca-bundle.pem")
@@ -41,14 +41,14 @@ _RUNTIME_DIRECTORIES = (
     "/var/run",
     "/var/log",
     "/var/lib/kubelet",
-    posixpath.join(blank_host.KUBEADMS_OWN, "tmp"),
+    posixpath.join(blank_host.KUBEADM_DIRECTORY, "tmp"),
 )
 """Only a file that a program is told to read counts there."""
 _TOO_WIDE = ("/", "/etc", "/etc/ssl", "/usr", "/var", "/var/lib", "/opt", "/home", "/root")
 _LOG = re.compile(r"\.log([.-]\d+)?(\.gz)?$")
 
 
-class Kind(Enum):
+class NeedKind(Enum):
     """How much a path matters."""
 
     REQUIRED = auto()
@@ -65,44 +65,47 @@ class Kind(Enum):
 
 @dataclass(frozen=True)
 class Need:
-    """A path on the host. ``by`` is the file that names it, and ``pod`` the name of the manifest; "" for kubeadm."""
+    """A path on the host.
+
+    ``named_in`` is the file that names it, and ``pod`` the name of the manifest; "" for kubeadm.
+    """
 
     path: str
-    kind: Kind
+    kind: NeedKind
     pod: str = ""
-    by: str = ""
+    named_in: str = ""
 
     @property
     def is_vital(self) -> bool:
         """True if kubeadm, or one of its four pods, fails without the file."""
-        return self.kind is Kind.REQUIRED and self.pod in ("", *COMPONENTS)
+        return self.kind is NeedKind.REQUIRED and self.pod in ("", *COMPONENTS)
 
     def __str__(self) -> str:
-        return printable(f"{self.path} (named in {posixpath.basename(self.by)})" if self.by else self.path)
+        return printable(f"{self.path} (named in {posixpath.basename(self.named_in)})" if self.named_in else self.path)
 
 
-def pods(bundle: Bundle) -> dict[str, StaticPod]:
+def parse_pods(bundle: Bundle) -> dict[str, StaticPod]:
     """Return the static pods that can be parsed, by name."""
     parsed = {}
     for name, file in bundle.pods.items():
         with contextlib.suppress(ParseError):
-            parsed[name] = pod_manifest.manifest(file.text)
+            parsed[name] = pod_manifest.parse_manifest(file.text)
     return parsed
 
 
 def has_components(bundle: Bundle) -> bool:
     """Return True if kubeadm's four manifests are there, and can be parsed."""
-    return pods(bundle).keys() >= set(COMPONENTS)
+    return parse_pods(bundle).keys() >= set(COMPONENTS)
 
 
-def of(bundle: Bundle) -> list[Need]:
+def find_needs(bundle: Bundle) -> list[Need]:
     """Return the paths that matter, without the files that kubeadm issues for each host."""
     stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")
     shared = [f"{stem}.{ending}" for stem in stems for ending in ("crt", "key")]
-    needs = [Need(path, Kind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
-    needs.append(Need(PATCHES, Kind.CONFIGURATION))
+    needs = [Need(path, NeedKind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
+    needs.append(Need(PATCHES, NeedKind.CONFIGURATION))
     if keys := encryption_file(bundle):
-        needs.append(Need(keys, Kind.REQUIRED, API_SERVER, bundle.pods[API_SERVER].path))
+        needs.append(Need(keys, NeedKind.REQUIRED, API_SERVER, bundle.pods[API_SERVER].path))
     needs += _needs_of_pods(bundle)
     return worth_copying(bundle, needs, needs)
 
@@ -114,13 +117,13 @@ def uses_super_admin(bundle: Bundle) -> bool:
 
 def worth_copying(bundle: Bundle, candidates: Iterable[Need], all_needs: Iterable[Need]) -> list[Need]:
     """Leave out of ``candidates`` what belongs to one machine, and what ``all_needs`` has as a pod's output."""
-    machine_paths = (*blank_host.issued(bundle.pki), blank_host.SUPER_ADMIN, bundle.manifests, *_MACHINE_PATHS)
-    transient_paths = (*(need.path for need in all_needs if need.kind is Kind.OUTPUT), *_RUNTIME_DIRECTORIES)
+    machine_paths = (*blank_host.issued_files(bundle.pki), blank_host.SUPER_ADMIN, bundle.manifests, *_MACHINE_PATHS)
+    transient_paths = (*(need.path for need in all_needs if need.kind is NeedKind.OUTPUT), *_RUNTIME_DIRECTORIES)
 
     def is_worth_copying(need: Need) -> bool:
         if is_within(need.path, *machine_paths) or posixpath.basename(need.path) in _SYSTEMS_CAS:
             return False
-        if need.kind in (Kind.REQUIRED, Kind.OUTPUT):
+        if need.kind in (NeedKind.REQUIRED, NeedKind.OUTPUT):
             return True
         return not (is_within(need.path, *transient_paths) or _LOG.search(need.path))
 
@@ -132,9 +135,9 @@ def is_within(path: str, *directories: str) -> bool:
     return f"{path}/".startswith(tuple(f"{directory}/" for directory in directories))
 
 
-def files_of(bundle: Bundle, pod: str) -> list[str]:
+def files_of_pod(bundle: Bundle, pod: str) -> list[str]:
     """Return the paths of the bundle's files that this pod names or mounts, and of its manifest."""
-    directories = [need.path for need in of(bundle) if need.pod == pod and need.kind is not Kind.OUTPUT]
+    directories = [need.path for need in find_needs(bundle) if need.pod == pod and need.kind is not NeedKind.OUTPUT]
     others = (
         file.path for file in bundle.files if not bundle.pod_name(file.path) and is_within(file.path, *directories)
     )
@@ -143,19 +146,19 @@ def files_of(bundle: Bundle, pod: str) -> list[str]:
 
 def encryption_file(bundle: Bundle) -> str:
     """Return the host's path of the EncryptionConfiguration; "" if the API server has none, or not from the host."""
-    api = pods(bundle).get(API_SERVER)
+    api = parse_pods(bundle).get(API_SERVER)
     path = api.flag("encryption-provider-config") if api else ""
     if not (api and path):
         return ""
     return (api.on_host(path) or "") if api.is_mounted(path) else path
 
 
-def missing(bundle: Bundle) -> list[Need]:
+def missing_files(bundle: Bundle) -> list[Need]:
     """Return the required files that the bundle does not have, each once."""
     present = [*(file.path for file in bundle.files), *bundle.not_files]
     by_path: dict[str, Need] = {}
-    for need in sorted(of(bundle), key=lambda need: not need.is_vital):
-        if need.kind is not Kind.REQUIRED:
+    for need in sorted(find_needs(bundle), key=lambda need: not need.is_vital):
+        if need.kind is not NeedKind.REQUIRED:
             continue
         is_empty_key = not need.pod and not bundle.content(need.path)
         if is_empty_key or not any(is_within(path, need.path) for path in present):
@@ -163,77 +166,77 @@ def missing(bundle: Bundle) -> list[Need]:
     return list(by_path.values())
 
 
-def lacks(bundle: Bundle) -> list[str]:
+def describe_lacks(bundle: Bundle) -> list[str]:
     """Return all that keeps the bundle from being complete. Each text continues "the bundle lacks"."""
-    lacking = lacks_on_disk(bundle)
+    lacking = describe_lacks_on_disk(bundle)
     if not bundle.cluster_configuration.strip():
         lacking.append("the ClusterConfiguration of the ConfigMap kubeadm-config")
     return lacking
 
 
-def lacks_on_disk(bundle: Bundle) -> list[str]:
+def describe_lacks_on_disk(bundle: Bundle) -> list[str]:
     """The same, without what comes from the API server."""
     lacking = [f"{bundle.manifests}/{name}.yaml" for name in COMPONENTS if name not in bundle.pods]
-    lacking += map(str, missing(bundle))
+    lacking += map(str, missing_files(bundle))
     for file in bundle.pods.values():
         try:
-            pod_manifest.manifest(file.text)
+            pod_manifest.parse_manifest(file.text)
         except ParseError as error:
             lacking.append(f"the files that {file.path} may name ({error})")
     keys_file = encryption_file(bundle)
     if bundle.has_file(keys_file):
         try:
-            encryption.keys_in(bundle.content(keys_file))
+            encryption.parse_keys(bundle.content(keys_file))
         except ValueError as error:
             lacking.append(f"the keys in {keys_file} ({error})")
     return lacking
 
 
 def _needs_of_pods(bundle: Bundle) -> Iterator[Need]:
-    for name, pod in pods(bundle).items():
-        for container in (*pod.before, *pod.containers):
+    for name, pod in parse_pods(bundle).items():
+        for container in (*pod.init_containers, *pod.containers):
             yield from _needs_of_container(bundle, name, pod, container)
 
 
 def _needs_of_container(bundle: Bundle, name: str, pod: StaticPod, container: Container) -> Iterator[Need]:
     manifest = bundle.pods[name].path
     view = replace(pod, containers=(container,))
-    named_in_manifest = list(named_paths.in_container(container))
+    named_in_manifest = list(named_paths.find_in_container(container))
     for mount in container.mounts:
         path = view.on_host(mount.path)
         if not path:
             continue
         _, volume_type = pod.volumes[mount.volume]
         is_file = volume_type == "File" and not is_within(path, *_RUNTIME_DIRECTORIES) and not _LOG.search(path)
-        named_in_manifest.append(Named(mount.path, Use.READS if is_file else Use.UNKNOWN))
+        named_in_manifest.append(NamedPath(mount.path, PathUse.READS if is_file else PathUse.UNKNOWN))
         if path not in _TOO_WIDE and not is_within(path, *_SYSTEM_DIRECTORIES):
             configures = mount.read_only or "etc" in f"{path}/{mount.path}".split("/")
-            yield Need(path, Kind.CONFIGURATION if configures else Kind.DATA, name, manifest)
+            yield Need(path, NeedKind.CONFIGURATION if configures else NeedKind.DATA, name, manifest)
     yield from _follow_paths(bundle, name, view, named_in_manifest)
 
 
-def _follow_paths(bundle: Bundle, name: str, pod: StaticPod, named_in_manifest: list[Named]) -> Iterator[Need]:
+def _follow_paths(bundle: Bundle, name: str, pod: StaticPod, named_in_manifest: list[NamedPath]) -> Iterator[Need]:
     """Yield the paths that the manifest names, and those that these files name in turn."""
     manifest = bundle.pods[name].path
-    written = {named.path for named in named_in_manifest if named.use is Use.WRITES}
+    written = {named.path for named in named_in_manifest if named.use is PathUse.WRITES}
     todo = [(named, manifest) for named in named_in_manifest]
     seen = set()
     while todo:
         named, named_in = todo.pop(0)
         path = pod.on_host(named.path)
-        kind = Kind.OUTPUT if named.path in written else _KINDS[named.use]
-        is_component_input = name in COMPONENTS and named_in == manifest and kind is Kind.REQUIRED
+        kind = NeedKind.OUTPUT if named.path in written else _KINDS[named.use]
+        is_component_input = name in COMPONENTS and named_in == manifest and kind is NeedKind.REQUIRED
         if is_component_input and not pod.is_mounted(named.path):
             # The image has the file, or somebody has forgotten the volume.
             path = named.path
-            kind = Kind.OPTIONAL
+            kind = NeedKind.OPTIONAL
         if not path or path in _TOO_WIDE or (path, kind) in seen:
             continue
         seen.add((path, kind))
         yield Need(path, kind, name, named_in)
-        if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_SYSTEM_DIRECTORIES):
-            yield Need(path, Kind.CONFIGURATION, name, named_in)
-        todo += [(inner, path) for inner in named_paths.in_file(named.path, bundle.content(path))]
+        if kind is NeedKind.REQUIRED and path in bundle.not_files and not is_within(path, *_SYSTEM_DIRECTORIES):
+            yield Need(path, NeedKind.CONFIGURATION, name, named_in)
+        todo += [(inner, path) for inner in named_paths.find_in_file(named.path, bundle.content(path))]
 
 
-_KINDS = {Use.READS: Kind.REQUIRED, Use.WRITES: Kind.OUTPUT, Use.UNKNOWN: Kind.OPTIONAL}
+_KINDS = {PathUse.READS: NeedKind.REQUIRED, PathUse.WRITES: NeedKind.OUTPUT, PathUse.UNKNOWN: NeedKind.OPTIONAL}

@@ -14,9 +14,9 @@ from runbook.model.plan import Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Probe, Target, Upload, probe
 from runbook.supervisors.kubeadm import control_plane, kubelet, scripts
-from runbook.supervisors.kubeadm.capture import ASKING
+from runbook.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 from runbook.supervisors.kubeadm.newcomer import Newcomer
-from runbook.supervisors.kubeadm.registration import work
+from runbook.supervisors.kubeadm.registration import work_directory
 from runbook.supervisors.static_pods import blank_host, repair_scripts
 from runbook.supervisors.static_pods import scripts as pods
 
@@ -28,31 +28,31 @@ def other_pods(plan: Plan) -> list[str]:
     return [posixpath.basename(path).removesuffix(".yaml") for path in paths]
 
 
-def written(plan: Plan) -> list[str]:
+def written_files(plan: Plan) -> list[str]:
     """Return every file that the run writes on a new machine, besides etcd's data and the run's own files."""
     node = plan.nodes[0]
     manifests = (f"{node.paths.manifests}/{name}.yaml" for name in COMPONENTS)
-    _, pki, _ = repair_files.certificate_places(node)
-    issued = blank_host.issued(pki)
+    _, pki, _ = repair_files.certificate_directories(node)
+    issued = blank_host.issued_files(pki)
     if other_pods(plan):  # one of them may mount it
         issued.append(blank_host.SUPER_ADMIN)
-    return sorted({*plan.required_fresh_hosts.files, *manifests, *issued, *blank_host.OF_KUBELET})
+    return sorted({*plan.required_fresh_hosts.files, *manifests, *issued, *blank_host.KUBELET_FILES})
 
 
-def in_the_way(target: Target) -> Command:
+def leftovers_question(target: Target) -> Command:
     """Return the question for the files that show that the machine is not new."""
-    words = (*blank_host.places(target.node), target.node.paths.data_dir, target.node.paths.wal_dir)
+    words = (*blank_host.script_directories(target.node), target.node.paths.data_dir, target.node.paths.wal_dir)
     return script(scripts.IN_THE_WAY, *words, timeout=target.plan.timeouts.command, changes=False)
 
 
-def ready_pods() -> Command:
+def ready_pods_question() -> Command:
     """Return the question for the IDs of the runtime's pods."""
-    return Command(("crictl", "pods", "-q", "--state", "ready"), ASKING, changes=False)
+    return Command(("crictl", "pods", "-q", "--state", "ready"), API_REQUEST_SECONDS, changes=False)
 
 
-def images() -> Command:
+def images_question() -> Command:
     """Return the question for the runtime's images, as JSON."""
-    return Command(("crictl", "images", "-o", "json"), ASKING, changes=False)
+    return Command(("crictl", "images", "-o", "json"), API_REQUEST_SECONDS, changes=False)
 
 
 def _manifest_directories(target: Target) -> tuple[str, str]:
@@ -67,7 +67,7 @@ def write_files(target: Target) -> list[Action]:
     """Write the bundle's files, and let kubeadm issue the rest. The manifests stay out of the kubelet's sight."""
     timeout = target.plan.timeouts.command
     pack = path_in_run_dir(target, "bundle")
-    directories = blank_host.places(target.node)
+    directories = blank_host.script_directories(target.node)
     description = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
     runtime = script(scripts.FIND_RUNTIME, timeout=timeout, changes=False)
     return [
@@ -76,37 +76,43 @@ def write_files(target: Target) -> list[Action]:
             scripts.MAKE_WAY,
             *directories,
             pack,
-            work(target),
+            work_directory(target),
             path_in_run_dir(target, "in-the-way"),
             *target.plan.required_fresh_hosts.files,
             timeout=timeout,
         ),
-        script(blank_host.ISSUE_FILES, *directories, pack, work(target), timeout=3 * timeout),
+        script(blank_host.ISSUE_FILES, *directories, pack, work_directory(target), timeout=3 * timeout),
         Command(
-            ("test", "-e", f"{work(target)}/done"), timeout
+            ("test", "-e", f"{work_directory(target)}/done"), timeout
         ),  # on a host that is not new any more, nothing was issued
         script(repair_scripts.KEEP, *_manifest_directories(target), "", *_manifest_names(target), timeout=timeout),
     ]
 
 
 def _pack(target: Target, runtime: str) -> str:
-    bundle = target.plan.restore.snapshot.bundle
+    bundle = target.plan.as_restore.snapshot.bundle
     if not bundle:
         raise ParseError("the bundle was not fetched")
-    plane = control_plane.of(bundle)
+    plane = control_plane.parse_control_plane(bundle)
     fresh_hosts = target.plan.required_fresh_hosts
     port = target.node.api_server.secure_port
     given = plane.with_endpoint(fresh_hosts.endpoint)
     newcomer = Newcomer(
-        given, plane.address, target.node, target.plan.initial_cluster, port, socket_in(runtime), fresh_hosts.taint
+        given,
+        plane.address,
+        target.node,
+        target.plan.initial_cluster,
+        port,
+        parse_runtime_socket(runtime),
+        fresh_hosts.taint,
     )
     return newcomer.pack()
 
 
-def socket_in(answer: str) -> str:
+def parse_runtime_socket(answer: str) -> str:
     """Return the endpoint that crictl uses, from the output of find_runtime.sh. The kubelet must use the same one."""
     default_socket, _, configuration = answer.partition("\n")
-    endpoint = kubelet.setting(configuration, "runtime-endpoint") or default_socket
+    endpoint = kubelet.read_setting(configuration, "runtime-endpoint") or default_socket
     return f"unix://{endpoint}" if endpoint.startswith("/") else endpoint
 
 
@@ -126,7 +132,14 @@ def remove_files(target: Target) -> list[Action]:
     timeout = target.plan.timeouts.command
     manifests, saved = _manifest_directories(target)
     return [
-        script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=timeout),
+        script(
+            blank_host.UNISSUE,
+            path_in_run_dir(target, "adapted"),
+            work_directory(target),
+            saved,
+            manifests,
+            timeout=timeout,
+        ),
         script(
             scripts.PUT_BACK, path_in_run_dir(target, "bundle"), path_in_run_dir(target, "in-the-way"), timeout=timeout
         ),
@@ -144,14 +157,19 @@ def start_kubelet(target: Target) -> list[Action]:
     timeout = target.plan.timeouts.command
     return [
         script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=timeout),
-        script(blank_host.CONFIGURE_KUBELET, work(target), repair_files.kubelet_started(target), timeout=timeout),
+        script(
+            blank_host.CONFIGURE_KUBELET,
+            work_directory(target),
+            repair_files.kubelet_started_marker(target),
+            timeout=timeout,
+        ),
         Command(("systemctl", "start", "kubelet"), timeout),
     ]
 
 
 def kubelet_configured(target: Target) -> Probe:
     """Kubeadm has written the kubelet's settings."""
-    command = Command(("test", "-e", f"{work(target)}/kubelet"), target.plan.timeouts.command)
+    command = Command(("test", "-e", f"{work_directory(target)}/kubelet"), target.plan.timeouts.command)
     return probe(
         "the kubelet has its settings", command, lambda result: "" if result.ok else "the kubelet has no settings"
     )
@@ -196,5 +214,5 @@ def remove_other_pods(target: Target) -> Command:
 
 def remove_hidden(target: Target) -> Command:
     """For `finish`: remove the hidden copies of the manifests."""
-    words = (work(target), target.node.paths.manifests)
+    words = (work_directory(target), target.node.paths.manifests)
     return replace(script(scripts.REMOVE_HIDDEN, *words, timeout=target.plan.timeouts.command), skips_wrapper=True)

@@ -32,8 +32,8 @@ class Newcomer:
 
     def manifest(self, name: str) -> str:
         """Return one of kubeadm's four manifests, with this host's name and address."""
-        text = edits.readdressed(self.bundle.pods[name].text, self.old_address, self.node.address)
-        return edits.mended(edits.renamed(text, self.node.name), self.members) if name == ETCD else text
+        text = edits.with_new_address(self.bundle.pods[name].text, self.old_address, self.node.address)
+        return edits.mend_etcd(edits.with_member_name(text, self.node.name), self.members) if name == ETCD else text
 
     def kubeadm_config(self) -> str:
         """Return the configuration for the phases of `kubeadm init`."""
@@ -45,7 +45,7 @@ class Newcomer:
         return "---\n".join(f"{text.rstrip()}\n".removeprefix("---\n") for text in documents if text.strip())
 
     def _init_configuration(self) -> Iterator[str]:
-        version = kubelet.setting(self.bundle.cluster_configuration, "apiVersion")
+        version = kubelet.read_setting(self.bundle.cluster_configuration, "apiVersion")
         address = self.node.address
         yield f"apiVersion: {json.dumps(version)}"
         yield "kind: InitConfiguration"

@@ -10,11 +10,11 @@ from runbook.cluster.commands import path_in_run_dir, script
 from runbook.cluster.file_edits import IF_THERE
 from runbook.model.step import Action, Command, Target, Upload
 from runbook.supervisors.kubeadm import kubelet
-from runbook.supervisors.kubeadm.capture import ASKING
+from runbook.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 from runbook.supervisors.static_pods import blank_host
 
 
-def work(target: Target) -> str:
+def work_directory(target: Target) -> str:
     """Return the directory of issue_files.sh."""
     return path_in_run_dir(target, "issued")
 
@@ -31,7 +31,7 @@ def finalize_kubelet(target: Target) -> list[Action]:
 
 
 def _upload_socket(target: Target) -> Upload:
-    return _upload_setting(target, f"{work(target)}/kubeadm.yaml", "nodeRegistration", "criSocket")
+    return _upload_setting(target, f"{work_directory(target)}/kubeadm.yaml", "nodeRegistration", "criSocket")
 
 
 def _upload_setting(target: Target, path: str, *keys: str) -> Upload:
@@ -41,13 +41,18 @@ def _upload_setting(target: Target, path: str, *keys: str) -> Upload:
         *(path_in_run_dir(target, keys[-1]), "", f"{keys[-1]} of {path}"),
         timeout=timeout,
         source_command=script(IF_THERE, path, timeout=timeout, changes=False),
-        transform=lambda text: kubelet.setting(text, *keys),
+        transform=lambda text: kubelet.read_setting(text, *keys),
     )
 
 
 def _node_command(target: Target, text: str) -> Command:
     timeout = target.plan.timeouts.api_server
-    words = (work(target), str(int(timeout)), target.name, *clients.kubectl_words(target, ASKING))
+    words = (
+        work_directory(target),
+        str(int(timeout)),
+        target.name,
+        *clients.kubectl_words(target, API_REQUEST_SECONDS),
+    )
     return script(text, *words, timeout=timeout + target.plan.timeouts.command)
 
 
@@ -69,7 +74,7 @@ _BINDING_OBJECT = {
 
 def grant_kubelet_access(target: Target) -> Command:
     """Create kubeadm's binding if this run has issued the host's certificate, and that needs the binding."""
-    _, pki, _ = repair_files.certificate_places(target.node)
+    _, pki, _ = repair_files.certificate_directories(target.node)
     timeout = target.plan.timeouts.api_server
     words = (
         path_in_run_dir(target, "issued"),

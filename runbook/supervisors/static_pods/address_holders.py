@@ -15,7 +15,7 @@ FLAGS = ("--address", "--vip")
 """Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
 
 
-def _find_holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Container]]:
+def _find_holders(files: Mapping[str, manifest_files.ManifestFile]) -> list[tuple[str, Container]]:
     control_plane = manifest_files.programs_by_name(files)
     pods = {file.name: file.pod for file in files.values() if file.pod and file.name not in control_plane}
     return [
@@ -28,20 +28,20 @@ def _find_holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, C
 
 def manifests(text: str) -> list[str]:
     """Return the names of their files."""
-    return [name for name, _ in _find_holders(manifest_files.files(text))]
+    return [name for name, _ in _find_holders(manifest_files.parse_files(text))]
 
 
 def containers(text: str) -> list[str]:
     """Return the names of their containers."""
-    return [container.name for _, container in _find_holders(manifest_files.files(text))]
+    return [container.name for _, container in _find_holders(manifest_files.parse_files(text))]
 
 
 def addresses(text: str) -> list[str]:
     """Return the addresses that they name. keepalived has its own in a configuration file."""
-    return addresses_in(manifest_files.files(text))
+    return addresses_in(manifest_files.parse_files(text))
 
 
-def addresses_in(files: Mapping[str, manifest_files.File]) -> list[str]:
+def addresses_in(files: Mapping[str, manifest_files.ManifestFile]) -> list[str]:
     """Return the same for manifests that are parsed already."""
     values = []
     for _, container in _find_holders(files):

@@ -63,7 +63,7 @@ def follow_data(target: Target) -> str:
     return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {request}; fi"
 
 
-def give_back(target: Target, names: Sequence[str]) -> Sequence[str]:
+def restore_manifests(target: Target, names: Sequence[str]) -> Sequence[str]:
     """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
     manifests = shlex.quote(target.node.paths.manifests)
     saved = shlex.quote(f"{target.run_dir}/manifests")

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json
 
-__all__ = ["Container", "Sandbox", "containers", "sandboxes"]
+__all__ = ["RuntimeContainer", "Sandbox", "parse_containers", "parse_sandboxes"]
 
 
 @dataclass(frozen=True)
-class Container:
+class RuntimeContainer:
     """One container of ``crictl ps -a -o json``; ``state`` is a CRI state such as ``CONTAINER_EXITED``.
 
     Names come from the kubelet's labels, because a container's own name may contain "etcd" for other reasons.
@@ -33,7 +33,7 @@ class Container:
         return self.state != "CONTAINER_EXITED"
 
 
-def containers(text: str) -> tuple[Container, ...]:
+def parse_containers(text: str) -> tuple[RuntimeContainer, ...]:
     """Parse ``crictl ps -a -o json``, which has no exit codes (``crictl inspect`` has them)."""
     document = Untrusted(from_json(text, "crictl ps"), "crictl ps")
     if "containers" not in list(document):  # an empty list is printed too; without one this is other output
@@ -41,10 +41,10 @@ def containers(text: str) -> tuple[Container, ...]:
     return tuple(_parse_container(entry) for entry in document.children("containers"))
 
 
-def _parse_container(entry: Untrusted) -> Container:
-    labels = entry.maybe("labels")
-    metadata = entry.maybe("metadata")
-    return Container(
+def _parse_container(entry: Untrusted) -> RuntimeContainer:
+    labels = entry.optional_child("labels")
+    metadata = entry.optional_child("metadata")
+    return RuntimeContainer(
         id=entry.text("id"),
         name=labels.text("io.kubernetes.container.name", metadata.text("name", "")),
         namespace=labels.text("io.kubernetes.pod.namespace", ""),
@@ -52,7 +52,7 @@ def _parse_container(entry: Untrusted) -> Container:
         state=entry.text("state"),
         attempt=metadata.number("attempt", 0),
         created=entry.number("createdAt", 0) // 10**9,
-        image=entry.maybe("image").text("userSpecifiedImage", ""),
+        image=entry.optional_child("image").text("userSpecifiedImage", ""),
     )
 
 
@@ -75,7 +75,7 @@ class Sandbox:
         return self.state != "SANDBOX_NOTREADY"
 
 
-def sandboxes(text: str) -> tuple[Sandbox, ...]:
+def parse_sandboxes(text: str) -> tuple[Sandbox, ...]:
     """Parse ``crictl pods -o json``."""
     document = Untrusted(from_json(text, "crictl pods"), "crictl pods")
     if "items" not in list(document):  # as for containers
@@ -84,8 +84,8 @@ def sandboxes(text: str) -> tuple[Sandbox, ...]:
 
 
 def _parse_sandbox(entry: Untrusted) -> Sandbox:
-    labels = entry.maybe("labels")
-    metadata = entry.maybe("metadata")
+    labels = entry.optional_child("labels")
+    metadata = entry.optional_child("metadata")
     is_control_plane = labels.text("tier", "") == "control-plane"
     return Sandbox(
         id=entry.text("id"),

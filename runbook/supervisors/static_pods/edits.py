@@ -7,61 +7,61 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from runbook.base.untrusted import Untrusted
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster import etcd_config
-from runbook.cluster.etcd_config import FORCE, to_join
-from runbook.cluster.host_config import FALSE
+from runbook.cluster.etcd_config import FORCE_NEW_CLUSTER, join_settings
+from runbook.cluster.host_config import FALSE_VALUES
 from runbook.model.network_address import parse_ip_address
 from runbook.supervisors.flag_table import ETCD_BOOLEANS
 from runbook.supervisors.static_pods import pod_manifest
 
 _OWN_ADDRESS = re.compile(r"advertise-|listen-|bind-address")
 """The names of flags and annotations that have a host's own address."""
-Change = Callable[[str, str], str | None]
+SettingEdit = Callable[[str, str], str | None]
 """Gets a setting's name and value. Returns its new value, or None to remove it."""
 
 
-def mended(text: str, members: str = "", *, is_config: bool = False) -> str:
+def mend_etcd(text: str, members: str = "", *, is_config: bool = False) -> str:
     """Return etcd's settings without force-new-cluster.
 
     With ``members``, they also make an etcd without data join these, so that it never starts a cluster of its own.
     """
     if is_config:
-        return etcd_config.mended(text, members)
+        return etcd_config.mend(text, members)
     if etcd_config.needs_no_edit(text, members):
         return text
-    pod = pod_manifest.manifest(text)
-    wanted = to_join(members)
+    pod = pod_manifest.parse_manifest(text)
+    wanted = join_settings(members)
 
     def change(name: str, value: str) -> str | None:
-        return None if name == FORCE and value not in FALSE else wanted.get(name, value)
+        return None if name == FORCE_NEW_CLUSTER and value not in FALSE_VALUES else wanted.get(name, value)
 
     return _with_settings(text, change, {name: value for name, value in wanted.items() if name not in pod.settings})
 
 
-def renamed(text: str, member: str) -> str:
+def with_member_name(text: str, member: str) -> str:
     """Return etcd's manifest for a member of this name."""
     return _with_settings(text, lambda name, value: member if name == "name" else value, {})
 
 
-def readdressed(text: str, old: str, new: str) -> str:
+def with_new_address(text: str, old: str, new: str) -> str:
     """Return a component's manifest for a host with another address."""
-    return with_own_addresses(text, lambda value: whole_word(old).sub(new, value))
+    return with_host_addresses(text, lambda value: whole_word(old).sub(new, value))
 
 
-def with_own_addresses(text: str, move: Callable[[str], str]) -> str:
+def with_host_addresses(text: str, move: Callable[[str], str]) -> str:
     """Return a component's manifest after ``move`` has edited the host's own addresses.
 
     No others change: an issuer of tokens, for example, must be the same on all hosts.
     """
-    pod = pod_manifest.manifest(text)
+    pod = pod_manifest.parse_manifest(text)
 
     def change(name: str, value: str) -> str:
         is_host_address = _OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
         return move(value) if is_host_address else value
 
     def edit_other_fields(data: Any) -> None:
-        annotations = Untrusted(data["metadata"], "metadata").maybe("annotations")
+        annotations = Untrusted(data["metadata"], "metadata").optional_child("annotations")
         for name in filter(_OWN_ADDRESS.search, annotations):
             data["metadata"]["annotations"][name] = move(annotations.text(name, ""))
         for mapping in _mappings(data["spec"]):
@@ -69,7 +69,7 @@ def with_own_addresses(text: str, move: Callable[[str], str]) -> str:
                 if isinstance(mapping.get(key), str) and parse_ip_address(mapping[key]):
                     mapping[key] = move(mapping[key])
 
-    return edited(_with_settings(text, change, {}), edit_other_fields)
+    return edit_yaml(_with_settings(text, change, {}), edit_other_fields)
 
 
 def with_peers(text: str, change: Callable[[str], str]) -> str:
@@ -96,9 +96,9 @@ def _mappings(value: Any) -> Iterator[dict[str, Any]]:
             yield from _mappings(inner)
 
 
-def _with_settings(text: str, change: Change, added: Mapping[str, str]) -> str:
+def _with_settings(text: str, change: SettingEdit, added: Mapping[str, str]) -> str:
     """Change the main container's settings, wherever they are written. A shell's command line stays as it is."""
-    pod = pod_manifest.manifest(text)
+    pod = pod_manifest.parse_manifest(text)
 
     def alter(data: Any) -> None:
         container = data["spec"]["containers"][pod.containers.index(pod.main)]
@@ -108,7 +108,7 @@ def _with_settings(text: str, change: Change, added: Mapping[str, str]) -> str:
             last = "command" if container.get("command") and not container.get("args") else "args"
             container[last] = [*(container.get(last) or ()), *(f"--{name}={value}" for name, value in added.items())]
 
-    return text if pod.main.shell else edited(text, alter)
+    return text if pod.main.shell else edit_yaml(text, alter)
 
 
 class _Word(NamedTuple):
@@ -117,7 +117,7 @@ class _Word(NamedTuple):
     text: str
 
 
-def _change_flags(container: dict[str, Any], change: Change) -> None:
+def _change_flags(container: dict[str, Any], change: SettingEdit) -> None:
     keys = [key for key in ("command", "args") if container.get(key)]
     remaining = [_Word(key, text) for key in keys for text in container[key]]
     done = []
@@ -142,7 +142,7 @@ def _change_flags(container: dict[str, Any], change: Change) -> None:
         container[key] = [word.text for word in done if word.key == key]
 
 
-def _change_variables(container: dict[str, Any], change: Change) -> None:
+def _change_variables(container: dict[str, Any], change: SettingEdit) -> None:
     for variable in list(container.get("env") or ()):
         if variable["name"].startswith("ETCD_") and variable.get("value"):
             name = variable["name"].removeprefix("ETCD_").lower().replace("_", "-")

@@ -8,37 +8,37 @@ from typing import Any
 from runbook.base.text import printable
 from runbook.cluster.host_config import Account, ApiServerConfig, HostConfig, MemberConfig, ServiceConfig
 from runbook.model.services import API_SERVER, ETCD
-from runbook.supervisors.dangers import NEEDED_OF_API
+from runbook.supervisors.dangers import NEEDED_API_SETTINGS
 from runbook.supervisors.flags import with_etcd_defaults
 from runbook.supervisors.static_pods import address_holders, etcd_pod
-from runbook.supervisors.static_pods.manifest_files import File, name_of
+from runbook.supervisors.static_pods.manifest_files import ManifestFile, manifest_name
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
-def of_files(files: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
+def from_manifests(files: Mapping[str, ManifestFile], directory: str, moved: StaticPod | None = None) -> HostConfig:
     """Return the configuration in a manifests directory. ``moved`` stands in for an etcd.yaml that is not there."""
     pods = {name: file.pod for name, file in files.items()}
-    etcd_name = name_of(files, ETCD)
-    api_name = name_of(files, API_SERVER)
+    etcd_name = manifest_name(files, ETCD)
+    api_name = manifest_name(files, API_SERVER)
     etcd = pods.get(etcd_name, moved)
     api = pods.get(api_name)
     return HostConfig(
-        member(etcd, directory, etcd_name) if etcd else None,
-        api_server(api, directory, api_name) if api else None,
+        member_config(etcd, directory, etcd_name) if etcd else None,
+        api_server_config(api, directory, api_name) if api else None,
         tuple(pod.name for pod in pods.values() if pod),
         fenced=any(file.fenced for name, file in files.items() if name in (etcd_name, api_name)),
         virtual_ips=tuple(address_holders.addresses_in(files)),
     )
 
 
-def of_pod(pod: StaticPod, directory: str, name: str, file_name: str | None = None) -> ServiceConfig:
+def service_config(pod: StaticPod, directory: str, name: str, file_name: str | None = None) -> ServiceConfig:
     """Return the settings of any part of the control plane."""
     if name == ETCD:
-        return member(pod, directory, file_name)
+        return member_config(pod, directory, file_name)
     return ServiceConfig(**_common_fields(pod, directory, name, file_name))
 
 
-def member(pod: StaticPod, directory: str, file_name: str | None = None) -> MemberConfig:
+def member_config(pod: StaticPod, directory: str, file_name: str | None = None) -> MemberConfig:
     """Return the settings of etcd's pod."""
     fields = _common_fields(pod, directory, ETCD, file_name)
     if pod.flag("data-dir"):  # otherwise the settings were not understood, or the pod keeps no data
@@ -50,20 +50,21 @@ def member(pod: StaticPod, directory: str, file_name: str | None = None) -> Memb
         refusals=pod.main.settings.refusals,
         user=pod.user,
         group=pod.group,
-        forces_new_cluster=bool(etcd_pod.forces_new_cluster(pod)),
-        dangers=tuple(etcd_pod.destroys(pod)),
-        unclear=tuple(etcd_pod.unknown(pod)),
+        forces_new_cluster=bool(etcd_pod.find_force_new_cluster(pod)),
+        dangers=tuple(etcd_pod.describe_destructive_settings(pod)),
+        unclear=tuple(etcd_pod.describe_unclear_settings(pod)),
     )
 
 
-def api_server(pod: StaticPod, directory: str, file_name: str | None = None) -> ApiServerConfig:
+def api_server_config(pod: StaticPod, directory: str, file_name: str | None = None) -> ApiServerConfig:
     """Return the settings of the API server's pod."""
     unclear = []
-    for name in NEEDED_OF_API:
+    for name in NEEDED_API_SETTINGS:
         setting = pod.settings.get(name)
-        if setting and setting.filled:
+        if setting and setting.unresolved:
             unclear.append(
-                f"{setting.by} is {setting.value}, which only the kubelet can resolve; runbook needs a plain value"
+                f"{setting.spelling} is {setting.value}, which only the kubelet can resolve; "
+                "runbook needs a plain value"
             )
     return ApiServerConfig(
         **_common_fields(pod, directory, API_SERVER, file_name),
@@ -79,7 +80,7 @@ def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str 
         "settings": pod.settings,
         "readable": pod.main.program == program,
         "on_host": pod.on_host,
-        "mounts": tuple(pod.mounted()),
+        "mounts": tuple(pod.host_mounts()),
         "image": pod.image,
         "version": pod.version,
         "account": _account(pod),
@@ -89,14 +90,14 @@ def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str 
 def _account(pod: StaticPod) -> Account:
     """An init container may correct the owner of any volume that it can write to."""
     prepared = []
-    for _, source in pod.mounted():
-        if any(pod.writes_to(container, source) for container in pod.before):
+    for _, source in pod.host_mounts():
+        if any(pod.writes_to(container, source) for container in pod.init_containers):
             prepared.append(source)
     return Account(
         user=str(pod.user or 0),
         group=str(pod.group or 0),
         further_groups=pod.further_groups,
-        is_limited=bool(pod.user) or not pod.main.may_override,
+        is_limited=bool(pod.user) or not pod.main.has_dac_override,
         prepared=tuple(prepared),
-        created=tuple(source for _, source in pod.mounted()),
+        created=tuple(source for _, source in pod.host_mounts()),
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from runbook.base.untrusted import ParseError, from_yaml
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 
 
 def _host_path_entries(pod: Any) -> list[dict[str, str]]:
@@ -16,7 +16,7 @@ def _host_path_entries(pod: Any) -> list[dict[str, str]]:
         return []
 
 
-def named_in(text: str) -> list[str]:
+def find_host_paths(text: str) -> list[str]:
     """Return the paths, without a slash at the end; none if the manifest cannot be parsed."""
     try:
         return [entry["path"].rstrip("/") for entry in _host_path_entries(from_yaml(text))]
@@ -24,7 +24,7 @@ def named_in(text: str) -> list[str]:
         return []
 
 
-def moved(text: str, old: str, new: str) -> str:
+def with_host_path(text: str, old: str, new: str) -> str:
     """Return the manifest with ``new`` in place of ``old``. Raises ParseError unless one volume has either."""
 
     def change(pod: Any) -> None:
@@ -34,4 +34,4 @@ def moved(text: str, old: str, new: str) -> str:
         path = entries[0]["path"]
         entries[0]["path"] = new + path.removeprefix(path.rstrip("/"))
 
-    return edited(text, change)
+    return edit_yaml(text, change)

@@ -15,48 +15,50 @@ from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
 
-FOUR = {f"{name}.yaml": name for name in COMPONENTS}
+COMPONENTS_BY_FILE = {f"{name}.yaml": name for name in COMPONENTS}
 """kubeadm's names for the manifests, which a run's copies have too, and the program in each."""
-ASK = 20.0
+READ_TIMEOUT = 20.0
 """Seconds for reading the files."""
 
 READ = load(__file__, "read_manifests", "manifests.READ")
 ELSEWHERE = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
 
 
-def name_of(files: Mapping[str, File], program: str) -> str:
+def manifest_name(files: Mapping[str, ManifestFile], program: str) -> str:
     """Return the name of a program's manifest, as the host has found it; kubeadm's if the host has none."""
     return next((file.name for file in files.values() if file.chosen_for == program), f"{program}.yaml")
 
 
-def manifest_of(files: Mapping[str, File], program: str) -> File | None:
+def find_manifest(files: Mapping[str, ManifestFile], program: str) -> ManifestFile | None:
     """Return the manifest of one of the control plane's programs."""
-    return files.get(name_of(files, program))
+    return files.get(manifest_name(files, program))
 
 
-def programs_by_name(files: Mapping[str, File], programs: Collection[str] = COMPONENTS) -> dict[str, str]:
+def programs_by_name(files: Mapping[str, ManifestFile], programs: Collection[str] = COMPONENTS) -> dict[str, str]:
     """Return these programs by the names of their manifests, also of those that are missing."""
-    return {name_of(files, program): program for program in programs}
+    return {manifest_name(files, program): program for program in programs}
 
 
 def read_all(target: Target) -> Command:
     """Return the command that reads the manifests directory. Several checks use it, but it runs only once."""
-    return replace(script(READ, target.node.paths.manifests, timeout=ASK, changes=False), sequel=read_elsewhere)
+    return replace(
+        script(READ, target.node.paths.manifests, timeout=READ_TIMEOUT, changes=False), sequel=read_references
+    )
 
 
-def read_elsewhere(result: Result) -> Command | None:
+def read_references(result: Result) -> Command | None:
     """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
-    files = readable(result) or {}
-    manifests = (manifest_of(files, name) for name in (ETCD, API_SERVER))
+    files = parse_if_readable(result) or {}
+    manifests = (find_manifest(files, name) for name in (ETCD, API_SERVER))
     pods = [file.pod for file in manifests if file and file.pod]
     config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
-    pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
+    pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container_name, name)]
     should_ask = (config or pairs) and "".join([config, *pairs]).isprintable()
-    return script(ELSEWHERE, config, *pairs, timeout=ASK, changes=False) if should_ask else None
+    return script(ELSEWHERE, config, *pairs, timeout=READ_TIMEOUT, changes=False) if should_ask else None
 
 
 @dataclass(frozen=True)
-class File:
+class ManifestFile:
     """One entry of the manifests directory. If it is not a static pod, ``pod`` is None, and ``why`` has the reason.
 
     ``kind`` is ``file``, ``link`` (to a readable file), ``directory`` or ``other``.
@@ -86,7 +88,7 @@ class _Row(NamedTuple):
 
 
 @lru_cache(maxsize=16)
-def files(text: str) -> Mapping[str, File]:
+def parse_files(text: str) -> Mapping[str, ManifestFile]:
     """Parse the output of :data:`READ` and its sequel, by name. Raises ParseError if it was cut off.
 
     Cached, because a dozen checks parse the same few texts.
@@ -113,33 +115,35 @@ def _parse_row(line: str) -> _Row:
     return _Row(kind, name.decode(errors="replace"), body)
 
 
-def _parse_references(rows: list[_Row]) -> pod_manifest.Elsewhere:
+def _parse_references(rows: list[_Row]) -> pod_manifest.ReferencedValues:
     config = next((row.text for row in rows if row.kind == "config"), None)
     variables = []
     for row in rows:
         if row.kind == "variable":
             name, _, value = row.text.partition("=")
             variables.append((row.name, name, value))
-    return pod_manifest.Elsewhere(config, tuple(variables))
+    return pod_manifest.ReferencedValues(config, tuple(variables))
 
 
 _NO_FILES = ("config", "variable", "fenced", "runs")
 
 
-def _parse_file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:
+def _parse_file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.ReferencedValues) -> ManifestFile:
     if kind not in ("file", "link"):
-        return File(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
+        return ManifestFile(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
     try:
         text = body.decode()
     except ValueError:
-        return File(name, kind, body.decode(errors="replace"), None, "not UTF-8, which the kubelet requires")
+        return ManifestFile(name, kind, body.decode(errors="replace"), None, "not UTF-8, which the kubelet requires")
     try:
-        return File(name, kind, text, pod_manifest.manifest(text, elsewhere))
+        return ManifestFile(name, kind, text, pod_manifest.parse_manifest(text, elsewhere))
     except untrusted.ParseError as error:
-        return File(name, kind, text, None, str(error))
+        return ManifestFile(name, kind, text, None, str(error))
 
 
-def copies(files: Mapping[str, File], originals: Collection[str], *, or_similar: bool = False) -> dict[str, str]:
+def find_copies(
+    files: Mapping[str, ManifestFile], originals: Collection[str], *, or_similar: bool = False
+) -> dict[str, str]:
     """Return the files besides ``originals`` that start a component of the control plane too, each with that component.
 
     The kubelet reads every file without a leading dot, and of two with the same pod, the last name wins. So
@@ -150,7 +154,7 @@ def copies(files: Mapping[str, File], originals: Collection[str], *, or_similar:
     return {name: component for name, component in started.items() if component}
 
 
-def _started_component(file: File, or_similar: bool) -> str:
+def _started_component(file: ManifestFile, or_similar: bool) -> str:
     """Return the component that a file starts, or "". A second scheduler under another name is none."""
     if file.pod is None:  # the kubelet's parser may accept more than ours
         may_be_pod = or_similar or "containers" in file.text
@@ -164,7 +168,7 @@ def _started_component(file: File, or_similar: bool) -> str:
     return ""
 
 
-def not_running(pod: pod_manifest.StaticPod, program: str) -> str:
+def describe_other_program(pod: pod_manifest.StaticPod, program: str) -> str:
     """Describe, for a message, the program that a pod runs instead of this one."""
     main = pod.main
     if main.shell:
@@ -172,15 +176,15 @@ def not_running(pod: pod_manifest.StaticPod, program: str) -> str:
     return f"runs {main.program or 'the default program of its image'}, not {program}"
 
 
-def readable(result: Result) -> Mapping[str, File] | None:
+def parse_if_readable(result: Result) -> Mapping[str, ManifestFile] | None:
     """Return the files in an answer to :func:`read_all`; None if they cannot be read."""
     try:
-        return files(result.out) if result.ok else None
+        return parse_files(result.out) if result.ok else None
     except untrusted.ParseError:
         return None
 
 
-def etcd_pod_in(result: Result) -> pod_manifest.StaticPod | None:
+def find_etcd_pod(result: Result) -> pod_manifest.StaticPod | None:
     """Return etcd's pod in an answer to :func:`read_all`, if it can be read."""
-    file = manifest_of(readable(result) or {}, ETCD)
+    file = find_manifest(parse_if_readable(result) or {}, ETCD)
     return file.pod if file else None

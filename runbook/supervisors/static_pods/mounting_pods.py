@@ -20,7 +20,10 @@ LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.RE
 
 
 def restart(target: Target, changed: str, spared: Collection[str]) -> list[Action]:
-    """See ``Editor.restart_mounting``. The host compares the paths, because only it can follow their links."""
+    """See ``EditingSupervisor.restart_mounting``.
+
+    The host compares the paths, because only it can follow their links.
+    """
     file = path_in_run_dir(target, "mounting-pods")
     timeouts = target.plan.timeouts
     question = script(LOOK, target.node.paths.manifests, timeout=timeouts.command, changes=False)
@@ -32,17 +35,17 @@ def restart(target: Target, changed: str, spared: Collection[str]) -> list[Actio
             "",
             "the static pods' mounts",
             source_command=with_crictl(target, question),
-            transform=partial(listing, spared),
+            transform=partial(list_mounts, spared),
         ),
         with_crictl(target, script(repair_scripts.RESTART_MOUNTING, *words, timeout=timeout)),
     ]
 
 
-def listing(spared: Collection[str], answer: str) -> str:
+def list_mounts(spared: Collection[str], answer: str) -> str:
     """Return a line for each container and each host path of its pod, from :data:`LOOK`. Raises ParseError."""
     listed, _, manifests = answer.partition("\n----\n")
-    containers = crictl.containers(listed) if listed else ()
-    pods = [file.pod for file in manifest_files.files(manifests).values() if file.pod and not file.fenced]
+    containers = crictl.parse_containers(listed) if listed else ()
+    pods = [file.pod for file in manifest_files.parse_files(manifests).values() if file.pod and not file.fenced]
     lines: list[str] = []
     for pod in pods:
         if pod.name in spared or pod.main.program in spared:
@@ -55,7 +58,7 @@ def listing(spared: Collection[str], answer: str) -> str:
     return "\n".join(filter(str.isprintable, lines)) + "\n"
 
 
-def _belongs_to(container: crictl.Container, pod: StaticPod) -> bool:
+def _belongs_to(container: crictl.RuntimeContainer, pod: StaticPod) -> bool:
     """Whether the container is the pod's. The kubelet appends the node's name to the name in the manifest."""
     is_declared = container.name in (declared.name for declared in pod.containers)
     return is_declared and container.namespace == pod.namespace and container.pod.startswith(f"{pod.name}-")
@@ -66,4 +69,4 @@ def _host_paths(pod: StaticPod) -> Iterator[str]:
     for mount in mounts:
         if mount.volume in pod.volumes:
             path, _ = pod.volumes[mount.volume]
-            yield path if mount.filled else posixpath.normpath(posixpath.join(path, mount.sub))
+            yield path if mount.unresolved else posixpath.normpath(posixpath.join(path, mount.sub_path))

@@ -16,17 +16,24 @@ from runbook.cluster.host_config import Setting
 from runbook.model.host_paths import is_within, separate_wal_dir
 from runbook.model.plan import ApiServer
 from runbook.model.services import COMPONENTS
-from runbook.supervisors.flags import LONGEST, Settings, Word, api_address, etcd_settings, kubernetes_settings
+from runbook.supervisors.flags import (
+    MAX_WORD_LENGTH,
+    ParsedSettings,
+    Word,
+    api_address,
+    parse_etcd_settings,
+    parse_kubernetes_settings,
+)
 
-__all__ = ["Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
+__all__ = ["Container", "Mount", "ReferencedValues", "StaticPod", "parse_manifest"]
 
-YES = ("true", "yes", "on", "y")
+YAML_TRUE = ("true", "yes", "on", "y")
 """How YAML writes true, in lower case."""
 SHELLS = ("sh", "bash", "ash", "dash", "ksh", "zsh", "busybox", "hush")
 
 
 @dataclass(frozen=True)
-class Elsewhere:
+class ReferencedValues:
     """What manifests refer to, as read on their host.
 
     ``config`` is the text of etcd's configuration file. ``variables`` are those that the kubelet fills in, each as
@@ -37,17 +44,17 @@ class Elsewhere:
     variables: tuple[tuple[str, str, str], ...] = ()
 
 
-NOT_READ = Elsewhere()
+NOT_READ = ReferencedValues()
 
 
 @dataclass(frozen=True)
 class Mount:
-    """A volume mount. ``filled``: a reference in the sub path that only the kubelet can resolve."""
+    """A volume mount. ``unresolved``: a reference in the sub path that only the kubelet can resolve."""
 
     path: str
     volume: str
-    sub: str = ""
-    filled: str = ""
+    sub_path: str = ""
+    unresolved: str = ""
     read_only: bool = False
 
 
@@ -55,26 +62,26 @@ class Mount:
 class Container:
     """One container of the pod.
 
-    ``words`` are its command and arguments, with references to its own variables resolved. ``own_command`` is False if
-    the image's entry point decides what runs. ``imports`` is True if variables come from elsewhere (envFrom).
+    ``words`` are its command and arguments, with references to its own variables resolved. ``has_command`` is False if
+    the image's entry point decides what runs. ``has_env_from`` is True if variables come from elsewhere (envFrom).
     """
 
     name: str
     image: str
     words: tuple[Word, ...]
-    own_command: bool
+    has_command: bool
     variables: Mapping[str, Word]
-    imports: bool
+    has_env_from: bool
     mounts: tuple[Mount, ...]
     run_as_user: int | None
     run_as_group: int | None = None
     working_dir: str = ""
     hooks: tuple[str, ...] = ()
     """Lifecycle hooks that run a command in the container: postStart, preStop."""
-    elsewhere: Elsewhere = NOT_READ
-    of_the_pod: tuple[str, ...] = ()
+    referenced: ReferencedValues = NOT_READ
+    field_ref_variables: tuple[str, ...] = ()
     """The variables that the kubelet takes from the pod's own fields, such as its address (``fieldRef``)."""
-    may_override: bool = True
+    has_dac_override: bool = True
     """Whether it keeps the capability with which root overrides permissions."""
 
     @property
@@ -85,7 +92,7 @@ class Container:
     @property
     def program(self) -> str:
         """The program's base name; "" if the image's entry point decides."""
-        if not self.words or (not self.own_command and self.words[0].text.startswith("-")):
+        if not self.words or (not self.has_command and self.words[0].text.startswith("-")):
             return ""
         return posixpath.basename(self.words[0].text)
 
@@ -101,12 +108,12 @@ class Container:
         return base.partition(":")[2].removeprefix("v")
 
     @cached_property
-    def settings(self) -> Settings:
+    def settings(self) -> ParsedSettings:
         """The program's settings, from the command line and, for etcd, from the environment."""
         words = self.words[1:] if self.program else self.words
         if self.runs("etcd"):
-            return etcd_settings(words, self.variables, self.elsewhere.config, self.version)
-        return kubernetes_settings(words, self.program or self.name)
+            return parse_etcd_settings(words, self.variables, self.referenced.config, self.version)
+        return parse_kubernetes_settings(words, self.program or self.name)
 
     def runs(self, program: str) -> bool:
         """Whether it runs this program, by its name, command or image, or a shell that starts the program."""
@@ -121,8 +128,8 @@ class Container:
 class StaticPod:
     """A static pod.
 
-    ``volumes`` has host paths only: volume name → (path on the host, hostPath's type). ``others`` has all other
-    volumes: name → kind (``emptyDir``). ``before`` are the init containers, which run at each start.
+    ``volumes`` has host paths only: volume name → (path on the host, hostPath's type). ``other_volumes`` has all other
+    volumes: name → kind (``emptyDir``). ``init_containers`` are the init containers, which run at each start.
     """
 
     name: str
@@ -132,8 +139,8 @@ class StaticPod:
     run_as_user: int | None
     run_as_group: int | None = None
     labels: Mapping[str, str] = field(default_factory=dict)
-    others: Mapping[str, str] = field(default_factory=dict)
-    before: tuple[Container, ...] = ()
+    other_volumes: Mapping[str, str] = field(default_factory=dict)
+    init_containers: tuple[Container, ...] = ()
     further_groups: tuple[str, ...] = ()
 
     @cached_property
@@ -144,7 +151,7 @@ class StaticPod:
         return (named or likely or list(self.containers))[0]
 
     @property
-    def container(self) -> str:
+    def container_name(self) -> str:
         """The main container's name."""
         return self.main.name
 
@@ -156,7 +163,7 @@ class StaticPod:
     @property
     def settings(self) -> Mapping[str, Setting]:
         """The main container's settings by flag name, in whatever form each is written."""
-        return self.main.settings.found
+        return self.main.settings.by_name
 
     @property
     def image(self) -> str:
@@ -183,10 +190,10 @@ class StaticPod:
         """
         path = posixpath.normpath(posixpath.join(self.main.working_dir, path))
         mount = self._mount(path)
-        if mount is None or mount.volume not in self.volumes or mount.filled:
+        if mount is None or mount.volume not in self.volumes or mount.unresolved:
             return None
         inside = posixpath.relpath(path, posixpath.normpath(mount.path))
-        return posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub, inside))
+        return posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub_path, inside))
 
     def is_mounted(self, path: str) -> bool:
         """Whether a path of the main container is in a volume of any kind."""
@@ -204,11 +211,11 @@ class StaticPod:
                 return mount
         return None
 
-    def mounted(self) -> list[tuple[str, str]]:
+    def host_mounts(self) -> list[tuple[str, str]]:
         """Return each mount of a host path in the main container: its path there, and on the host."""
-        known = [mount for mount in self.main.mounts if mount.volume in self.volumes and not mount.filled]
+        known = [mount for mount in self.main.mounts if mount.volume in self.volumes and not mount.unresolved]
         return [
-            (mount.path, posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub)))
+            (mount.path, posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub_path)))
             for mount in known
         ]
 
@@ -216,22 +223,22 @@ class StaticPod:
         """Whether another container can write to a host directory, to a part of it, or to one that contains it."""
         for mount in container.mounts:
             if mount.volume in self.volumes and not mount.read_only:
-                sub_path = "" if mount.filled else mount.sub
+                sub_path = "" if mount.unresolved else mount.sub_path
                 host_path = posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], sub_path))
                 if is_within(directory, host_path) or is_within(host_path, directory):
                     return True
         return False
 
-    def volume_at(self, path: str) -> str:
+    def describe_volume_at(self, path: str) -> str:
         """Describe the volume at a path of the main container, for a message, such as ``no volume``."""
         mount = self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path)))
         if mount is None:
             return "no volume"
-        if mount.filled:
-            return f"a sub path with {mount.filled}, a reference that only the kubelet can resolve"
-        return f"the volume {mount.volume} ({self.others.get(mount.volume, 'hostPath')})"
+        if mount.unresolved:
+            return f"a sub path with {mount.unresolved}, a reference that only the kubelet can resolve"
+        return f"the volume {mount.volume} ({self.other_volumes.get(mount.volume, 'hostPath')})"
 
-    def below(self, path: str) -> tuple[str, ...]:
+    def mounts_below(self, path: str) -> tuple[str, ...]:
         """Return the mounts inside a directory of the main container; they hide its content."""
         prefix = posixpath.normpath(posixpath.join(self.main.working_dir, path)).rstrip("/") + "/"
         return tuple(mount.path for mount in self.main.mounts if posixpath.normpath(mount.path).startswith(prefix))
@@ -242,15 +249,15 @@ class StaticPod:
         setting = self.settings.get("config-file")
         if setting is None:
             return ""
-        return None if setting.filled else self.on_host(setting.value)
+        return None if setting.unresolved else self.on_host(setting.value)
 
     @property
     def wanted_variables(self) -> tuple[str, ...]:
         """The main container's variables that only the host knows, if a setting or a mount depends on one."""
-        depends = any(setting.filled for setting in self.settings.values()) or any(
-            mount.filled for mount in self.main.mounts
+        depends = any(setting.unresolved for setting in self.settings.values()) or any(
+            mount.unresolved for mount in self.main.mounts
         )
-        return self.main.of_the_pod if depends else ()
+        return self.main.field_ref_variables if depends else ()
 
     @property
     def api_server(self) -> ApiServer | None:
@@ -288,7 +295,7 @@ class StaticPod:
 
 
 @lru_cache(maxsize=64)
-def manifest(text: str, referenced: Elsewhere = NOT_READ) -> StaticPod:
+def parse_manifest(text: str, referenced: ReferencedValues = NOT_READ) -> StaticPod:
     """Parse a static pod manifest, YAML or JSON. Raises ParseError if the kubelet would not find a pod in it.
 
     Cached, because several checks parse the same few texts and YAML is slow.
@@ -305,13 +312,13 @@ def manifest(text: str, referenced: Elsewhere = NOT_READ) -> StaticPod:
         name=metadata.text("name"),
         namespace=metadata.text("namespace", "default") or "default",
         containers=containers,
-        volumes=_volumes(spec),
+        volumes=_host_path_volumes(spec),
         run_as_user=_security_id(spec, "runAsUser"),
         run_as_group=_security_id(spec, "runAsGroup"),
         labels=_labels(metadata),
-        others=_other_volumes(spec),
-        before=tuple(_parse_container(container, NOT_READ) for container in spec.children("initContainers")),
-        further_groups=_further_groups(spec.maybe("securityContext")),
+        other_volumes=_other_volumes(spec),
+        init_containers=tuple(_parse_container(container, NOT_READ) for container in spec.children("initContainers")),
+        further_groups=_further_groups(spec.optional_child("securityContext")),
     )
 
 
@@ -322,18 +329,18 @@ def _further_groups(security: Untrusted) -> tuple[str, ...]:
 
 def _has_dac_override(security: Untrusted) -> bool:
     def has_override_in(key: str) -> bool:
-        names = {name.upper().removeprefix("CAP_") for name in security.maybe("capabilities").texts(key)}
+        names = {name.upper().removeprefix("CAP_") for name in security.optional_child("capabilities").texts(key)}
         return bool(names & {"ALL", "DAC_OVERRIDE"})
 
-    return security.text("privileged", "").lower() in YES or has_override_in("add") or not has_override_in("drop")
+    return security.text("privileged", "").lower() in YAML_TRUE or has_override_in("add") or not has_override_in("drop")
 
 
 def _labels(metadata: Untrusted) -> dict[str, str]:
-    labels = metadata.maybe("labels")
+    labels = metadata.optional_child("labels")
     return {key: labels.text(key, "") for key in labels}
 
 
-def _parse_container(container: Untrusted, referenced: Elsewhere) -> Container:
+def _parse_container(container: Untrusted, referenced: ReferencedValues) -> Container:
     kubelet_values = {name: value for owner, name, value in referenced.variables if owner == container.text("name")}
     variables = _parse_variables(container, kubelet_values)
     command = container.texts("command")
@@ -342,19 +349,25 @@ def _parse_container(container: Untrusted, referenced: Elsewhere) -> Container:
         name=container.text("name"),
         image=container.text("image", ""),
         words=tuple(expand(text, variables) for text in (*command, *args)),
-        own_command=bool(command),
+        has_command=bool(command),
         variables=variables,
-        imports=bool(container.children("envFrom")),
+        has_env_from=bool(container.children("envFrom")),
         mounts=tuple(_mount(mount, variables) for mount in container.children("volumeMounts")),
         run_as_user=_security_id(container, "runAsUser"),
         run_as_group=_security_id(container, "runAsGroup"),
         working_dir=container.text("workingDir", ""),
-        hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in container.maybe("lifecycle").maybe(hook)),
-        elsewhere=referenced,
-        of_the_pod=tuple(
-            variable.text("name") for variable in container.children("env") if "fieldRef" in variable.maybe("valueFrom")
+        hooks=tuple(
+            hook
+            for hook in ("postStart", "preStop")
+            if "exec" in container.optional_child("lifecycle").optional_child(hook)
         ),
-        may_override=_has_dac_override(container.maybe("securityContext")),
+        referenced=referenced,
+        field_ref_variables=tuple(
+            variable.text("name")
+            for variable in container.children("env")
+            if "fieldRef" in variable.optional_child("valueFrom")
+        ),
+        has_dac_override=_has_dac_override(container.optional_child("securityContext")),
     )
 
 
@@ -378,12 +391,12 @@ def _mount(mount: Untrusted, variables: Mapping[str, Word]) -> Mount:
         mount.text("mountPath"),
         mount.text("name"),
         sub_path.text,
-        sub_path.filled,
-        mount.text("readOnly", "").lower() in YES,
+        sub_path.unresolved,
+        mount.text("readOnly", "").lower() in YAML_TRUE,
     )
 
 
-def _volumes(spec: Untrusted) -> dict[str, tuple[str, str]]:
+def _host_path_volumes(spec: Untrusted) -> dict[str, tuple[str, str]]:
     volumes = {}
     for volume in spec.children("volumes"):
         if "hostPath" in volume:
@@ -403,7 +416,7 @@ def _other_volumes(spec: Untrusted) -> dict[str, str]:
 
 
 def _security_id(owner: Untrusted, key: str) -> int | None:
-    security = owner.maybe("securityContext")
+    security = owner.optional_child("securityContext")
     return security.number(key) if key in security else None
 
 
@@ -433,12 +446,12 @@ def expand(text: str, variables: Mapping[str, Word]) -> Word:
             word = variables.get(text[position + 2 : end])
             written = text[position : end + 1]
             position = end + 1
-            if word is None or word.filled:
+            if word is None or word.unresolved:
                 pieces.append(written)
                 unresolved = unresolved or written
             else:
                 pieces.append(word.text)
             length += len(pieces[-1])
-            if length > LONGEST:  # references may refer to references, each twice
-                raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
+            if length > MAX_WORD_LENGTH:  # references may refer to references, each twice
+                raise ParseError(f"an argument of the program is longer than {MAX_WORD_LENGTH} characters")
     return Word("".join((*pieces, text[position:])), unresolved)

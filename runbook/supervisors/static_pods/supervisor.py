@@ -7,9 +7,9 @@ from dataclasses import replace
 from functools import partial
 
 from runbook.base import untrusted
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import etcd_config, ports, repair_files
-from runbook.cluster.commands import guarded, path_in_run_dir, script, script_probe, silent, yes
+from runbook.cluster.commands import guarded, judge_exit_code, judge_no_output, path_in_run_dir, script, script_probe
 from runbook.cluster.file_edits import edit_and_check, edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
@@ -17,7 +17,7 @@ from runbook.hosts import container_runtime
 from runbook.model import data_directories
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD, KUBE_SYSTEM
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, Target, probe
-from runbook.supervisors.base import Mover
+from runbook.supervisors.base import DataMovingSupervisor
 from runbook.supervisors.observation import Observation, Observing
 from runbook.supervisors.static_pods import (
     address_holders,
@@ -37,21 +37,21 @@ from runbook.supervisors.static_pods import (
 
 PORTS = {"kube-controller-manager": 10257, "kube-scheduler": 10259}
 """Ports of the components without data: once the port is closed, a short grace period loses nothing."""
-GRACE = 30
+GRACE_SECONDS = 30
 """Seconds that a pod has between SIGTERM and SIGKILL."""
-LISTENING = 10.0
+LAST_WORDS_TIMEOUT = 10.0
 """Seconds for crictl to report on a container that has ended."""
-BOOTED = 110.0
+BOOT_SECONDS = 110.0
 """Seconds after a boot by which a host's static pods have started. A kubelet that finds no API server when it starts
 runs no pods for about 78 s ("Skipping pod synchronization")."""
 LATE_START = "without an API server, the kubelet starts static pods only after about 80 s"
-CUT = "----\n"
+SEPARATOR = "----\n"
 """The separator between two answers of one script."""
 METRICS_PORT = 2381
 """The metrics port of kubeadm's etcd. It is opened last, so once it is open, the member serves its peers."""
 
 
-class StaticPods(Mover):
+class StaticPods(DataMovingSupervisor):
     """A service runs while its manifest is in the kubelet's directory. A run parks it in its own to stop it."""
 
     def read_config(self) -> Command:
@@ -60,19 +60,21 @@ class StaticPods(Mover):
 
     def parse_config(self, result: Result) -> HostConfig:
         """Parse the manifests of etcd and the API server."""
-        return host_config.of_files(manifest_files.readable(result) or {}, self.target.node.paths.manifests)
+        return host_config.from_manifests(
+            manifest_files.parse_if_readable(result) or {}, self.target.node.paths.manifests
+        )
 
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
         """Look at the manifests and the containers."""
         return observer.observe(self.target, config, failing)
 
-    def may_observe(self) -> Sequence[Command]:
+    def follow_up_questions(self) -> Sequence[Command]:
         """The questions about each pod."""
         return observer.further_questions(self.target)
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """That of its newest container."""
-        return container_runtime.with_endpoint(self.target.node, container_logs.show(name))
+        return container_runtime.with_endpoint(self.target.node, container_logs.show_log_command(name))
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """A saved copy has kubeadm's name. The host knows what the manifest is called; see ``find_manifest.sh``."""
@@ -111,7 +113,7 @@ class StaticPods(Mover):
         services = self._on_this_host(services)
         if not services:
             return []
-        limit = max(self.target.plan.timeouts.stop, GRACE)
+        limit = max(self.target.plan.timeouts.stop, GRACE_SECONDS)
         api = self.target.node.api_server
         sockets = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
         words = [f"{name}/{sockets[name]}" if name in sockets else name for name in services]
@@ -141,7 +143,7 @@ class StaticPods(Mover):
             *self._directories,
             *self.config_files(),
             timeout=self._timeout,
-            judge=silent,
+            judge=judge_no_output,
         )
 
     def read_config_and_copies(self) -> Command:
@@ -171,13 +173,16 @@ class StaticPods(Mover):
 
         def judge(result: Result) -> str:
             if result.code == 1:
-                return silent(result)
+                return judge_no_output(result)
             if not result.ok:
                 return f"crictl failed: {result.tail()}"
-            container_listing, _, sandbox_listing = result.out.partition(CUT)
+            container_listing, _, sandbox_listing = result.out.partition(SEPARATOR)
             try:
                 return _describe_leftovers(
-                    self.target, services, crictl.containers(container_listing), crictl.sandboxes(sandbox_listing)
+                    self.target,
+                    services,
+                    crictl.parse_containers(container_listing),
+                    crictl.parse_sandboxes(sandbox_listing),
                 )
             except untrusted.ParseError as error:
                 return str(error)
@@ -188,7 +193,7 @@ class StaticPods(Mover):
         description = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
         command = script(scripts.STOPPED, *self._directories, *services, timeout=self._timeout)
         _, saved = self._directories
-        processes = observer.uncontained(self.target, saved, *services)
+        processes = observer.uncontained_question(self.target, saved, *services)
         no_container = probe(description, with_crictl(self.target, command), judge)
         no_process = probe("no process", with_crictl(self.target, processes), _judge_uncontained)
         return no_container & no_process
@@ -199,10 +204,10 @@ class StaticPods(Mover):
         def judge(result: Result) -> str:
             if not result.ok:
                 return f"crictl failed: {result.tail()}"
-            listing, _, _ = result.out.partition(CUT)
+            listing, _, _ = result.out.partition(SEPARATOR)
             try:
                 containers = [
-                    container for container in crictl.containers(listing) if container.namespace == KUBE_SYSTEM
+                    container for container in crictl.parse_containers(listing) if container.namespace == KUBE_SYSTEM
                 ]
             except untrusted.ParseError as error:
                 return str(error)
@@ -239,18 +244,18 @@ class StaticPods(Mover):
             scripts.LAST_WORDS,
             name,
             path_in_run_dir(self.target, "logs"),
-            timeout=min(LISTENING, self._timeout),
+            timeout=min(LAST_WORDS_TIMEOUT, self._timeout),
             changes=False,
         )
         return probe(
             f"the end of {name}'s log",
             with_crictl(self.target, command),
-            lambda result: container_logs.of(name, result.out),
+            lambda result: container_logs.describe_last_exit(name, result.out),
         )
 
     def etcd_serves_peers(self) -> Probe:
         """The metrics port is open."""
-        return ports.listens(self.target, METRICS_PORT)
+        return ports.listening_probe(self.target, METRICS_PORT)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, the running container's, or that of the image."""
@@ -266,9 +271,9 @@ class StaticPods(Mover):
         saved = path_in_run_dir(target, "manifests/etcd.yaml")
 
         def to_planned(text: str) -> str:
-            return host_paths.moved(text, new, planned) if new in host_paths.named_in(text) else text
+            return host_paths.with_host_path(text, new, planned) if new in host_paths.find_host_paths(text) else text
 
-        to_new = partial(host_paths.moved, old=planned, new=new)
+        to_new = partial(host_paths.with_host_path, old=planned, new=new)
         edits_by_directory = {
             new: edit_file(target, saved, f"with the hostPath {new}", to_new, only_if=("-d", new)),
             planned: edit_file(target, saved, f"with the hostPath {planned}", to_planned, only_if=("!", "-d", new)),
@@ -284,7 +289,7 @@ class StaticPods(Mover):
         saved = path_in_run_dir(self.target, "manifests/etcd.yaml")
 
         def judge(result: Result) -> str:
-            is_named = directory in host_paths.named_in(result.out)
+            is_named = directory in host_paths.find_host_paths(result.out)
             return "" if is_named else f"{saved} does not have the hostPath {directory}"
 
         return probe("etcd.yaml names the data directory", Command(("cat", "--", saved), self._timeout), judge)
@@ -299,7 +304,7 @@ class StaticPods(Mover):
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Put these saved manifests back."""
-        return by_hand.give_back(self.target, files)
+        return by_hand.restore_manifests(self.target, files)
 
     # For repairs.
 
@@ -335,9 +340,9 @@ class StaticPods(Mover):
         _, saved = self._directories
         config = repair_files.config_file(self.target.plan, self.target.name)
         original = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
-        change = partial(edits.mended, members=members, is_config=bool(config))
+        change = partial(edits.mend_etcd, members=members, is_config=bool(config))
         actions = edit_and_check(
-            self.target, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=original
+            self.target, config or f"{saved}/etcd.yaml", etcd_config.describe_mending(members), change, keep=original
         )
         return [guarded(action, repair_scripts.IF_SAVED, saved) for action in actions] if config else actions
 
@@ -345,7 +350,7 @@ class StaticPods(Mover):
         """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
         manifest = f"{self.target.node.paths.manifests}/etcd.yaml"
         config = repair_files.config_file(self.target.plan, self.target.name)
-        words = (manifest, config, repair_files.wal(self.target.node), members)
+        words = (manifest, config, repair_files.wal_directory(self.target.node), members)
         description = "etcd.yaml is in place, without force-new-cluster"
         return script_probe(
             description,
@@ -374,7 +379,7 @@ class StaticPods(Mover):
 
     def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has left."""
-        words = (self.target.node.paths.manifests, *manifest_files.FOUR)
+        words = (self.target.node.paths.manifests, *manifest_files.COMPONENTS_BY_FILE)
         return [script(repair_scripts.FORGET_RETIRED, *words, timeout=self._timeout)]
 
     def fence(self) -> list[Action]:
@@ -391,14 +396,16 @@ class StaticPods(Mover):
             hide,
             *self.stop_into(directories, API_AND_CONTROLLERS),
             address_holders.write_list(self.target, names, address_holders.containers),
-            address_holders.write_list(self.target, repair_files.virtual_ips(self.target), address_holders.addresses),
+            address_holders.write_list(
+                self.target, repair_files.virtual_ips_file(self.target), address_holders.addresses
+            ),
             with_crictl(self.target, script(repair_scripts.STOP_HOLDERS, names, timeout=self._timeout, optional=True)),
             *self.stop_into(directories, [ETCD]),
         ]
 
     def wake(self, *services: str) -> Command:
         """Start the kubelet, or restart it if one of these components does not run."""
-        markers = (repair_files.kubelet_renewed(self.target), repair_files.kubelet_started(self.target))
+        markers = (repair_files.kubelet_renewed_marker(self.target), repair_files.kubelet_started_marker(self.target))
         words = (
             *markers,
             repair_scripts.DROP_REPLACED,
@@ -406,7 +413,7 @@ class StaticPods(Mover):
             *self._on_this_host(services),
         )
         return with_crictl(
-            self.target, script(repair_scripts.SERVICES, *words, timeout=self._timeout + GRACE * len(services))
+            self.target, script(repair_scripts.SERVICES, *words, timeout=self._timeout + GRACE_SECONDS * len(services))
         )
 
     def restart_mounting(self, changed: str, *spared: str) -> list[Action]:
@@ -415,7 +422,9 @@ class StaticPods(Mover):
 
     def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""
-        return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.target), timeout=self._timeout)]
+        return [
+            script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started_marker(self.target), timeout=self._timeout)
+        ]
 
 
 def _judge_uncontained(result: Result) -> str:
@@ -431,16 +440,16 @@ def _judge_uncontained(result: Result) -> str:
 def _judge_mended(manifest: str, config: str, result: Result) -> str:
     """Judge the output of mended.sh."""
     if not (result.ok and result.out):
-        return yes(result)
+        return judge_exit_code(result)
     file = config or manifest
     members, _, text = result.out.partition("\n")
     try:
-        pod = pod_manifest.manifest(text) if members and not config else None
+        pod = pod_manifest.parse_manifest(text) if members and not config else None
         if pod and "config-file" in pod.settings:
             return "etcd has a configuration file, which the plan does not name as configFile"
-        if edits.mended(text, is_config=bool(config)) != text:
+        if edits.mend_etcd(text, is_config=bool(config)) != text:
             return f"{file} has force-new-cluster"
-        if (pod and pod.main.shell) or edits.mended(text, members, is_config=bool(config)) != text:
+        if (pod and pod.main.shell) or edits.mend_etcd(text, members, is_config=bool(config)) != text:
             return f"{file} lets etcd start an empty cluster: it needs initial-cluster-state=existing"
     except untrusted.ParseError as error:
         return f"{file}: {error}"
@@ -448,7 +457,10 @@ def _judge_mended(manifest: str, config: str, result: Result) -> str:
 
 
 def _describe_leftovers(
-    target: Target, names: Sequence[str], containers: Sequence[crictl.Container], sandboxes: Sequence[crictl.Sandbox]
+    target: Target,
+    names: Sequence[str],
+    containers: Sequence[crictl.RuntimeContainer],
+    sandboxes: Sequence[crictl.Sandbox],
 ) -> str:
     """Describe the containers and pods of these components that are left on the host; "" if there are none."""
     leftovers = []
@@ -473,5 +485,5 @@ def _describe_leftovers(
 
 def _boot_seconds_left(result: Result) -> float:
     """Seconds until static pods must have started on a host that has just booted; 0 on others."""
-    uptime = whole(result.out.rpartition(CUT)[2].strip())
-    return 0.0 if uptime is None else max(0.0, BOOTED - uptime)
+    uptime = parse_digits(result.out.rpartition(SEPARATOR)[2].strip())
+    return 0.0 if uptime is None else max(0.0, BOOT_SECONDS - uptime)

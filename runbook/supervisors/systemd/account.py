@@ -13,8 +13,8 @@ _MANAGED = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeD
 
 def account_of(unit: Unit) -> Account:
     """With the prefix ``+`` or ``!``, a command runs as root whatever ``User=`` says."""
-    user = unit.facts.get("User") or "0"
-    group = unit.facts.get("Group") or unit.login_group
+    user = unit.properties.get("User") or "0"
+    group = unit.properties.get("Group") or unit.login_group
     if re.match(r"[-@:]*(\+|!(?!!))", "".join(unit.setting("ExecStart"))):
         user = "0"
         group = ""
@@ -31,7 +31,7 @@ def account_of(unit: Unit) -> Account:
 
 
 def _words(unit: Unit, key: str) -> tuple[str, ...]:
-    return tuple(unit.resolved(" ".join(unit.setting(key))).text.split())
+    return tuple(unit.resolve_specifiers(" ".join(unit.setting(key))).text.split())
 
 
 def _managed_directories(unit: Unit) -> tuple[str, ...]:
@@ -48,7 +48,7 @@ def _paths_before_start(unit: Unit, programs: str) -> tuple[str, ...]:
     paths = []
     for line in unit.setting("ExecStartPre"):
         if program := re.search(programs, line):
-            arguments = unit.resolved(line[program.end() :]).text
+            arguments = unit.resolve_specifiers(line[program.end() :]).text
             arguments = re.sub(r"\$\{?(\w+)\}?", lambda variable: variables.get(variable[1], "$"), arguments)
             paths += re.findall(r"""(?<=[\s"'])/[^\s"';&|]+""", arguments)
     return tuple(map(posixpath.normpath, paths))

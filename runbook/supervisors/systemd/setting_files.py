@@ -13,7 +13,7 @@ from runbook.supervisors.systemd.unit import Unit
 def files_with(unit: Unit, spelling: str) -> tuple[str, ...]:
     """Return the files that give this flag or variable its value. What none has belongs beside ``ExecStart``."""
     word = re.compile(rf"(?<![\w${{-]){re.escape(spelling)}(?![\w-])")
-    command_files = [path for path, text in unit.of_kind("file").items() if _values(text, "ExecStart")]
+    command_files = [path for path, text in unit.parts_of_kind("file").items() if _values(text, "ExecStart")]
     if any(map(word.search, unit.setting("ExecStart"))):
         return tuple(command_files[-1:])
     in_effect = {name: value.text for name, value in unit.start.variables.items()}
@@ -31,12 +31,12 @@ def _values(unit_file: str, key: str) -> list[str]:
 
 def _variables_by_file(unit: Unit) -> dict[str, dict[str, str]]:
     variables: dict[str, dict[str, str]] = {}
-    for path, text in unit.of_kind("file").items():
+    for path, text in unit.parts_of_kind("file").items():
         with contextlib.suppress(ParseError):  # the check of the unit reports that
-            for assignment in syntax.words(" ".join(_values(text, "Environment"))):
+            for assignment in syntax.split_words(" ".join(_values(text, "Environment"))):
                 name, _, value = assignment.partition("=")
-                variables.setdefault(path, {})[name] = unit.resolved(value).text
-    for path, text in unit.of_kind("variables").items():
+                variables.setdefault(path, {})[name] = unit.resolve_specifiers(value).text
+    for path, text in unit.parts_of_kind("variables").items():
         with contextlib.suppress(ParseError):
-            variables[path] = syntax.environment_file(text)
+            variables[path] = syntax.parse_environment_file(text)
     return variables

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError
-from runbook.supervisors.flags import LONGEST, Word
+from runbook.supervisors.flags import MAX_WORD_LENGTH, Word
 
 SHELLS = ("sh", "bash", "dash", "ash")
 _HARMLESS = ("ulimit", "umask", "sleep", "mkdir", "chown", "chmod", "echo", "true")
@@ -27,22 +27,22 @@ _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 
 @dataclass(frozen=True)
-class Line:
-    """What the shell starts. With ``exec``, the program ``replaces`` the shell."""
+class ShellLine:
+    """What the shell starts. With ``exec``, the program ``replaces_shell`` the shell."""
 
     program: str
     arguments: tuple[Word, ...]
     variables: Mapping[str, Word]
-    replaces: bool
+    replaces_shell: bool
 
 
-def read(arguments: Sequence[Word], environment: Mapping[str, Word]) -> Line:
+def parse_shell_line(arguments: Sequence[Word], environment: Mapping[str, Word]) -> ShellLine:
     """Read a shell's arguments. Raises ParseError if they may do more than start one program."""
     options = " ".join(word.text for word in arguments[:-1])
     if not re.fullmatch(r"(-[eux]+ )*-[eux]*c[eux]*", options):
         raise ParseError("its arguments are not -c and one text")
-    if arguments[-1].filled:
-        raise ParseError(f"its text has {arguments[-1].filled}")
+    if arguments[-1].unresolved:
+        raise ParseError(f"its text has {arguments[-1].unresolved}")
     *before, last = list(_split_commands(arguments[-1].text)) or [[]]
     known = dict(environment)
     for name, *rest in before:
@@ -56,9 +56,9 @@ def read(arguments: Sequence[Word], environment: Mapping[str, Word]) -> Line:
         replaces |= last[0] == "exec"
         variables |= _parse_assignments([last.pop(0)], variables)
     words = [word for text in last for word in _expand_word(text, known)]
-    if not words or words[0].filled:
+    if not words or words[0].unresolved:
         raise ParseError("it names no program")
-    return Line(words[0].text, tuple(words[1:]), variables, replaces)
+    return ShellLine(words[0].text, tuple(words[1:]), variables, replaces)
 
 
 def _split_commands(text: str) -> Iterator[list[str]]:
@@ -83,9 +83,9 @@ def _expand_word(text: str, known: Mapping[str, Word]) -> list[Word]:
     """Outside quotes, a variable's value is split into words."""
     words: list[list[Word]] = [[]]
     for piece, splits in _split_pieces(text, known):
-        if piece.filled and not words[-1]:
-            raise ParseError(f"{piece.filled[:40]} may stand for any flag")
-        if piece.filled or not splits:
+        if piece.unresolved and not words[-1]:
+            raise ParseError(f"{piece.unresolved[:40]} may stand for any flag")
+        if piece.unresolved or not splits:
             words[-1].append(piece)
             continue
         for part in re.findall(r"\s+|\S+", piece.text):
@@ -102,13 +102,13 @@ def _split_pieces(text: str, known: Mapping[str, Word]) -> Iterator[tuple[Word, 
         if part.startswith("'") or part == '""':
             yield Word(part[1:-1]), False
         elif part.startswith('"'):
-            yield from ((_value(inner, known), False) for inner in _IN_QUOTES.findall(part[1:-1]))
+            yield from ((_resolve_part(inner, known), False) for inner in _IN_QUOTES.findall(part[1:-1]))
         else:
-            value = Word(part, part) if part in "*?~{" else _value(part, known)
+            value = Word(part, part) if part in "*?~{" else _resolve_part(part, known)
             yield value, part.startswith("$")
 
 
-def _value(part: str, known: Mapping[str, Word]) -> Word:
+def _resolve_part(part: str, known: Mapping[str, Word]) -> Word:
     """A variable that the unit does not set is empty, unless systemd or the shell sets it."""
     if variable := _VARIABLE.fullmatch(part):
         name = variable[1] or variable[2]
@@ -118,7 +118,7 @@ def _value(part: str, known: Mapping[str, Word]) -> Word:
 
 
 def _join_pieces(pieces: Sequence[Word]) -> Word:
-    if sum(len(piece.text) for piece in pieces) > LONGEST:
-        raise ParseError(f"a word is longer than {LONGEST} characters")
-    unresolved = next((piece.filled for piece in pieces if piece.filled), "")
+    if sum(len(piece.text) for piece in pieces) > MAX_WORD_LENGTH:
+        raise ParseError(f"a word is longer than {MAX_WORD_LENGTH} characters")
+    unresolved = next((piece.unresolved for piece in pieces if piece.unresolved), "")
     return Word("".join(piece.text for piece in pieces), unresolved)

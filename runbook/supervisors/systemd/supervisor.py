@@ -11,22 +11,22 @@ from runbook.base.pasting import comment
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.clients import peer_port
-from runbook.cluster.commands import path_in_run_dir, script, yes
+from runbook.cluster.commands import judge_exit_code, path_in_run_dir, script
 from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, probe
 from runbook.supervisors import access, flag_trial, log_lines, observing
-from runbook.supervisors.base import Editor
+from runbook.supervisors.base import EditingSupervisor
 from runbook.supervisors.observation import Observation, Observing, Service
 from runbook.supervisors.systemd import host_config, scripts, state, unit
 
-GRACE = ((API_AND_CONTROLLERS, 2), ((ETCD,), 30))
+GRACE_SECONDS = ((API_AND_CONTROLLERS, 2), ((ETCD,), 30))
 """Services in the order in which they stop, with the seconds until SIGKILL. Only etcd has data. An API server would
 wait a minute for its watches."""
 
 
-class Units(Editor):
+class Units(EditingSupervisor):
     """A run holds a unit down with a drop-in, and removes that to start it; see ``scripts/units.sh``."""
 
     def _unit_names(self, services: Sequence[str] = COMPONENTS) -> list[str]:
@@ -42,7 +42,7 @@ class Units(Editor):
         )
 
     def _script_probe(self, description: str, text: str, *words: str) -> Probe:
-        return probe(description, self._script(text, *words), yes)
+        return probe(description, self._script(text, *words), judge_exit_code)
 
     def read_config(self) -> Command:
         """Read the units of all services on the host."""
@@ -50,10 +50,10 @@ class Units(Editor):
 
     def parse_config(self, result: Result) -> HostConfig:
         """Parse the units of etcd and the API server."""
-        units = unit.units(result.out)
+        units = unit.parse_units(result.out)
         etcd = units.get("".join(self._unit_names([ETCD])))
         api = units.get("".join(self._unit_names([API_SERVER])))
-        return host_config.of_units(etcd, api)
+        return host_config.from_units(etcd, api)
 
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
         """Look at each unit. One that is held without a run was left so when its member was removed."""
@@ -62,17 +62,19 @@ class Units(Editor):
         }
         settings = {ETCD: config.member, API_SERVER: config.api}
         files = {name: observing.needed_files(settings.get(name)) for name in units}
-        questions = {name: state.question(unit_name, with_log=name in failing) for name, unit_name in units.items()}
+        questions = {
+            name: state.state_question(unit_name, with_log=name in failing) for name, unit_name in units.items()
+        }
         for name in units:
-            if question := access.question(settings.get(name)):
+            if question := access.access_question(settings.get(name)):
                 questions[f"{name} access"] = question
         member = config.member if ETCD in units else None
-        if member and member.readable and member.command_line and not member.has_started_so:
-            questions[f"{ETCD} flags"] = flag_trial.question(member.program, member)
+        if member and member.readable and member.command_line and not member.runs_as_configured:
+            questions[f"{ETCD} flags"] = flag_trial.flags_question(member.program, member)
         answers = yield questions | {f"{name} files": observing.files_question(files[name]) for name in units}
         services = []
         for name, unit_name in units.items():
-            unit_state = state.answered(unit_name, answers[name])
+            unit_state = state.parse_state(unit_name, answers[name])
             service = Service(
                 name,
                 unit_name,
@@ -82,8 +84,12 @@ class Units(Editor):
                 halt=(f"systemctl stop {shlex.quote(unit_name)}",) if name == ETCD else (),
                 configured=unit_state.load != "not-found" and not unit_state.is_held,
                 invalid="" if unit_state.load in ("loaded", "not-found") else f"systemd has it as {unit_state.load}",
-                missing=tuple(observing.missing(files[name], observing.kinds(files[name], answers[f"{name} files"]))),
-                access=access.answered(settings.get(name), answers.get(f"{name} access")),
+                missing=tuple(
+                    observing.find_missing(
+                        files[name], observing.parse_file_kinds(files[name], answers[f"{name} files"])
+                    )
+                ),
+                access=access.parse_access(settings.get(name), answers.get(f"{name} access")),
                 at_boot=unit_state.at_boot,
                 running=not unit_state.exit,
                 frozen=unit_state.frozen,
@@ -98,9 +104,9 @@ class Units(Editor):
             services.append(observing.with_settings(service, settings.get(name)))
         return Observation(tuple(services))
 
-    def may_observe(self) -> Sequence[Command]:
+    def follow_up_questions(self) -> Sequence[Command]:
         """Only the settings show whether a unit has its own user, or flags that etcd has yet to accept."""
-        return [access.ANY_QUESTION, flag_trial.ANY_QUESTION]
+        return [access.PREVIEW_QUESTION, flag_trial.PREVIEW_QUESTION]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """The unit's journal."""
@@ -139,7 +145,7 @@ class Units(Editor):
         """Hold the units, stop them, and wait."""
         limit = self.target.plan.timeouts.stop
         commands = []
-        for group, grace in GRACE:
+        for group, grace in GRACE_SECONDS:
             if units := self._unit_names([name for name in services if name in group]):
                 times = (str(int(min(grace, limit / 2))), str(int(limit)))
                 words = (self._saved_dir, self.target.generation_dir, self.target.inputs.run, *times, *units)
@@ -201,16 +207,16 @@ class Units(Editor):
 
         def judge(result: Result) -> str:
             try:
-                ended = state.answered(unit_name, result).exit
+                ended = state.parse_state(unit_name, result).exit
             except ParseError:
                 return ""
             lines = (ended.fatal or ended.telling) if ended else ()
             if not lines:
                 return ""
-            quotes = map(log_lines.short, lines[-log_lines.LINES :])
+            quotes = map(log_lines.shorten, lines[-log_lines.MAX_LINES :])
             return f"{unit_name} has ended: {' / '.join(quotes)}"
 
-        return probe(f"the end of {name}'s log", state.question(unit_name), judge)
+        return probe(f"the end of {name}'s log", state.state_question(unit_name), judge)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, or the unit's."""
@@ -223,9 +229,9 @@ class Units(Editor):
         units = self._unit_names((API_SERVER, ETCD))
         holds = [
             f"mkdir -p -m 755 {hold.rpartition('/')[0]} && printf '[Unit]\\nConditionPathExists=!%s\\n' {hold} > {hold}"
-            for hold in map(unit.hold_of, units)
+            for hold in map(unit.hold_path, units)
         ]
-        marks = [f"cp {unit.hold_of(name)} {shlex.quote(f'{self._saved_dir}/.{name}.held')}" for name in units]
+        marks = [f"cp {unit.hold_path(name)} {shlex.quote(f'{self._saved_dir}/.{name}.held')}" for name in units]
         stop = f"systemctl daemon-reload && systemctl stop {' '.join(units)}"
         return [*holds, *marks, comment("this must succeed"), stop]
 
@@ -234,7 +240,7 @@ class Units(Editor):
         units = self._unit_names()
         marks = " ".join(shlex.quote(f"{self._saved_dir}/.{name}.held") for name in units)
         return [
-            f"rm -f {' '.join(map(unit.hold_of, units))} && systemctl daemon-reload &&",
+            f"rm -f {' '.join(map(unit.hold_path, units))} && systemctl daemon-reload &&",
             f"  systemctl start --no-block {' '.join(units)} && rm -f {marks}",
         ]
 
@@ -275,11 +281,15 @@ class Units(Editor):
         """Change the values in whichever of the unit's files has them."""
         words = (self._saved_dir, *self._unit_names([ETCD]))
         link = path_in_run_dir(self.target, "etcd-config")
-        change = partial(etcd_config.mended, members=members)
+        change = partial(etcd_config.mend, members=members)
         return [
             self._script(scripts.LINK_CONFIG, *words, link),
             *edit_and_check(
-                self.target, link, etcd_config.mending(members), change, keep=f"{self._saved_dir}/config.before"
+                self.target,
+                link,
+                etcd_config.describe_mending(members),
+                change,
+                keep=f"{self._saved_dir}/config.before",
             ),
             self._script(scripts.EDIT, *words, members),
         ]
@@ -289,7 +299,7 @@ class Units(Editor):
         description = "the unit may start, without force-new-cluster"
         return probe(
             description,
-            self._script(scripts.MENDED, *self._unit_names([ETCD]), repair_files.wal(self.target.node)),
+            self._script(scripts.MENDED, *self._unit_names([ETCD]), repair_files.wal_directory(self.target.node)),
             _judge_mended,
         )
 
@@ -311,7 +321,7 @@ class Units(Editor):
 
     def fence(self) -> list[Action]:
         """Give each unit a drop-in that belongs to no run, and stop it."""
-        return [self.fence_units(grace, *units) for group, grace in GRACE if (units := self._unit_names(group))]
+        return [self.fence_units(grace, *units) for group, grace in GRACE_SECONDS if (units := self._unit_names(group))]
 
     def fence_units(self, grace: float, *units: str) -> Command:
         """Do that for those of these units that the host has. ``grace`` is the seconds until SIGKILL."""
@@ -323,7 +333,7 @@ class Units(Editor):
 def _judge_mended(result: Result) -> str:
     """Judge the output of mended.sh."""
     try:
-        forces = result.ok and etcd_config.mended(result.out) != result.out
+        forces = result.ok and etcd_config.mend(result.out) != result.out
     except ParseError as error:
         return f"etcd's configuration file: {error}"
-    return "etcd's configuration file has force-new-cluster" if forces else yes(result)
+    return "etcd's configuration file has force-new-cluster" if forces else judge_exit_code(result)

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from runbook.base.untrusted import ParseError
-from runbook.supervisors.flags import LONGEST, Word
+from runbook.supervisors.flags import MAX_WORD_LENGTH, Word
 
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 """systemd ignores a variable with any other name."""
@@ -49,7 +49,7 @@ def _ends_with_escape(text: str) -> bool:
     return backslashes % 2 == 1
 
 
-def words(text: str, *, escapes: bool = True) -> list[str]:
+def split_words(text: str, *, escapes: bool = True) -> list[str]:
     """Split a value into words, without their quotes. Raises ParseError for a quote that does not end.
 
     Without ``escapes``, a backslash only protects the next character, as in the value of a variable.
@@ -74,30 +74,30 @@ def _unescape(escape: re.Match[str]) -> str:
     return _ESCAPES.get(code, escape[0])
 
 
-def specified(text: str, specifiers: Mapping[str, str]) -> Word:
+def resolve_specifiers(text: str, specifiers: Mapping[str, str]) -> Word:
     """Resolve every ``%X``. An unknown one stays, and marks the word."""
     unknown = (match[0] for match in re.finditer("%(.)", text) if match[1] not in specifiers)
     return Word(re.sub("%(.)", lambda match: specifiers.get(match[1], match[0]), text), next(unknown, ""))
 
 
-def expanded(word: Word, variables: Mapping[str, Word]) -> list[Word]:
+def expand_variables(word: Word, variables: Mapping[str, Word]) -> list[Word]:
     """Resolve the variables in a word of a command line. Raises ParseError.
 
     ``$NAME`` counts only as a whole word, and is split into words. ``${NAME}`` counts anywhere, and is not.
     """
     if word.text.startswith("$") and not word.text.startswith(("${", "$$")):
         value = variables.get(word.text[1:], Word(""))
-        return [Word(part, value.filled) for part in words(value.text, escapes=False)]
-    unresolved = word.filled
+        return [Word(part, value.unresolved) for part in split_words(value.text, escapes=False)]
+    unresolved = word.unresolved
     length = 0
 
     def value_of(match: re.Match[str]) -> str:
         nonlocal unresolved, length
         value = Word("$") if match[1] is None else variables.get(match[1], Word(""))
-        unresolved = unresolved or value.filled
+        unresolved = unresolved or value.unresolved
         length += len(value.text)
-        if length > LONGEST:
-            raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
+        if length > MAX_WORD_LENGTH:
+            raise ParseError(f"an argument of the program is longer than {MAX_WORD_LENGTH} characters")
         return value.text
 
     text = re.sub(r"\$\$|\$\{([^}$]*)\}", value_of, word.text)
@@ -111,7 +111,7 @@ _QUOTED = re.compile(r"""[ \t]*(?:'([^']*)(?:'|\Z)|"((?:\\.|[^"\\])*)(?:"|\\?\Z)
 _BARE = re.compile(r"[ \t]*((?:\\.|[^\\\r\n])*)\\?", re.DOTALL)
 
 
-def environment_file(text: str) -> dict[str, str]:
+def parse_environment_file(text: str) -> dict[str, str]:
     """Return the variables. Raises ParseError for a text that versions of systemd read differently.
 
     Quotes count only at the start of a value, or after other quotes. There are no comments behind a value.
@@ -129,7 +129,7 @@ def environment_file(text: str) -> dict[str, str]:
         key = text[position:key_end].rstrip(BLANK)
         position = key_end
         if text.startswith("=", position):
-            value, position = _value(text, position + 1)
+            value, position = _parse_value(text, position + 1)
             if NAME.fullmatch(key):
                 variables[key] = value
     return variables
@@ -140,7 +140,7 @@ def _match_end(pattern: re.Pattern[str], text: str, position: int) -> int:
     return match.end() if match else position
 
 
-def _value(text: str, position: int) -> tuple[str, int]:
+def _parse_value(text: str, position: int) -> tuple[str, int]:
     parts = []
     while quoted := _QUOTED.match(text, position):
         parts.append(quoted[1] if quoted[2] is None else re.sub(r'\\(["\\`$])|\\\n', r"\1", quoted[2]))

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster.commands import script
 from runbook.model.step import Command
 from runbook.supervisors.flags import Word
@@ -22,11 +22,11 @@ FENCE = "zz-runbook-fence.conf"
 """The drop-in that does so on a fenced host. It belongs to no run."""
 PREFIX = "unit-"
 """Every line of the answer begins with this."""
-ASK = 20.0
+READ_TIMEOUT = 20.0
 """Seconds for reading the units."""
 
 
-def files_in(saved: bytes) -> dict[str, bytes]:
+def split_saved_files(saved: bytes) -> dict[str, bytes]:
     """Split the text of a unit's files, as ``settings`` in ``scripts/units.sh`` prints it, by their paths."""
     _, *parts = re.split(rb"(?:\A|\n)# (/\S+)\n", saved.removesuffix(b"\n"))
     files: dict[str, bytes] = {}
@@ -36,28 +36,28 @@ def files_in(saved: bytes) -> dict[str, bytes]:
     return files
 
 
-def hold_of(unit: str) -> str:
+def hold_path(unit: str) -> str:
     """Return the path of the drop-in that keeps this unit stopped."""
     return f"{DIRECTORY}/{unit}.d/{HOLD}"
 
 
-def fence_of(unit: str) -> str:
+def fence_path(unit: str) -> str:
     """Return the path of the drop-in that fences this unit."""
     return f"{DIRECTORY}/{unit}.d/{FENCE}"
 
 
 def read(*units: str) -> Command:
     """Return the question for these units. ``+PROGRAM`` stands for all that may start that program."""
-    return script(scripts.READ, DIRECTORY, *units, timeout=ASK, changes=False)
+    return script(scripts.READ, DIRECTORY, *units, timeout=READ_TIMEOUT, changes=False)
 
 
 def read_as_repaired(unit: str, members: str) -> Command:
     """Return the same for etcd's unit as a repair would edit it, to join these members if there are any."""
-    return script(scripts.AS_REPAIRED, DIRECTORY, members, unit, timeout=ASK, changes=False)
+    return script(scripts.AS_REPAIRED, DIRECTORY, members, unit, timeout=READ_TIMEOUT, changes=False)
 
 
 @dataclass(frozen=True)
-class Start:
+class UnitStart:
     """What systemd starts. ``faults``: the reasons why this may be incomplete."""
 
     arguments: tuple[Word, ...] = ()
@@ -74,43 +74,45 @@ class Unit:
     name: str
     parts: tuple[tuple[str, str, str], ...]
 
-    def of_kind(self, kind: str) -> dict[str, str]:
+    def parts_of_kind(self, kind: str) -> dict[str, str]:
         """Return the parts of one kind, by name."""
         return {name: text for part_kind, name, text in self.parts if part_kind == kind}
 
     def _key_values(self, kind: str, separator: str) -> dict[str, str]:
-        lines = (line.partition(separator) for text in self.of_kind(kind).values() for line in text.split("\n"))
+        lines = (line.partition(separator) for text in self.parts_of_kind(kind).values() for line in text.split("\n"))
         return {key: value for key, _, value in lines if key}
 
     @cached_property
-    def facts(self) -> dict[str, str]:
+    def properties(self) -> dict[str, str]:
         """The properties of ``systemctl show``."""
         return self._key_values("begin", "=")
 
     @property
     def is_loaded(self) -> bool:
         """Whether the unit exists, and is neither masked nor invalid."""
-        return self.facts.get("LoadState") == "loaded"
+        return self.properties.get("LoadState") == "loaded"
 
     @property
     def is_wanted(self) -> bool:
         """Whether it runs, or starts at a boot."""
-        return self.facts.get("ActiveState") != "inactive" or self.facts.get("UnitFileState") == "enabled"
+        return self.properties.get("ActiveState") != "inactive" or self.properties.get("UnitFileState") == "enabled"
 
     @property
     def is_held(self) -> bool:
         """Whether a run keeps it stopped."""
-        return hold_of(self.name) in self.facts.get("DropInPaths", "").split()
+        return hold_path(self.name) in self.properties.get("DropInPaths", "").split()
 
     @property
     def is_fenced(self) -> bool:
         """Whether a fence keeps it stopped."""
-        return fence_of(self.name) in self.facts.get("DropInPaths", "").split()
+        return fence_path(self.name) in self.properties.get("DropInPaths", "").split()
 
     @property
-    def followers(self) -> list[str]:
+    def dependents(self) -> list[str]:
         """The units that systemd stops together with this one."""
-        return [name for key in ("RequiredBy", "BoundBy", "ConsistsOf") for name in self.facts.get(key, "").split()]
+        return [
+            name for key in ("RequiredBy", "BoundBy", "ConsistsOf") for name in self.properties.get(key, "").split()
+        ]
 
     @property
     def program(self) -> str:
@@ -124,18 +126,18 @@ class Unit:
 
     @property
     def _executable(self) -> str:
-        match = re.match(r"\{ path=(\S+) ", self.facts.get("ExecStart", ""))
+        match = re.match(r"\{ path=(\S+) ", self.properties.get("ExecStart", ""))
         return match[1] if match else ""
 
     @property
     def wrapper(self) -> str:
         """The text of the program, if that is a script."""
-        return "".join(self.of_kind("script").values())
+        return "".join(self.parts_of_kind("script").values())
 
     @property
     def version(self) -> str:
         """The version that the program reports, without a ``v``."""
-        match = re.search(r"\d+\.\d+\.\d+", "".join(self.of_kind("program").values())[:200])
+        match = re.search(r"\d+\.\d+\.\d+", "".join(self.parts_of_kind("program").values())[:200])
         return match[0] if match else ""
 
     def runs(self, program: str) -> bool:
@@ -144,7 +146,7 @@ class Unit:
 
     def owner(self, kind: str) -> int | None:
         """Return the numeric ``user`` or ``group``; None if the unit names none."""
-        return whole(self._key_values("machine", " ").get(kind, ""))
+        return parse_digits(self._key_values("machine", " ").get(kind, ""))
 
     @property
     def login_group(self) -> str:
@@ -154,7 +156,7 @@ class Unit:
     @cached_property
     def _service_settings(self) -> dict[str, list[str]]:
         settings: dict[str, list[str]] = {}
-        for text in self.of_kind("file").values():
+        for text in self.parts_of_kind("file").values():
             for key, value in syntax.service_settings(text):
                 if value:
                     settings.setdefault(key, []).append(value)
@@ -166,7 +168,7 @@ class Unit:
         """Return the values of a key in ``[Service]``, from the unit's file and its drop-ins."""
         return self._service_settings.get(key, [])
 
-    def resolved(self, text: str) -> Word:
+    def resolve_specifiers(self, text: str) -> Word:
         """Resolve the specifiers in a value."""
         machine = self._key_values("machine", " ")
         host = machine.get("host", "")
@@ -174,64 +176,68 @@ class Unit:
         prefix, _, instance = stem.partition("@")
         names = {"n": self.name, "N": stem, "p": prefix, "i": instance, "m": machine.get("machine", "")}
         directories = {"S": "/var/lib", "E": "/etc", "t": "/run", "L": "/var/log", "C": "/var/cache"}
-        return syntax.specified(text, {"%": "%", "H": host, "l": host.partition(".")[0], **names, **directories})
+        return syntax.resolve_specifiers(
+            text, {"%": "%", "H": host, "l": host.partition(".")[0], **names, **directories}
+        )
 
     @cached_property
-    def start(self) -> Start:
+    def start(self) -> UnitStart:
         """The next start, as the files on the disk describe it."""
-        faults = [f"{path} cannot be read" for path in self.of_kind("unread")]
+        faults = [f"{path} cannot be read" for path in self.parts_of_kind("unread")]
         try:
             variables = self._variables()
             if not self.has_shell:
-                return Start(self._arguments(variables), variables, tuple(faults))
-            line = shell_line.read(self._arguments(variables), variables)
-            if not line.replaces and self.setting("KillMode")[-1:] in (["process"], ["none"]):
+                return UnitStart(self._arguments(variables), variables, tuple(faults))
+            line = shell_line.parse_shell_line(self._arguments(variables), variables)
+            if not line.replaces_shell and self.setting("KillMode")[-1:] in (["process"], ["none"]):
                 faults.append("with this KillMode, a stop may end only the shell: write exec before the program")
-            return Start(line.arguments, line.variables, tuple(faults), line.program)
+            return UnitStart(line.arguments, line.variables, tuple(faults), line.program)
         except ParseError as error:
-            return Start(faults=(*faults, str(error)))
+            return UnitStart(faults=(*faults, str(error)))
 
     def _variables(self) -> dict[str, Word]:
         """An environment file overrides ``Environment=``, whatever their order is."""
-        pairs = (word.partition("=") for value in self.setting("Environment") for word in syntax.words(value))
+        pairs = (word.partition("=") for value in self.setting("Environment") for word in syntax.split_words(value))
         variables = {
-            name: self.resolved(value) for name, equals, value in pairs if equals and syntax.NAME.fullmatch(name)
+            name: self.resolve_specifiers(value)
+            for name, equals, value in pairs
+            if equals and syntax.NAME.fullmatch(name)
         }
         for kind, _, text in self.parts:
             if kind == "variables":
-                variables |= {name: Word(value) for name, value in syntax.environment_file(text).items()}
-        unset = {word for value in self.setting("UnsetEnvironment") for word in syntax.words(value)}
+                variables |= {name: Word(value) for name, value in syntax.parse_environment_file(text).items()}
+        unset = {word for value in self.setting("UnsetEnvironment") for word in syntax.split_words(value)}
         return {name: word for name, word in variables.items() if not unset & {name, f"{name}={word.text}"}}
 
     def _arguments(self, variables: Mapping[str, Word]) -> tuple[Word, ...]:
-        lines = [syntax.words(value) for value in self.setting("ExecStart")]
+        lines = [syntax.split_words(value) for value in self.setting("ExecStart")]
         if len(lines) != 1 or not lines[0]:
             raise ParseError("the unit must have exactly one ExecStart")
         first, *rest = lines[0]
         prefixes = first[: len(first) - len(first.lstrip("-@:+!"))]
-        words = map(self.resolved, rest[1:] if "@" in prefixes else rest)
+        words = map(self.resolve_specifiers, rest[1:] if "@" in prefixes else rest)
         if ":" in prefixes:
             return tuple(words)
-        return tuple(argument for word in words for argument in syntax.expanded(word, variables))
+        return tuple(argument for word in words for argument in syntax.expand_variables(word, variables))
 
     @property
-    def process(self) -> Start | None:
+    def process(self) -> UnitStart | None:
         """How the running process was started, with etcd's variables only; None if there is none."""
-        program, *arguments = "".join(self.of_kind("arguments").values()).removesuffix("\n").split("\n")
+        program, *arguments = "".join(self.parts_of_kind("arguments").values()).removesuffix("\n").split("\n")
         if posixpath.basename(program) != posixpath.basename(self.program):  # systemd has yet to start it
             return None
         variables = {name: Word(value) for name, value in self._key_values("environment", "=").items()}
-        return Start(tuple(map(Word, arguments)), variables)
+        return UnitStart(tuple(map(Word, arguments)), variables)
 
     @property
-    def has_started_so(self) -> bool:
+    def runs_as_configured(self) -> bool:
         """Whether its process has the program and the arguments of the next start."""
         process = self.process
-        return bool(process and self.of_kind("same-program") and process.arguments == self.start.arguments)
+        return bool(process and self.parts_of_kind("same-program") and process.arguments == self.start.arguments)
 
 
 @lru_cache(maxsize=16)
-def units(text: str) -> Mapping[str, Unit]:
+def parse_units(text: str) -> Mapping[str, Unit]:
     """Parse the answer to :func:`read`, by name. Other lines, and a unit that is cut off, are left out."""
     by_name: dict[str, Unit] = {}
     parts: list[tuple[str, str, str]] = []

@@ -16,12 +16,12 @@ from runbook.model.plan import Node
 from runbook.model.services import API_SERVER
 from runbook.survey import certificate_flaws, logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import TO_RUN_API, Log, Problem, Severity
+from runbook.survey.cause import NEEDS_TO_RUN_API, LogKind, Problem, ProblemSeverity
 from runbook.survey.causes import client as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import ETCD_SERVER
-from runbook.survey.facts.client import ApiState, Attempt, Requests
-from runbook.survey.requests import log_of, may_run
+from runbook.survey.facts.client import ApiState, ClusterRequests, RequestAttempt
+from runbook.survey.requests import may_run, steps_to_show_log
 
 _KUBELET_FORBIDS = re.compile(r"Forbidden \(user=|x509: |must be logged in|provide credentials|no such host")
 """These last, however young the kubelet is."""
@@ -50,12 +50,12 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
             continue
         if may_run(host, API_SERVER):
             evidence = f"{API_SERVER} on {host.name} was not ready: {api.said}"
-            steps = log_of(host, API_SERVER)
-            yield causes.API_NOT_READY.seen(host.name, evidence, service=API_SERVER, steps=steps).quoting(api.said)
+            steps = steps_to_show_log(host, API_SERVER)
+            yield causes.API_NOT_READY.report(host.name, evidence, service=API_SERVER, steps=steps).with_quote(api.said)
         if re.search(causes.ADMIN_FORBIDDEN.pattern, api.said):
             evidence = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
             explains = (causes.API_NOT_READY.id,)
-            yield causes.ADMIN_FORBIDDEN.seen(host.name, evidence, service=API_SERVER, explains=explains)
+            yield causes.ADMIN_FORBIDDEN.report(host.name, evidence, service=API_SERVER, explains=explains)
         yield from _judge_etcd_connection(facts, host, api)
 
 
@@ -63,12 +63,12 @@ def _judge_secrets(host: HostFacts, api: ApiState) -> Iterator[Problem | NotChec
     error = api.secret_error
     if api.lacks_keys_flag:
         evidence = f"{API_SERVER} on {host.name} has no --encryption-provider-config for its Secrets: {error}"
-        yield causes.SECRETS_UNREADABLE.seen(
+        yield causes.SECRETS_UNREADABLE.report(
             host.name, evidence, service=API_SERVER, remedy=_RESTORE_ENCRYPTION_FLAG
-        ).quoting(error)
+        ).with_quote(error)
     elif error:
         evidence = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {error}"
-        yield causes.SECRETS_UNREADABLE.seen(host.name, evidence, service=API_SERVER).quoting(error)
+        yield causes.SECRETS_UNREADABLE.report(host.name, evidence, service=API_SERVER).with_quote(error)
     elif api.ready and not api.reads_secrets:
         yield NotChecked("secrets", host.name, f"whether {host.name} decrypts Secrets: it did not list them")
 
@@ -81,30 +81,33 @@ def _judge_etcd_connection(facts: Facts, host: HostFacts, api: ApiState) -> Iter
         for member_host in members
         if member_host.member and member_host.member.status and member_host.member.has_leader
     ]
-    prevents = TO_RUN_API if api.wrong_port else frozenset()
+    prevents = NEEDS_TO_RUN_API if api.wrong_port else frozenset()
     if serving and not serving[0].is_learner and api.etcd and all(connection.error for connection in api.etcd):
         attempt = api.etcd[0]
         evidence = f"{API_SERVER} on {host.name} cannot reach etcd at {attempt.what} (--etcd-servers): {attempt.error}"
         evidence += f"; etcd serves at {serving[0].endpoint}"
         remedy = ""
         if flaw := _find_name_flaw(host, attempt):
-            evidence = f"{API_SERVER} on {host.name} rejects etcd's certificate: {flaw.path} {flaw.says}"
-            remedy = f"correct --etcd-servers, or mend that certificate: {certificate_flaws.remedy(host.place, flaw)}"
-        yield causes.CANNOT_REACH_ETCD.seen(host.name, evidence, service=API_SERVER, remedy=remedy, prevents=prevents)
+            evidence = f"{API_SERVER} on {host.name} rejects etcd's certificate: {flaw.path} {flaw.description}"
+            remedy = (
+                "correct --etcd-servers, or mend that certificate: "
+                f"{certificate_flaws.describe_remedy(host.place, flaw)}"
+            )
+        yield causes.CANNOT_REACH_ETCD.report(host.name, evidence, service=API_SERVER, remedy=remedy, prevents=prevents)
     elif api.wrong_port:
         evidence = f"{API_SERVER} on {host.name} has {api.etcd[0].what} in --etcd-servers, but no member uses that port"
         remedy = f"correct --etcd-servers on {host.name}"
-        yield causes.WRONG_ETCD_PORT.seen(host.name, evidence, service=API_SERVER, remedy=remedy)
+        yield causes.WRONG_ETCD_PORT.report(host.name, evidence, service=API_SERVER, remedy=remedy)
 
 
-def _find_name_flaw(host: HostFacts, attempt: Attempt) -> certificate_flaws.Flaw | None:
+def _find_name_flaw(host: HostFacts, attempt: RequestAttempt) -> certificate_flaws.CertificateFlaw | None:
     """Return the flaw of a member's certificate that is not for the address at which its own API server asks it."""
-    file = host.certificates.of(ETCD_SERVER) if host.certificates else None
+    file = host.certificates.with_role(ETCD_SERVER) if host.certificates else None
     endpoint = host_and_port(attempt.what, 0)
     local_addresses = ("localhost", *host.machine.addresses) if host.machine else ()
     if not (file and endpoint and endpoint[0] in local_addresses and attempt.error.startswith(_UNVERIFIED)):
         return None
-    return next(certificate_flaws.of_names(file, [endpoint[0]]), None)
+    return next(certificate_flaws.find_name_flaws(file, [endpoint[0]]), None)
 
 
 @Analyzer
@@ -119,7 +122,7 @@ def writes(facts: Facts) -> Iterator[Problem | NotChecked]:
     for attempt in host.requests.attempts:
         if attempt.error:
             result = _judge_write(facts, host, host.requests, attempt)
-            results.setdefault((result.id, *admission.FAILED.findall(attempt.error)[:1]), result)
+            results.setdefault((result.id, *admission.FAILED_CALL.findall(attempt.error)[:1]), result)
     yield from results.values()
 
 
@@ -131,29 +134,35 @@ def backends(facts: Facts) -> Iterator[Problem]:
             continue
         unavailable = listed(f"{api_service.what} ({api_service.error})" for api_service in requests.unavailable[:5])
         if unavailable:
-            yield causes.API_SERVICE_UNAVAILABLE.seen("", f"these APIServices are not available: {unavailable}")
+            yield causes.API_SERVICE_UNAVAILABLE.report("", f"these APIServices are not available: {unavailable}")
         if idle := [f"{hook.name} (Service {hook.service})" for hook in requests.fail_closed if hook.lacks_pods]:
             evidence = f"these webhooks have no ready pod, so the writes that they check fail: {listed(idle[:5])}"
-            yield causes.WEBHOOK_WITHOUT_PODS.seen("", evidence)
+            yield causes.WEBHOOK_WITHOUT_PODS.report("", evidence)
         if requests.kubelet_error and host.kubelet and host.kubelet.daemon.is_active:
             evidence = f"`kubectl logs` fails, because {API_SERVER} cannot ask the kubelet on {host.name}"
             is_closed = host.kubelet.daemon.has_settled and _KUBELET_IS_CLOSED.search(requests.kubelet_error)
-            severity = Severity.FAULT if is_closed or _KUBELET_FORBIDS.search(requests.kubelet_error) else Severity.RISK
-            yield causes.KUBELET_UNREACHABLE.seen(
+            severity = (
+                ProblemSeverity.FAULT
+                if is_closed or _KUBELET_FORBIDS.search(requests.kubelet_error)
+                else ProblemSeverity.RISK
+            )
+            yield causes.KUBELET_UNREACHABLE.report(
                 host.name, f"{evidence}: {requests.kubelet_error}", severity=severity
-            ).quoting(requests.kubelet_error)
+            ).with_quote(requests.kubelet_error)
 
 
-def _judge_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attempt) -> Problem | NotChecked:
+def _judge_write(
+    facts: Facts, host: HostFacts, requests: ClusterRequests, attempt: RequestAttempt
+) -> Problem | NotChecked:
     error = attempt.error
     kubeconfig = host.place.paths.kubeconfig
     evidence = f"no {attempt.what} can be created (a dry run on {host.name}): "
     refused = NotChecked(REFUSED_WRITE, "", f"a whole write: the dry run of a {attempt.what} ended with: {error}")
-    if match := logs.first([error], Log.WRITE):
-        return match.cause.seen("", evidence + match.line).quoting(match.line)
+    if match := logs.find_innermost([error], LogKind.WRITE):
+        return match.cause.report("", evidence + match.line).with_quote(match.line)
     if _DENIED.search(error):
         return refused
-    if failed := admission.FAILED.search(error):
+    if failed := admission.FAILED_CALL.search(error):
         configurations = [hook.configuration for hook in requests.fail_closed if hook.name == failed[1]]
         commands = (
             shlex.split(admission.suspend_command(kubeconfig, configuration, [failed[1]]))
@@ -161,19 +170,19 @@ def _judge_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Att
         )
         note = "lets requests pass without the webhook's checks; set Fail again afterwards"
         steps = tuple(NextStep(ssh_command(host.place, *words), note) for words in commands)
-        return causes.WEBHOOK_FAILS.seen("", evidence + error[failed.start() :], steps=steps)
+        return causes.WEBHOOK_FAILS.report("", evidence + error[failed.start() :], steps=steps)
     if re.search(causes.ADMIN_FORBIDDEN.pattern, error):
         evidence = f"{posixpath.basename(kubeconfig)} on {host.name} has no rights: {error}"
-        return causes.ADMIN_FORBIDDEN.seen("", evidence, steps=_steps_to_bind_admins(facts))
+        return causes.ADMIN_FORBIDDEN.report("", evidence, steps=_steps_to_bind_admins(facts))
     if re.search(causes.REQUEST_FAILS.pattern, error) or not _REFUSED.search(error):
-        return causes.REQUEST_FAILS.seen("", evidence + error, steps=log_of(host, API_SERVER))
+        return causes.REQUEST_FAILS.report("", evidence + error, steps=steps_to_show_log(host, API_SERVER))
     return refused
 
 
 def _steps_to_bind_admins(facts: Facts) -> tuple[NextStep, ...]:
     """Return the command that gives kubeadm's admin its rights. Only the first control plane has the file for it."""
     for host in facts.hosts:
-        if host.certificates and (file := host.certificates.of("super-admin.conf")) and file.exists:
+        if host.certificates and (file := host.certificates.with_role("super-admin.conf")) and file.exists:
             command = ssh_command(host.place, "kubectl", f"--kubeconfig={file.path}", *kubeadm_objects.BIND_ADMINS)
             return (NextStep(command, "gives the admin its rights again"),)
     return ()

@@ -16,16 +16,25 @@ from runbook.model.plan import Node
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.survey import reissuing
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import COMMAND, Cause, Cure, Need, Problem, Severity
+from runbook.survey.cause import COMMAND_DETAIL, Cause, Cure, Need, Problem, ProblemSeverity
 from runbook.survey.causes import certificates as causes
 from runbook.survey.causes.certificates import EXPIRES_SOON, KUBECONFIG_STALE
 from runbook.survey.causes.kubelet import CANNOT_ROTATE
-from runbook.survey.certificate_flaws import OF_DATES, SHARED, Flaw, flaws, remedy, shared, stops_kubelet, strangers
+from runbook.survey.certificate_flaws import (
+    SHARED_ROLES,
+    VALIDITY_CAUSES,
+    CertificateFlaw,
+    describe_remedy,
+    find_disagreeing_hosts,
+    find_flaws,
+    find_shared_files,
+    stops_kubelet,
+)
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts import certificates as roles
-from runbook.survey.facts.certificates import ADMIN, PERSONAL, Certificates, Credential, Kind
+from runbook.survey.facts.certificates import ADMIN, PERSONAL, Certificates, Credential, CredentialKind
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.facts.nodes import Pulse
+from runbook.survey.facts.nodes import LeaseState
 
 _LOG_EFFECTS = ("certificate-unusable", "dependency-was-down")
 _CLIENT_EFFECTS = ("credentials-rejected", "endpoint-certificate", "kubeconfig-stale")
@@ -47,7 +56,7 @@ _EFFECTS_BY_SERVICE = {
     "": _CLIENT_EFFECTS,
 }
 _KEY_PAIR_CAUSES = (causes.WRONG_NAMES, causes.WRONG_ISSUER, causes.KEY_MISMATCH, causes.UNREADABLE, causes.MISSING)
-_REISSUED_ROLES = (*reissuing.PAIRS, roles.ETCD_CLIENT, "etcd-healthcheck-client")
+_REISSUED_ROLES = (*reissuing.KEY_PAIR_ROLES, roles.ETCD_CLIENT, "etcd-healthcheck-client")
 _ALWAYS_FAULTS = (causes.EXPIRED, causes.KUBELET_EXPIRED, causes.PREMATURE, causes.TOKEN_KEY_DIFFERS)
 """With these, something fails even if the service looks well."""
 
@@ -58,8 +67,8 @@ def own_files(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if not (certificates := host.certificates):
             continue
-        groups: dict[Cause, list[Flaw]] = {}
-        for flaw in flaws(certificates):
+        groups: dict[Cause, list[CertificateFlaw]] = {}
+        for flaw in find_flaws(certificates):
             if flaw.file.role != roles.PERSONAL:
                 groups.setdefault(_cause_of(flaw), []).append(flaw)
         for cause, group in groups.items():
@@ -70,7 +79,7 @@ def own_files(facts: Facts) -> Iterator[Problem]:
                 yield _with_reissue(facts, problem, host, group)
 
 
-def _cause_of(flaw: Flaw) -> Cause:
+def _cause_of(flaw: CertificateFlaw) -> Cause:
     file = flaw.file
     if flaw.cause is causes.EXPIRED and file.role in (roles.KUBELET_CONFIG, roles.KUBELET_CLIENT):
         return causes.KUBELET_EXPIRED
@@ -80,48 +89,52 @@ def _cause_of(flaw: Flaw) -> Cause:
     return flaw.cause
 
 
-def _can_stop_service(flaw: Flaw) -> bool:
+def _can_stop_service(flaw: CertificateFlaw) -> bool:
     """Return False for a flaw that explains no outage. An API server serves although its backends reject it."""
     if flaw.cause in (causes.OTHER_CA, causes.WRONG_ISSUER):
         return flaw.file.role not in (roles.FRONT_PROXY_CA, roles.FRONT_PROXY_CLIENT, roles.API_KUBELET_CLIENT)
     return flaw.cause is not causes.EXPIRES_SOON
 
 
-def _report_flaws(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw]) -> Problem:
+def _report_flaws(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[CertificateFlaw]) -> Problem:
     failing = [flaw for flaw in group if _can_stop_service(flaw) and _is_user_failing(facts, host, flaw.file)]
     first = (failing or group)[0]
-    if first.cause in OF_DATES:
-        first = min(group, key=lambda flaw: (flaw.file.kind is not Kind.AUTHORITY, flaw.file.not_after))
+    if first.cause in VALIDITY_CAUSES:
+        first = min(group, key=lambda flaw: (flaw.file.kind is not CredentialKind.AUTHORITY, flaw.file.not_after))
     paths = dict.fromkeys(flaw.path for flaw in (first, *group))
-    evidence = f"{first.path} on {host.name} {first.says}"
-    if first.cause in OF_DATES:
+    evidence = f"{first.path} on {host.name} {first.description}"
+    if first.cause in VALIDITY_CAUSES:
         evidence = f"the certificate in {evidence}"
     if others := [posixpath.basename(path) for path in paths][1:]:
         evidence += f"; likewise {listed(others)}"
     node_name = next((node.name for node in facts.nodes.nodes if node.host == host.name), "")
-    do = remedy(host.place, first, node_name)
+    do = describe_remedy(host.place, first, node_name)
     if others:
         do = f"mend {listed(others)} in the same way as {posixpath.basename(first.path)}: {do}"
-    if cause is causes.EXPIRES_SOON and first.file.kind is not Kind.AUTHORITY and isinstance(host.place, Node):
+    if (
+        cause is causes.EXPIRES_SOON
+        and first.file.kind is not CredentialKind.AUTHORITY
+        and isinstance(host.place, Node)
+    ):
         do = cause.remedy
     effects = (effect for flaw in failing for effect in _EFFECTS_BY_SERVICE[flaw.file.service])
-    return cause.seen(
+    return cause.report(
         host.name,
         evidence,
         service=first.file.service,
         remedy=do,
-        severity=Severity.FAULT if failing or cause in _ALWAYS_FAULTS else Severity.RISK,
+        severity=ProblemSeverity.FAULT if failing or cause in _ALWAYS_FAULTS else ProblemSeverity.RISK,
         prevents=frozenset(
             need for flaw in group for need in _find_prevented_needs(cause, flaw, fails=flaw in failing)
         ),
         explains=tuple(dict.fromkeys((*cause.explains, *effects))),
         details={"paths": listed(paths)},
-        margin=first.file.not_after if first.cause in OF_DATES else 0,
+        margin=first.file.not_after if first.cause in VALIDITY_CAUSES else 0,
     )
 
 
 def _with_renewal(
-    facts: Facts, problem: Problem, host: HostFacts, certificates: Certificates, group: Sequence[Flaw]
+    facts: Facts, problem: Problem, host: HostFacts, certificates: Certificates, group: Sequence[CertificateFlaw]
 ) -> Problem:
     """Return the problem with the cure that a repair has for it. None renews a worker's certificate."""
     if not isinstance(host.place, Node):
@@ -132,21 +145,21 @@ def _with_renewal(
     if problem.cause is causes.KEY_LOST and is_left_to_person:
         return replace(problem, cured_by=(), prevents=frozenset({Need.START_ETCD}))
     lacks_kubeadm = API_SERVER in units or (facts.etcd and facts.etcd.setup != BY_KUBEADM)
-    if certificates.not_renewable or lacks_kubeadm or any(flaw.file.kind is Kind.AUTHORITY for flaw in group):
+    if certificates.not_renewable or lacks_kubeadm or any(flaw.file.kind is CredentialKind.AUTHORITY for flaw in group):
         why = f" ({'; '.join(certificates.not_renewable)})" if certificates.not_renewable else ""
         return replace(problem, remedy=problem.remedy + why, details={**problem.details, causes.BY_HAND: "true"})
     return replace(problem, remedy=problem.cause.remedy)
 
 
-def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequence[Flaw]) -> Problem:
+def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequence[CertificateFlaw]) -> Problem:
     """Mark a problem that new pairs would end. They are its cure only where no right file can have been mislaid."""
     node = host.place
     hosts = {other.name: other.certificates for other in facts.hosts if other.certificates}
     concerns_key_pairs = problem.cause in _KEY_PAIR_CAUSES and all(flaw.file.role in _REISSUED_ROLES for flaw in group)
     if not (isinstance(node, Node) and (concerns_key_pairs or problem.cause is causes.OTHER_CA)):
         return problem
-    api = host.services.of(API_SERVER) if host.services else None
-    if (api and api.is_unit) or any(reissuing.obstacles(node, reissuing.donors_for(node, hosts), hosts)):
+    api = host.services.named(API_SERVER) if host.services else None
+    if (api and api.is_unit) or any(reissuing.find_obstacles(node, reissuing.choose_donors(node, hosts), hosts)):
         return problem
     # With valid certificates, an etcd with wrong data could mislead an API server.
     if _has_wrong_data(facts, host) and not (host.services and host.services.fenced):
@@ -165,7 +178,7 @@ def _has_wrong_data(facts: Facts, host: HostFacts) -> bool:
     return any(member.name == host.name and member.has_wrong_data for member in members)
 
 
-def _find_prevented_needs(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[Need]:
+def _find_prevented_needs(cause: Cause, flaw: CertificateFlaw, *, fails: bool) -> Iterator[Need]:
     """Yield what a flaw prevents. One that a renewal cures only has to come first."""
     file = flaw.file
     if cause.cured_by or not _can_stop_service(flaw):
@@ -174,9 +187,9 @@ def _find_prevented_needs(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[
         return  # a kubelet without rotation does not read it
     if stops_kubelet(flaw):
         yield Need.RESTART_KUBELET
-    if file.kind is Kind.AUTHORITY or cause is causes.WRONG_ISSUER:
+    if file.kind is CredentialKind.AUTHORITY or cause is causes.WRONG_ISSUER:
         yield Need.SIGN
-    if file.kind is Kind.AUTHORITY and cause is causes.KEY_MISMATCH:
+    if file.kind is CredentialKind.AUTHORITY and cause is causes.KEY_MISMATCH:
         return
     if file.service == ETCD or cause is causes.PREMATURE:
         yield Need.START_ETCD if fails else Need.REACH_PEERS
@@ -196,7 +209,9 @@ def _is_user_failing(facts: Facts, host: HostFacts, file: Credential) -> bool:
         has_ended = host.kubelet and (host.kubelet.daemon.failure or not host.kubelet.daemon.is_active)
         return bool(is_down or has_ended)
     if file.service in CONTROLLERS:
-        is_stale = any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders if leader.service == file.service)
+        is_stale = any(
+            leader.lease is LeaseState.STALE for leader in facts.nodes.leaders if leader.service == file.service
+        )
         return is_stale or bool(host.services and file.service in host.services.stopped)
     is_refused = bool(host.api and host.api.admin_error)
     if file.service == API_SERVER:
@@ -209,21 +224,21 @@ def _is_user_failing(facts: Facts, host: HostFacts, file: Credential) -> bool:
 def shared_files(facts: Facts) -> Iterator[Problem]:
     """Compare the CAs and the key for tokens across the hosts. A host that serves other data is no judge."""
     certificates = {host.name: host.certificates for host in facts.hosts if host.certificates}
-    members = [member for member in facts.etcd.members if not member.broken] if facts.etcd else []
+    members = [member for member in facts.etcd.members if not member.is_broken] if facts.etcd else []
     etcd_judges = [member.name for member in members if member.serves] or [member.name for member in members]
-    broken = {member.name for member in facts.etcd.broken} if facts.etcd else set()
+    broken = {member.name for member in facts.etcd.broken_members} if facts.etcd else set()
     api_judges = [host.name for host in facts.hosts if host.api and host.name not in broken]
     for host in facts.hosts:
-        groups: dict[Cause, list[Flaw]] = {}
-        for role in SHARED:
-            file = shared(certificates, role).get(host.name)
+        groups: dict[Cause, list[CertificateFlaw]] = {}
+        for role in SHARED_ROLES:
+            file = find_shared_files(certificates, role).get(host.name)
             judges = etcd_judges if role in (roles.PEER_CA, roles.ETCD_CA) else api_judges
-            if not file or host.name not in strangers(certificates, role, judges):
+            if not file or host.name not in find_disagreeing_hosts(certificates, role, judges):
                 continue
-            flaw = Flaw(causes.OTHER_CA, file, file.path, "is another CA than the other hosts have")
+            flaw = CertificateFlaw(causes.OTHER_CA, file, file.path, "is another CA than the other hosts have")
             if role == roles.TOKEN_KEY:
                 description = f"and {file.path} differ from the other hosts', so the tokens of service accounts fail"
-                flaw = Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, description)
+                flaw = CertificateFlaw(causes.TOKEN_KEY_DIFFERS, file, file.key, description)
             groups.setdefault(flaw.cause, []).append(flaw)
         for cause, group in groups.items():
             yield _with_reissue(facts, _report_flaws(facts, host, cause, group), host, group)
@@ -232,19 +247,21 @@ def shared_files(facts: Facts) -> Iterator[Problem]:
 @Analyzer
 def own_kubeconfig(facts: Facts) -> Iterator[Problem | NotChecked]:
     """A stale file is a fault for the login itself. A stock control plane has none, so its lack is only mentioned."""
-    hosts = [(host, host.certificates) for host in facts.hosts if host.certificates and host.certificates.of(PERSONAL)]
+    hosts = [
+        (host, host.certificates) for host in facts.hosts if host.certificates and host.certificates.with_role(PERSONAL)
+    ]
     for host, certificates in hosts:
-        admin = certificates.of(ADMIN)
-        login_file = certificates.of(PERSONAL)
+        admin = certificates.with_role(ADMIN)
+        login_file = certificates.with_role(PERSONAL)
         for file in (candidate for candidate in certificates.files if candidate.role == PERSONAL and candidate.exists):
             if admin and (description := _explain_staleness(host, certificates, file, admin)):
-                yield KUBECONFIG_STALE.seen(
+                yield KUBECONFIG_STALE.report(
                     host.name,
                     f"{file.path} on {host.name} {description}, so kubectl fails with it",
                     remedy=f"on {host.name}, move {file.path} aside, and copy {admin.path} there for the same owner",
-                    severity=Severity.FAULT if file == login_file else Severity.RISK,
+                    severity=ProblemSeverity.FAULT if file == login_file else ProblemSeverity.RISK,
                 )
-    login_files = (certificates.of(PERSONAL) for _, certificates in hosts)
+    login_files = (certificates.with_role(PERSONAL) for _, certificates in hosts)
     if hosts and not any(file and file.exists for file in login_files):
         why = "your own kubeconfig: the login has no ~/.kube/config, so a plain kubectl there asks localhost:8080"
         yield NotChecked("own-kubeconfig", "", why)
@@ -257,7 +274,9 @@ def _explain_staleness(host: HostFacts, certificates: Certificates, file: Creden
         return ""
     if (file.fingerprint, file.server, file.public_keys) == (admin.fingerprint, admin.server, admin.public_keys):
         return ""
-    reasons = [flaw.says for flaw in flaws(certificates) if flaw.file == file and flaw.cause is not EXPIRES_SOON]
+    reasons = [
+        flaw.description for flaw in find_flaws(certificates) if flaw.file == file and flaw.cause is not EXPIRES_SOON
+    ]
     if host.routes and host.api and host.api.ready and not host.api.admin_error:
         failed = (route for route in host.routes.direct if route.path == file.path and route.error)
         reasons += [f"names the server {route.server} ({route.error})" for route in failed]
@@ -272,10 +291,10 @@ def kubelet_rotation(facts: Facts) -> Iterator[Problem]:
             directory, name = map(shlex.quote, posixpath.split(path))
             script = f"cd {directory} && cp -p {name} kept.pem && ln -sf kept.pem {name}"
             command = ssh_command(host.place, "sh", "-c", script)
-            yield CANNOT_ROTATE.seen(
+            yield CANNOT_ROTATE.report(
                 host.name,
                 f"{name} on {host.name} is a plain file, so the kubelet cannot rotate it",
                 remedy=f"make it a symbolic link again: {command}",
                 steps=(NextStep(command),),
-                details={COMMAND: command},
+                details={COMMAND_DETAIL: command},
             )

@@ -9,30 +9,30 @@ from datetime import timedelta
 from itertools import permutations
 
 from runbook.base.errors import NextStep
-from runbook.base.text import duration, listed, size, some, utc
+from runbook.base.text import duration, list_first_few, listed, size, utc
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cause, Cure, Problem, Severity
+from runbook.survey.cause import Cause, Cure, Problem, ProblemSeverity
 from runbook.survey.causes import data as causes
-from runbook.survey.causes.data import BACKUP_FAILED, BACKUP_OLD, REPLACE_IT
+from runbook.survey.causes.data import BACKUP_FAILED, BACKUP_OLD, REPLACE_MEMBER_REMEDY
 from runbook.survey.causes.services import DATA_DIRECTORY_CHANGED
 from runbook.survey.facts import Facts, NotChecked
-from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data, Member
+from runbook.survey.facts.etcd import COPIED, EMPTIED, ClusterFacts, MemberDataState, MemberFacts
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.members import Process, process_of
-from runbook.survey.service_view import services
+from runbook.survey.members import EtcdProcess, process_of
+from runbook.survey.service_view import list_service_views
 
 _STATES = {
-    Data.MISSING: (causes.MISSING, "has lost its data"),
-    Data.DAMAGED: (causes.DAMAGED, "has damaged data"),
-    Data.EMPTY: (causes.EMPTY, "has started a new, empty cluster"),
-    Data.FOREIGN: (causes.FOREIGN, "has the data of another cluster"),
-    Data.REMOVED: (causes.FORMER, "was removed from the cluster"),
+    MemberDataState.MISSING: (causes.MISSING, "has lost its data"),
+    MemberDataState.DAMAGED: (causes.DAMAGED, "has damaged data"),
+    MemberDataState.EMPTY: (causes.EMPTY, "has started a new, empty cluster"),
+    MemberDataState.FOREIGN: (causes.FOREIGN, "has the data of another cluster"),
+    MemberDataState.REMOVED: (causes.FORMER, "was removed from the cluster"),
 }
 _DAY = 86_400
-OLD = timedelta(days=2)
+MAX_BACKUP_AGE = timedelta(days=2)
 """A nightly backup has then failed at least once, whatever the time zone of the date in its name."""
 
 
@@ -41,22 +41,22 @@ def unusable_data(facts: Facts) -> Iterator[Problem]:
     """Yield the members whose data must not be used again."""
     if not (cluster := facts.etcd):
         return
-    remedy = causes.REPLACE_IT if cluster.viable else "restore the best data that is left"
-    if cluster.viable and not cluster.quorum:
+    remedy = causes.REPLACE_MEMBER_REMEDY if cluster.is_viable else "restore the best data that is left"
+    if cluster.is_viable and not cluster.has_quorum:
         remedy = "replace that member once the others serve; restore only if their data is lost too"
-    elif not cluster.viable and any(member.silent and not member.broken for member in cluster.members):
+    elif not cluster.is_viable and any(member.is_silent and not member.is_broken for member in cluster.members):
         remedy = "first let triage read the other hosts; then restore the best data that is left"
-    for member in cluster.broken:
+    for member in cluster.broken_members:
         cause, evidence = _explain_unusable(member, process_of(facts, member.name))
-        yield cause.seen(member.name, evidence, service=ETCD, remedy=remedy)
+        yield cause.report(member.name, evidence, service=ETCD, remedy=remedy)
 
 
-def _explain_unusable(member: Member, process: Process) -> tuple[Cause, str]:
+def _explain_unusable(member: MemberFacts, process: EtcdProcess) -> tuple[Cause, str]:
     """Return why a broken member's data must not be used again, with a sentence."""
     if not member.started:
         evidence = f"the member {member.name} ({listed(member.node.peer_urls)}) was added, but has never started"
         return causes.NEVER_STARTED, evidence
-    if process.lacks_settings and member.data is Data.MISSING:
+    if process.lacks_settings and member.data is MemberDataState.MISSING:
         if process.unit:
             lost = "a systemd service that can start,"
         elif process.was_reset:
@@ -69,7 +69,7 @@ def _explain_unusable(member: Member, process: Process) -> tuple[Cause, str]:
     cause, state = _STATES.get(member.data, (causes.DIFFERS, "has other data than the majority"))
     if member.fault == EMPTIED:
         state += ": its database is empty"
-    elif member.data is Data.DAMAGED and member.why:
+    elif member.data is MemberDataState.DAMAGED and member.why:
         state += f" ({member.why})"
     return cause, f"{member.name} {state}"
 
@@ -81,24 +81,24 @@ def renamed_members(facts: Facts) -> Iterator[Problem]:
         return
     names_by_id = {entry.id: entry.name for entry in cluster.roster}
     for member, copy in permutations(cluster.members, 2):
-        if member.serves and copy.broken and names_by_id.get(member.id) == names_by_id.get(copy.id) == copy.name:
+        if member.serves and copy.is_broken and names_by_id.get(member.id) == names_by_id.get(copy.id) == copy.name:
             remedy = (
                 f"keep etcd on {copy.name} stopped; then restart it on {member.name}, which lists its own name again"
             )
-            if len([voter for voter in cluster.voting if voter.serves]) <= cluster.majority:
+            if len([voter for voter in cluster.voting_members if voter.serves]) <= cluster.majority:
                 remedy += "; that interrupts the API for up to a minute"
             evidence = (
                 f"etcd lists the member on {member.name} as {copy.name}, as after a start of {copy.name} on its data"
             )
-            yield causes.RENAMED.seen(
+            yield causes.RENAMED.report(
                 copy.name, evidence, remedy=remedy, steps=_steps_to_stop_and_restart(facts, copy, member)
             )
 
 
-def _steps_to_stop_and_restart(facts: Facts, copy: Member, original: Member) -> tuple[NextStep, ...]:
-    stop = process_of(facts, copy.name).halt
+def _steps_to_stop_and_restart(facts: Facts, copy: MemberFacts, original: MemberFacts) -> tuple[NextStep, ...]:
+    stop = process_of(facts, copy.name).stop_commands
     process = process_of(facts, original.name)
-    restart = (*process.halt, f"systemctl start {shlex.quote(process.unit or KUBELET)}")
+    restart = (*process.stop_commands, f"systemctl start {shlex.quote(process.unit or KUBELET)}")
     steps = ((copy, stop, "stops"), (original, restart, "restarts"))
     return tuple(
         NextStep(ssh_command(member.node, "sh", "-c", "; ".join(lines)), f"{action} etcd on {member.name}")
@@ -114,13 +114,13 @@ def data_at_stake(facts: Facts) -> Iterator[Problem]:
         if advice := member.unexamined:
             steps = (NextStep(advice.command, advice.does),) if advice.command else ()
             remedy = f"begin with the command that {advice.does}; {advice.remedy}" if steps else advice.remedy
-            yield causes.ELSEWHERE.get(advice.id, causes.UNEXAMINED).seen(
+            yield causes.DATA_ELSEWHERE_CAUSES.get(advice.id, causes.UNEXAMINED).report(
                 member.name, advice.says, remedy=remedy, steps=steps
             )
         if member.misplaced:
-            yield causes.MISPLACED.seen(member.name, member.misplaced)
+            yield causes.MISPLACED.report(member.name, member.misplaced)
         if member.own_writes:
-            yield causes.OWN_WRITES.seen(member.name, member.own_writes.says, remedy=member.own_writes.remedy)
+            yield causes.OWN_WRITES.report(member.name, member.own_writes.says, remedy=member.own_writes.remedy)
 
 
 @Analyzer
@@ -129,10 +129,12 @@ def lacking_writes(facts: Facts) -> Iterator[Problem]:
     if not (cluster := facts.etcd):
         return
     if cluster.unexplained and not cluster.needs_restore:
-        yield causes.WENT_BACK.seen("", f"the members lack writes that are in {some(cluster.unexplained, 1)}")
-    if cluster.log_lacks_writes and cluster.sound and not cluster.cannot_grow:
+        yield causes.WENT_BACK.report(
+            "", f"the members lack writes that are in {list_first_few(cluster.unexplained, 1)}"
+        )
+    if cluster.log_lacks_writes and cluster.healthy_voters and not cluster.cannot_replace_member:
         saw = "etcd's log lacks writes of its database, as after --force-new-cluster, so a new member would lack them"
-        yield causes.LOG_LACKS_WRITES.seen("", saw)
+        yield causes.LOG_LACKS_WRITES.report("", saw)
 
 
 @Analyzer
@@ -140,34 +142,34 @@ def doubts(facts: Facts) -> Iterator[Problem]:
     """Yield why it is unknown which data is the cluster's."""
     if not (cluster := facts.etcd):
         return
-    if cluster.disputed:
+    if cluster.hashes_disagree:
         hashes = listed(f"{member.name} has {member.hash}" for member in cluster.members if member.hash is not None)
         evidence = f"the members' hashes differ at revision {cluster.compared}, and no majority agrees: {hashes}"
-        yield causes.HASHES_DIFFER.seen("", evidence)
+        yield causes.HASHES_DIFFER.report("", evidence)
     if cluster.last_history:
         hosts = listed(cluster.last_history.hosts)
         evidence = f"the disks have several histories, and only that of {hosts} has a usable database"
-        yield causes.OTHER_HISTORIES_LOST.seen("", evidence)
+        yield causes.OTHER_HISTORIES_LOST.report("", evidence)
     elif cluster.dispute:
         rivals = " or that of ".join(listed(history) for history in cluster.histories)
         remedy = f"do not start or replace any member; decide which data is right: that of {rivals}"
-        yield causes.HISTORIES_COMPETE.seen(
+        yield causes.HISTORIES_COMPETE.report(
             "", f"split brain: {cluster.dispute}; nothing shows which data is right", remedy=remedy
         )
     elif why := _explain_empty_start(cluster):
         compare = "add --snapshot with any backup of this cluster: it shows whether this is the same cluster"
         evidence = f"the cluster may have started empty: {why}"
-        yield causes.MAY_BE_EMPTY.seen("", evidence, remedy="" if cluster.snapshot.url else compare)
+        yield causes.MAY_BE_EMPTY.report("", evidence, remedy="" if cluster.snapshot.url else compare)
 
 
-def _explain_empty_start(cluster: Cluster) -> str:
+def _explain_empty_start(cluster: ClusterFacts) -> str:
     """Return why the cluster that serves may have started empty; "" if nothing suggests that."""
     is_behind = (cluster.snapshot.revision or 0) > max((member.revision for member in cluster.members), default=0)
     if is_behind and cluster.unconfigured:
         return f"it has no {cluster.setup.name}, and is behind the snapshot"
-    if is_behind and cluster.quorum and cluster.setup != BY_KUBEADM:
+    if is_behind and cluster.has_quorum and cluster.setup != BY_KUBEADM:
         return "it is behind the snapshot"
-    return f"it has never had a {cluster.setup.name}" if cluster.quorum and cluster.began_empty else ""
+    return f"it has never had a {cluster.setup.name}" if cluster.has_quorum and cluster.began_empty else ""
 
 
 @Analyzer
@@ -177,17 +179,17 @@ def needed_objects(facts: Facts) -> Iterator[Problem]:
         if deletion.is_fault:
             what = "the ConfigMap kubeadm-config" if deletion.key else f"the namespace {deletion.namespace}"
             when = deletion.time or f"revision {deletion.revision}"
-            yield causes.NEEDED_OBJECT_DELETED.seen("", f"{what} was deleted at about {when}")
+            yield causes.NEEDED_OBJECT_DELETED.report("", f"{what} was deleted at about {when}")
 
 
-def _is_left_over(cluster: Cluster, idle_seconds: float) -> bool:
+def _is_left_over(cluster: ClusterFacts, idle_seconds: float) -> bool:
     """Return True if a database that has rested for so many seconds is probably from before a restore.
 
     An outage can last for days. So during the first month, newer data must be known.
     """
     store = cluster.snapshot.store
     has_later_backup = bool(store and store.newest and (store.listed - store.newest).total_seconds() < idle_seconds)
-    has_data = not cluster.began_empty and any(member.data is Data.INTACT for member in cluster.members)
+    has_data = not cluster.began_empty and any(member.data is MemberDataState.INTACT for member in cluster.members)
     return idle_seconds > (_DAY if has_later_backup or has_data else 30 * _DAY)
 
 
@@ -199,9 +201,10 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
     lacking = {
         member.name: member.node.paths.data_dir
         for member in cluster.members
-        if not member.unexamined and (member.data in (Data.MISSING, Data.EMPTY) or cluster.began_empty)
+        if not member.unexamined
+        and (member.data in (MemberDataState.MISSING, MemberDataState.EMPTY) or cluster.began_empty)
     }
-    for view in services(facts):
+    for view in list_service_views(facts):
         service = view.service
         host = view.host
         former = host.disks.former if host.disks else None
@@ -218,14 +221,14 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
             f"set {setting} on {host.name} back to {former.directory}, and then restart the API "
             "server; if that data is outdated, rename its directory instead"
         )
-        problem = replace(view.fault(DATA_DIRECTORY_CHANGED, evidence, remedy), steps=())
-        members_with_data = [member for member in cluster.sound if member.name not in lacking]
+        problem = replace(view.report_fault(DATA_DIRECTORY_CHANGED, evidence, remedy), steps=())
+        members_with_data = [member for member in cluster.healthy_voters if member.name not in lacking]
         if len(members_with_data) >= cluster.majority:
             if not any(member.name == host.name and member.id and member.started for member in cluster.members):
                 continue  # that database is of a member that was removed
-            problem = replace(problem, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
+            problem = replace(problem, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_MEMBER_REMEDY)
         if _is_left_over(cluster, former.ago):
-            problem = replace(problem, severity=Severity.RISK, prevents=frozenset(), cured_by=())
+            problem = replace(problem, severity=ProblemSeverity.RISK, prevents=frozenset(), cured_by=())
         yield problem
 
 
@@ -236,10 +239,12 @@ def newest_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
     if not store:
         return
     if store.failed:
-        yield BACKUP_FAILED.seen("", f"the newest backup in {store.url} cannot be used: {store.failed}")
+        yield BACKUP_FAILED.report("", f"the newest backup in {store.url} cannot be used: {store.failed}")
     if store.trouble:
         yield NotChecked("backups", "", store.trouble)
     elif store.newest is None:
-        yield BACKUP_OLD.seen("", f"{store.url} has no usable backup")
-    elif (age := store.listed - store.newest) > OLD:
-        yield BACKUP_OLD.seen("", f"the newest backup in {store.url} is {age.days} days old, from {utc(store.newest)}")
+        yield BACKUP_OLD.report("", f"{store.url} has no usable backup")
+    elif (age := store.listed - store.newest) > MAX_BACKUP_AGE:
+        yield BACKUP_OLD.report(
+            "", f"the newest backup in {store.url} is {age.days} days old, from {utc(store.newest)}"
+        )

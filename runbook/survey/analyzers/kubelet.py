@@ -9,21 +9,21 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, plural
-from runbook.cluster.certificates import BACKDATED
+from runbook.cluster.certificates import BACKDATED_SECONDS
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.observation import Service
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cause, Log, Need, Problem, Severity
+from runbook.survey.cause import Cause, LogKind, Need, Problem, ProblemSeverity
 from runbook.survey.causes import kubelet as causes
-from runbook.survey.causes.consequences import OF_KUBELET
+from runbook.survey.causes.consequences import KUBELET_EFFECTS
 from runbook.survey.causes.machine import HOSTNAME_CHANGED, NO_SPACE
-from runbook.survey.certificate_flaws import new_kubelet_config
+from runbook.survey.certificate_flaws import advise_new_kubelet_config
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import KUBELET_CLIENT, KUBELET_CONFIG
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME, Daemon, Kubelet
-from runbook.survey.service_view import log_of_unit
+from runbook.survey.service_view import step_to_show_unit_log
 
 _NEED_BY_POD = {ETCD: Need.START_ETCD, API_SERVER: Need.START_API}
 _ASKS_AGAIN = 16 * 60
@@ -50,14 +50,14 @@ def _consequences(host: HostFacts, *ids: str) -> tuple[str, ...]:
 
 def _report_host_fault(host: HostFacts, cause: Cause, evidence: str, unit: str = KUBELET) -> Problem:
     """Return a problem with which no pod starts on this host."""
-    return cause.seen(
+    return cause.report(
         host.name,
         evidence,
         service=KUBELET if unit == KUBELET else RUNTIME,
         remedy=f"on {host.name}, {cause.remedy}",
         prevents=frozenset(_NEED_BY_POD[pod.name] for pod in _pods(host) if pod.name in _NEED_BY_POD),
-        steps=(log_of_unit(host, unit),),
-        explains=_consequences(host, *cause.explains, *OF_KUBELET),
+        steps=(step_to_show_unit_log(host, unit),),
+        explains=_consequences(host, *cause.explains, *KUBELET_EFFECTS),
     )
 
 
@@ -86,14 +86,16 @@ def _judge_daemon(host: HostFacts, daemon: Daemon, fallback: Cause) -> Problem |
     if not daemon.failure:
         return _report_stopped(host, unit, ", and is disabled" if daemon.at_boot == "disabled" else "")
     last = daemon.last_words[-1:] or (daemon.failure,)
-    match = logs.first((*last, daemon.failure), Log.DAEMON) or logs.Match(fallback, logs.quoted(last[0]))
+    match = logs.find_innermost((*last, daemon.failure), LogKind.DAEMON) or logs.LogMatch(
+        fallback, logs.shorten(last[0])
+    )
     if match.cause in (NO_SPACE, fallback) and host.disks and any(disk.is_full for disk in host.disks.disks):
-        return _report_stopped(host, unit, f": {match.line}").quoting(match.line)
+        return _report_stopped(host, unit, f": {match.line}").with_quote(match.line)
     restarts = f" ({plural(daemon.restarts, 'restart')})" if daemon.restarts else ""
     words = logs.with_reason(match.line, daemon.last_words)
     return _report_host_fault(
         host, match.cause, f"{unit} on {host.name} ends at each start{restarts}: {words}", unit
-    ).quoting(words)
+    ).with_quote(words)
 
 
 def _judge_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | None:
@@ -107,16 +109,16 @@ def _judge_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | 
     if not error:
         return None
     if not runtime:
-        return _report_stopped(host, "", f": {logs.quoted(error)}").quoting(logs.quoted(error))
-    match = logs.first([error], Log.DAEMON)
+        return _report_stopped(host, "", f": {logs.shorten(error)}").with_quote(logs.shorten(error))
+    match = logs.find_innermost([error], LogKind.DAEMON)
     if not match or match.cause is not causes.RUNTIME_WITHOUT_CRI:
-        match = logs.first([*kubelet.current, *kubelet.daemon.last_words[-1:]], Log.KUBELET)
+        match = logs.find_innermost([*kubelet.current_errors, *kubelet.daemon.last_words[-1:]], LogKind.KUBELET)
     if match and match.cause in (causes.RUNTIME_WITHOUT_CRI, causes.RUNTIME_UNREACHABLE):
         evidence = f"{runtime.unit} runs on {host.name}, but does not serve the kubelet: {match.line}"
         if kubelet.plugin_errors:  # the later plugins fail for lack of the first
-            evidence += f"; at its start it logged: {logs.quoted(kubelet.plugin_errors[0])}"
-        return _report_host_fault(host, match.cause, evidence, runtime.unit).quoting(match.line)
-    return NotChecked("containers", host.name, f"the containers on {host.name}: crictl fails: {logs.quoted(error)}")
+            evidence += f"; at its start it logged: {logs.shorten(kubelet.plugin_errors[0])}"
+        return _report_host_fault(host, match.cause, evidence, runtime.unit).with_quote(match.line)
+    return NotChecked("containers", host.name, f"the containers on {host.name}: crictl fails: {logs.shorten(error)}")
 
 
 @Analyzer
@@ -138,7 +140,7 @@ def daemons(facts: Facts) -> Iterator[Problem | NotChecked]:
             continue
         for cause, evidence in _find_start_obstacles(host, kubelet):
             if not problem:
-                yield replace(_report_host_fault(host, cause, evidence), severity=Severity.RISK, steps=())
+                yield replace(_report_host_fault(host, cause, evidence), severity=ProblemSeverity.RISK, steps=())
             elif cause is not problem.cause:
                 yield _report_host_fault(host, cause, evidence)
 
@@ -170,29 +172,29 @@ def _judge_complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterat
     """Every kubelet logs errors. They count only while its Node is down, or a pod is not started."""
     failing_node = next((node for node in facts.nodes.nodes if node.host == host.name and node.is_down), None)
     lacks_pod = any(pod.configured and not pod.running for pod in _pods(host))
-    lines = kubelet.current
-    for match in logs.search(lines, Log.KUBELET):
+    lines = kubelet.current_errors
+    for match in logs.search(lines, LogKind.KUBELET):
         if match.cause is HOSTNAME_CHANGED:
             yield _report_name_mismatch(facts, host, kubelet, match.line)
         elif failing_node or (lacks_pod and match.cause.prevents):
             evidence = f"the kubelet on {host.name} says: {match.line}"
-            problem = _report_host_fault(host, match.cause, evidence).quoting(match.line)
+            problem = _report_host_fault(host, match.cause, evidence).with_quote(match.line)
             yield replace(
                 problem,
                 prevents=problem.prevents & match.cause.prevents,
                 consequences=_consequences(host, *match.cause.explains),
             )
-    if failing_node and (error := logs.decisive(lines)):
+    if failing_node and (error := logs.quote_decisive_line(lines)):
         why = f" ({failing_node.why})" if failing_node.ready == "False" and failing_node.why else ""
         evidence = f"the Node of {host.name} is not Ready{why}, and its kubelet logs: {error}"
-        steps = (log_of_unit(host, KUBELET),)
-        yield causes.KUBELET_COMPLAINS.seen(host.name, evidence, service=KUBELET, steps=steps).quoting(error)
+        steps = (step_to_show_unit_log(host, KUBELET),)
+        yield causes.KUBELET_COMPLAINS.report(host.name, evidence, service=KUBELET, steps=steps).with_quote(error)
 
 
 def _report_name_mismatch(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> Problem:
     """The log only shows that the kubelet's name and its certificate's differ. The Nodes show which one is wrong."""
     hostname = host.machine.hostname.lower() if host.machine else ""
-    rotated = host.certificates.of(KUBELET_CLIENT) if host.certificates else None
+    rotated = host.certificates.with_role(KUBELET_CLIENT) if host.certificates else None
     certified = host.certificates.node_name if host.certificates else ""
     if rotated and rotated.subject and certified == hostname:  # a kubelet prefers it to its kubelet.conf
         certified = rotated.subject.removeprefix("system:node:")
@@ -200,7 +202,7 @@ def _report_name_mismatch(facts: Facts, host: HostFacts, kubelet: Kubelet, line:
     cause = HOSTNAME_CHANGED
     remedy = HOSTNAME_CHANGED.remedy
     evidence = f"the hostname of {host.name} is {hostname or 'unknown'}, and its kubelet says: {line}"
-    reissue = new_kubelet_config(host.place, f"system:node:{hostname}")
+    reissue = advise_new_kubelet_config(host.place, f"system:node:{hostname}")
     if rotated and rotated.exists:
         reissue = f"move {rotated.path} away; then {reissue}"
     if certified and certified != hostname and (hostname in nodes or hostname == host.name):
@@ -226,20 +228,22 @@ def rotation(facts: Facts) -> Iterator[Problem]:
         certificates = host.certificates
         if host.name not in working or not certificates:
             continue
-        client_certificate = certificates.of(KUBELET_CLIENT)
-        age = certificates.now - BACKDATED - (client_certificate.not_before if client_certificate else 0)
+        client_certificate = certificates.with_role(KUBELET_CLIENT)
+        age = certificates.now - BACKDATED_SECONDS - (client_certificate.not_before if client_certificate else 0)
         recent = (complaint.line for complaint in reversed(kubelet.complaints) if complaint.ago < min(age, _ASKS_AGAIN))
         failed = [line for line in recent if re.search(causes.CANNOT_ROTATE.pattern, line)]
         failed = [line for line in failed if "kubelet-serving" not in line]
         # Its Node is Ready, so it reaches the API now. An error of the network is over, as after a boot.
-        lasting = [logs.quoted(line) for line in failed if logs.weight(line) is not logs.Weight.NETWORK]
+        lasting = [logs.shorten(line) for line in failed if logs.weigh(line) is not logs.Weight.NETWORK]
         evidence = f"the kubelet on {host.name} works, but cannot rotate its certificate"
         if lasting:
-            yield causes.CANNOT_ROTATE.seen(host.name, f"{evidence}: {lasting[0]}", service=KUBELET).quoting(lasting[0])
+            yield causes.CANNOT_ROTATE.report(host.name, f"{evidence}: {lasting[0]}", service=KUBELET).with_quote(
+                lasting[0]
+            )
         elif failed and client_certificate and (client_certificate.lost or client_certificate.unreadable):
             state = "is still missing" if client_certificate.lost else "is still unusable"
             evidence = f"the kubelet on {host.name} has asked for a certificate, and {client_certificate.path} {state}"
-            yield causes.CANNOT_ROTATE.seen(host.name, evidence, service=KUBELET)
+            yield causes.CANNOT_ROTATE.report(host.name, evidence, service=KUBELET)
 
 
 @Analyzer
@@ -263,7 +267,7 @@ def static_pod_path(facts: Facts) -> Iterator[Problem]:
         problem = _report_host_fault(host, causes.STATIC_POD_PATH, f"{evidence}, but the manifests are in {directory}")
         if all(pod.running and facts.works(host, pod.name) is not False for pod in pods):
             # That directory may have links to the manifests.
-            problem = replace(problem, severity=Severity.RISK, prevents=frozenset())
+            problem = replace(problem, severity=ProblemSeverity.RISK, prevents=frozenset())
         yield problem
 
 
@@ -281,7 +285,9 @@ def cgroup_drivers(facts: Facts) -> Iterator[Problem]:
                     host, causes.CGROUP_DRIVER, f"{evidence}; it keeps ending {listed(killed_pods)}"
                 )
             else:
-                yield causes.CGROUP_DRIVER.seen(host.name, evidence, severity=Severity.RISK, prevents=frozenset())
+                yield causes.CGROUP_DRIVER.report(
+                    host.name, evidence, severity=ProblemSeverity.RISK, prevents=frozenset()
+                )
 
 
 @Analyzer
@@ -297,13 +303,13 @@ def next_boot(facts: Facts) -> Iterator[Problem]:
             evidence = (
                 f"/etc/fstab on {host.name} has `{machine.swap_at_boot[0]}`, and the kubelet does not start with swap"
             )
-            yield causes.SWAP_AT_BOOT.seen(host.name, evidence, service=KUBELET)
+            yield causes.SWAP_AT_BOOT.report(host.name, evidence, service=KUBELET)
         names = {pod.node_name for pod in _pods(host) if pod.running and pod.node_name}
         if names and machine.hostname and machine.hostname.lower() not in names and not kubelet.has_own_name:
             evidence = (
                 f"the hostname of {host.name} is {machine.hostname}, but its pods belong to the Node {min(names)}"
             )
-            yield HOSTNAME_CHANGED.seen(host.name, evidence, service=KUBELET, severity=Severity.RISK)
+            yield HOSTNAME_CHANGED.report(host.name, evidence, service=KUBELET, severity=ProblemSeverity.RISK)
 
 
 def _report_disabled_units(host: HostFacts) -> Iterator[Problem]:
@@ -316,7 +322,7 @@ def _report_disabled_units(host: HostFacts) -> Iterator[Problem]:
         if state in ("disabled", "masked", "enabled-runtime") and not _was_reset(host):
             verbs = ("unmask", "enable") if state == "masked" else ("enable",)
             commands = listed(f"`systemctl {verb} {unit}`" for verb in verbs)
-            yield causes.SERVICE_DISABLED.seen(
+            yield causes.SERVICE_DISABLED.report(
                 host.name,
                 f"{unit} on {host.name} is {state}, so it does not start after a reboot",
                 remedy=f"on {host.name}, type {commands}",

@@ -7,17 +7,17 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from runbook.base.text import size
-from runbook.cluster.certificates import BACKDATED
+from runbook.cluster.certificates import BACKDATED_SECONDS
 from runbook.hosts.commands import ssh_command
 from runbook.model.host_fault import KILLED_EXIT_CODE
 from runbook.model.services import ETCD
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import TO_START, Cause, Log, Look, Need, Problem, Severity
+from runbook.survey.cause import NEEDS_TO_START, Cause, InspectionStep, LogKind, Need, Problem, ProblemSeverity
 from runbook.survey.causes import machine as causes
-from runbook.survey.causes.consequences import OF_ETCD
+from runbook.survey.causes.consequences import ETCD_EFFECTS
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.machine import Disk, Use, room_for_member
+from runbook.survey.facts.machine import DirectoryUse, Disk, room_for_member
 
 _EVICTS_BELOW = 100 << 20
 """The kubelet's default for available memory. Those for a disk are a tenth of the space, and 5% of the inodes."""
@@ -39,33 +39,33 @@ def _judge_file_system(facts: Facts, host: HostFacts, directories: Sequence[Disk
     disk = next((directory for directory in directories if directory.defect), directories[0])
     uses = {directory.use for directory in directories if directory.defect == disk.defect}
     if not (disk.defect or disk.is_full):
-        return _report_if_nearly_full(host, disk) if Use.PODS in uses else None
+        return _report_if_nearly_full(host, disk) if DirectoryUse.PODS in uses else None
     trouble = _describe_trouble(host, disk)
     cause = trouble.cause
 
-    holds_etcd = bool(uses & {Use.DATA, Use.WAL})
+    holds_etcd = bool(uses & {DirectoryUse.DATA, DirectoryUse.WAL})
     stopped = host.services.stopped if host.services else ()
     etcd_fails = holds_etcd and (ETCD in stopped or facts.works(host, ETCD) is False)
     takes_nothing = disk.defect or disk.lacks_inodes or disk.free < _NOTHING_FITS
-    stops_pods = Use.PODS in uses and takes_nothing
+    stops_pods = DirectoryUse.PODS in uses and takes_nothing
     pods_fail = stops_pods and (stopped or (host.kubelet and not host.kubelet.daemon.is_active))
-    prevents = TO_START if stops_pods else frozenset[Need]()
-    if holds_etcd or (Use.WORKSPACE in uses and cause is not causes.DISK_FULL):
+    prevents = NEEDS_TO_START if stops_pods else frozenset[Need]()
+    if holds_etcd or (DirectoryUse.WORKSPACE in uses and cause is not causes.DISK_FULL):
         prevents |= {Need.WRITE_DATA}
-    if Use.CONFIG in uses and cause is not causes.DISK_FULL:
+    if DirectoryUse.CONFIG in uses and cause is not causes.DISK_FULL:
         prevents |= {Need.STOP_SERVICES}
     is_down = etcd_fails or pods_fail
     is_fault = is_down or (holds_etcd and takes_nothing)  # etcd may answer until its database must grow
-    return cause.seen(
+    return cause.report(
         host.name,
         trouble.evidence,
         service=ETCD if holds_etcd else "",
         remedy=f"on {host.name}, {cause.remedy} (it is mounted at {disk.mount})",
-        severity=Severity.FAULT if is_fault else Severity.RISK,
+        severity=ProblemSeverity.FAULT if is_fault else ProblemSeverity.RISK,
         prevents=prevents,
         cured_by=() if is_fault and not is_down else None,
-        steps=(Look(ssh_command(host.place, *trouble.command), "shows why"),),
-        explains=(*cause.explains, *(OF_ETCD if holds_etcd else ())),
+        steps=(InspectionStep(ssh_command(host.place, *trouble.command), "shows why"),),
+        explains=(*cause.explains, *(ETCD_EFFECTS if holds_etcd else ())),
         margin=disk.free_inodes if disk.lacks_inodes else disk.free,
     )
 
@@ -97,11 +97,11 @@ def _describe_trouble(host: HostFacts, disk: Disk) -> _DiskTrouble:
 def _report_if_nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.free < min(disk.size / 10, _PLENTY):
-        return causes.DISK_NEARLY_FULL.seen(
+        return causes.DISK_NEARLY_FULL.report(
             host.name, f"{where} has only {size(disk.free)} of {size(disk.size)} free", margin=disk.free
         )
     if disk.free_inodes < disk.inodes / 20:
-        return causes.DISK_NEARLY_FULL.seen(
+        return causes.DISK_NEARLY_FULL.report(
             host.name, f"{where} has only {disk.free_inodes:,} free inodes", margin=disk.free_inodes
         )
     return None
@@ -116,11 +116,11 @@ def room_for_copy(facts: Facts) -> Iterator[Problem]:
         sizes = [host_disks.database.size for host_disks in disks_by_host.values() if host_disks.database]
     needed = room_for_member(max(sizes, default=0))
     for name, host_disks in disks_by_host.items():
-        for disk in host_disks.of(Use.DATA):
+        for disk in host_disks.used_for(DirectoryUse.DATA):
             if disk.free < needed and not (disk.is_full or disk.defect):
                 evidence = f"{disk.directory} on {name} has {size(disk.free)} free, and new data needs {size(needed)}"
                 remedy = f"free space for {disk.directory} on {name}; delete none of etcd's files"
-                yield causes.NO_ROOM_FOR_COPY.seen(name, evidence, remedy=remedy, margin=disk.free)
+                yield causes.NO_ROOM_FOR_COPY.report(name, evidence, remedy=remedy, margin=disk.free)
 
 
 @Analyzer
@@ -131,24 +131,28 @@ def memory(facts: Facts) -> Iterator[Problem]:
             evidence = (
                 f"{host.name} has only {size(machine.memory_available)} of its {size(machine.memory)} of memory left"
             )
-            yield causes.MEMORY_LOW.seen(host.name, evidence, margin=machine.memory_available)
+            yield causes.MEMORY_LOW.report(host.name, evidence, margin=machine.memory_available)
 
 
 @Analyzer
 def clocks(facts: Facts) -> Iterator[Problem]:
     """A wrong clock is a fault once it makes the host refuse its own certificates."""
     for host in facts.hosts:
-        if not (host.machine and host.machine.clock_differs):
+        if not (host.machine and host.machine.clock_difference):
             continue
-        evidence = f"the clock of {host.name} is {host.machine.clock_differs}"
+        evidence = f"the clock of {host.name} is {host.machine.clock_difference}"
         offset = abs(host.machine.clock)
         if host.machine.may_sign:
-            yield causes.CLOCK_DIFFERS.seen(host.name, evidence, margin=-offset)
-        elif offset > BACKDATED and host.certificates and (host.certificates.expired or host.certificates.premature):
+            yield causes.CLOCK_DIFFERS.report(host.name, evidence, margin=-offset)
+        elif (
+            offset > BACKDATED_SECONDS
+            and host.certificates
+            and (host.certificates.expired or host.certificates.premature)
+        ):
             evidence += ", and by that clock its certificates are not valid"
-            yield causes.CLOCK_WRONG.seen(host.name, evidence, margin=-offset, prevents=TO_START | {Need.SIGN})
+            yield causes.CLOCK_WRONG.report(host.name, evidence, margin=-offset, prevents=NEEDS_TO_START | {Need.SIGN})
         else:
-            yield causes.CLOCK_DIFFERS.seen(host.name, evidence, margin=-offset, prevents=causes.CLOCK_WRONG.prevents)
+            yield causes.CLOCK_DIFFERS.report(host.name, evidence, margin=-offset, prevents=causes.CLOCK_WRONG.prevents)
 
 
 @Analyzer
@@ -172,8 +176,8 @@ def kernel_log(facts: Facts) -> Iterator[Problem | NotChecked]:
             elif facts.works(host, service.name) is False:
                 names.add(f"task {process}")
         lines = [line for line in host.machine.kernel_log if names & set(re.findall(r"(?:task )?[\w-]+", line))]
-        for match in logs.search(lines, Log.KERNEL):
+        for match in logs.search(lines, LogKind.KERNEL):
             evidence = f"the kernel of {host.name} has logged in the last ten minutes: {match.line}"
-            yield match.cause.seen(host.name, evidence, severity=Severity.RISK, prevents=frozenset()).quoting(
-                match.line
-            )
+            yield match.cause.report(
+                host.name, evidence, severity=ProblemSeverity.RISK, prevents=frozenset()
+            ).with_quote(match.line)

@@ -11,20 +11,25 @@ from runbook.model.network_address import is_self_url
 from runbook.model.services import ETCD
 from runbook.survey import peers
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Look, Problem, Severity
+from runbook.survey.cause import InspectionStep, Problem, ProblemSeverity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.etcd import Cluster
-from runbook.survey.facts.member import Connection, MemberState
-from runbook.survey.facts.nodes import Pulse
+from runbook.survey.facts.etcd import ClusterFacts
+from runbook.survey.facts.member import MemberState, PeerConnection
+from runbook.survey.facts.nodes import LeaseState
 from runbook.survey.members import process_of
-from runbook.survey.moved_hosts import moved_hosts
-from runbook.survey.peer_urls import Difference, Reach, against_quorum, differences
+from runbook.survey.moved_hosts import find_moved_hosts
+from runbook.survey.peer_urls import (
+    PeerUrlDifference,
+    UrlReachability,
+    find_differences,
+    find_differences_preventing_quorum,
+)
 from runbook.survey.requests import may_run
 
-STALLING = 0.5
+STALLING_SYNC_SECONDS = 0.5
 """Seconds for a sync with which requests time out and leaders lose their place."""
-RESTLESS = 8
+MANY_LEADER_CHANGES = 8
 """Changes of the leader, in all and in each hour. A restart of all members causes fewer."""
 
 
@@ -33,9 +38,9 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
     """A blocked connection is the problem of the end that has no leader. If both have one, older connections last."""
     members = {host.name: host.member for host in facts.hosts if host.member}
     stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
-    groups: dict[str, list[tuple[HostFacts, Connection]]] = {}
+    groups: dict[str, list[tuple[HostFacts, PeerConnection]]] = {}
     for host in (host for host in facts.hosts if host.member):
-        for connection in peers.blocked(host.name, members):
+        for connection in peers.find_blocked(host.name, members):
             if (
                 connection.refused and connection.member in stopped
             ):  # an etcd that crashes in a loop listens for a moment each time
@@ -48,14 +53,14 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
             dict.fromkeys(start.name for start, other in groups[host.name] if other.member == connection.member)
         )
         fails = may_run(host, ETCD) and not members[host.name].has_leader
-        yield causes.PEER_UNREACHABLE.seen(
+        yield causes.PEER_UNREACHABLE.report(
             host.name,
             f"{sources} cannot connect to etcd's peer port on {connection.member}, "
             f"{with_port(connection.host, connection.port)}: {connection.error}",
             service=ETCD,
-            severity=Severity.FAULT if fails else Severity.RISK,
+            severity=ProblemSeverity.FAULT if fails else ProblemSeverity.RISK,
             steps=(
-                Look(
+                InspectionStep(
                     ssh_command(source.place, "nc", "-vz", "-w", "3", connection.host, connection.port),
                     "tests the port",
                 ),
@@ -68,21 +73,21 @@ def peer_urls(facts: Facts) -> Iterator[Problem]:
     """A flag does not change the member list. A member that has a leader all the same fails at the next join."""
     if not (cluster := facts.etcd):
         return
-    blocking = {difference.member.name: difference for difference in against_quorum(facts, cluster)}
+    blocking = {difference.member.name: difference for difference in find_differences_preventing_quorum(facts, cluster)}
     for name, difference in blocking.items():
-        yield causes.PEER_URLS_PREVENT_QUORUM.seen(name, _describe(difference), service=ETCD)
-    moves = {move.name: move for move in moved_hosts(facts) if move.is_edited and move.name not in blocking}
+        yield causes.PEER_URLS_PREVENT_QUORUM.report(name, _describe(difference), service=ETCD)
+    moves = {move.name: move for move in find_moved_hosts(facts) if move.is_edited and move.name not in blocking}
     for name, move in moves.items():
         host = facts.host(name)
-        severity = Severity.RISK if host and host.member and host.member.has_leader else Severity.FAULT
+        severity = ProblemSeverity.RISK if host and host.member and host.member.has_leader else ProblemSeverity.FAULT
         evidence = f"etcd on {name} has {move.new} in its settings, but the member list has {move.old}"
-        yield causes.PEER_URL_OUTDATED.seen(name, evidence, service=ETCD, severity=severity)
-    for difference in differences(facts, cluster):
+        yield causes.PEER_URL_OUTDATED.report(name, evidence, service=ETCD, severity=severity)
+    for difference in find_differences(facts, cluster):
         if difference.member.name not in {*blocking, *moves}:
             yield _report_correctable(facts, cluster, difference)
 
 
-def _describe(difference: Difference) -> str:
+def _describe(difference: PeerUrlDifference) -> str:
     member = difference.member
     return (
         f"etcd on {member.name} has the peer URL {listed(member.node.peer_urls)} in its settings, "
@@ -90,22 +95,24 @@ def _describe(difference: Difference) -> str:
     )
 
 
-def _report_correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Problem:
+def _report_correctable(facts: Facts, cluster: ClusterFacts, difference: PeerUrlDifference) -> Problem:
     """Return a difference that needs no restore. If the listed URL works, the setting is what is wrong."""
     member = difference.member
     entry = difference.entry
     process = process_of(facts, member.name)
     cause = causes.PEER_URL_LOOPBACK if all(map(is_self_url, entry.peer_urls)) else causes.PEER_URL_DIFFERS
     remedy = f"{cause.remedy}; the arguments are {entry.id:x} --peer-urls={','.join(member.node.peer_urls)}"
-    if difference.reach is Reach.YES or all(map(is_self_url, member.node.peer_urls)):
+    if difference.reach is UrlReachability.YES or all(map(is_self_url, member.node.peer_urls)):
         remedy = (
             f"set {process.place_of('initial-advertise-peer-urls')} on {member.name} to {','.join(entry.peer_urls)}"
         )
-    elif not cluster.quorum:
+    elif not cluster.has_quorum:
         remedy = f"once etcd has a quorum, {remedy}"
-    is_cut_off = cluster.quorum and difference.reach is not Reach.YES and not (member.serves or process.is_stopped)
-    severity = Severity.FAULT if is_cut_off else Severity.RISK
-    return cause.seen(member.name, _describe(difference), service=ETCD, remedy=remedy, severity=severity)
+    is_cut_off = (
+        cluster.has_quorum and difference.reach is not UrlReachability.YES and not (member.serves or process.is_stopped)
+    )
+    severity = ProblemSeverity.FAULT if is_cut_off else ProblemSeverity.RISK
+    return cause.report(member.name, _describe(difference), service=ETCD, remedy=remedy, severity=severity)
 
 
 @Analyzer
@@ -120,22 +127,24 @@ def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
             yield NotChecked("etcd-metrics", host.name, f"etcd's metrics on {host.name}: curl did not get them")
         if slowness := _describe_slowness(member):
             fails = not member.has_leader or (host.api and not host.api.ready)
-            fails = fails or any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders)
-            severity = Severity.FAULT if fails and member.recent_sync >= STALLING else Severity.RISK
+            fails = fails or any(leader.lease is LeaseState.STALE for leader in facts.nodes.leaders)
+            severity = (
+                ProblemSeverity.FAULT if fails and member.recent_sync >= STALLING_SYNC_SECONDS else ProblemSeverity.RISK
+            )
             evidence = f"etcd's disk on {host.name} is slow: {slowness}; etcd wants 10 ms"
-            yield causes.DISK_SLOW.seen(host.name, evidence, service=ETCD, severity=severity)
-        if counters and counters.leader_changes >= RESTLESS * max(1, counters.uptime / 3600):
+            yield causes.DISK_SLOW.report(host.name, evidence, service=ETCD, severity=severity)
+        if counters and counters.leader_changes >= MANY_LEADER_CHANGES * max(1, counters.uptime / 3600):
             restless.append(
                 f"{host.name} has seen {counters.leader_changes} leader changes in {duration(counters.uptime)}"
             )
     if restless:
-        yield causes.LEADER_CHANGES.seen("", f"etcd on {restless[0]}", service=ETCD)
+        yield causes.LEADER_CHANGES.report("", f"etcd on {restless[0]}", service=ETCD)
 
 
 def _describe_slowness(member: MemberState) -> str:
     if member.logged_sync:
         return f"in the last half minute, the slow fsyncs of its log took {duration(member.logged_sync)} on average"
-    if member.recent_sync >= STALLING:
+    if member.recent_sync >= STALLING_SYNC_SECONDS:
         return f"an fsync of its log takes {duration(member.recent_sync)}"
     if not (counters := member.metrics):
         return ""
@@ -155,5 +164,5 @@ def quota(facts: Facts) -> Iterator[Problem]:
         evidence = f"etcd's database on {listed(host.name for host in full)} has {size(member.status.db_size)}, "
         evidence += f"and its quota is {size(member.quota)}"
         usage = next((host.usage for host in full if host.usage), None)
-        filled = f"; {usage.described(member.status.db_size)}" if usage else ""
-        yield causes.QUOTA_NEARLY_FULL.seen("", evidence + filled, service=ETCD)
+        filled = f"; {usage.describe(member.status.db_size)}" if usage else ""
+        yield causes.QUOTA_NEARLY_FULL.report("", evidence + filled, service=ETCD)

@@ -6,19 +6,19 @@ import re
 from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep
-from runbook.base.text import listed, stamp
+from runbook.base.text import format_timestamp, listed
 from runbook.hosts.commands import ssh_command
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Look, Problem, Severity
+from runbook.survey.cause import InspectionStep, Problem, ProblemSeverity
 from runbook.survey.causes import nodes as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.facts.nodes import NodeState, Pulse
-from runbook.survey.requests import log_of, may_run
+from runbook.survey.facts.nodes import LeaseState, NodeState
+from runbook.survey.requests import may_run, steps_to_show_log
 
-SHOWN = 5
+MAX_NAMED_NODES = 5
 """How many Nodes a sentence names."""
 
 
@@ -29,8 +29,8 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
     down = [node for node in facts.nodes.nodes if node.is_down]
     if without_network := [node for node in down if _lacks_network(node)]:
         is_fault = any(bool(node.host) if node.control_plane else most_workers_are_down for node in without_network)
-        severity = Severity.FAULT if is_fault else Severity.RISK
-        yield causes.NETWORK_NOT_READY.seen("", _describe_nodes(facts, without_network), severity=severity)
+        severity = ProblemSeverity.FAULT if is_fault else ProblemSeverity.RISK
+        yield causes.NETWORK_NOT_READY.report("", _describe_nodes(facts, without_network), severity=severity)
     down = [node for node in down if not _lacks_network(node)]
     workers = [node for node in down if not node.control_plane]
     if most_workers_are_down and workers:
@@ -40,27 +40,27 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
         if host := facts.host(node.host):
             yield _report_node(facts, host, node)
     if unsurveyed := [node for node in down if not facts.host(node.host)]:
-        yield causes.NODES_NOT_READY.seen("", _describe_nodes(facts, unsurveyed))
+        yield causes.NODES_NOT_READY.report("", _describe_nodes(facts, unsurveyed))
 
 
 def _report_workers(facts: Facts, workers: Sequence[NodeState]) -> Problem:
     evidence = f"{len(workers)} of {len(facts.nodes.workers)} workers do not work: {_describe_nodes(facts, workers)}"
     for node in workers:
         if host := facts.host(node.host):
-            return causes.WORKERS_NOT_READY.seen(
+            return causes.WORKERS_NOT_READY.report(
                 "", evidence, remedy=_advise_reading_log(host), steps=_steps_to_show_log(host)
             )
-    return causes.WORKERS_NOT_READY.seen("", evidence)
+    return causes.WORKERS_NOT_READY.report("", evidence)
 
 
 def _report_node(facts: Facts, host: HostFacts, node: NodeState) -> Problem:
     is_fault = node.control_plane and not _is_behind_endpoint(facts, host)
-    return causes.NODE_NOT_READY.seen(
+    return causes.NODE_NOT_READY.report(
         host.name,
         _describe_nodes(facts, [node]),
         service=KUBELET,
         remedy=_advise_reading_log(host),
-        severity=Severity.FAULT if is_fault else Severity.RISK,
+        severity=ProblemSeverity.FAULT if is_fault else ProblemSeverity.RISK,
         steps=_steps_to_show_log(host),
     )
 
@@ -81,7 +81,9 @@ def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
         if others:
             evidence += f"; likewise {_list_names([node.name for node in others])}"
         is_fault = facts.most_workers_fail or any(node.control_plane for node in host_nodes)
-        yield causes.KUBELET_IDLE.seen(host, evidence, service=KUBELET, severity=None if is_fault else Severity.RISK)
+        yield causes.KUBELET_IDLE.report(
+            host, evidence, service=KUBELET, severity=None if is_fault else ProblemSeverity.RISK
+        )
 
 
 @Analyzer
@@ -89,20 +91,22 @@ def placeholders(facts: Facts) -> Iterator[Problem]:
     """Such a Node is Ready, but only a person knows what the lost one had."""
     if names := [node.name for node in facts.nodes.nodes if node.placeholder]:
         evidence = f"a salvage has put a cordoned placeholder in the place of the Node {_list_names(names)}"
-        yield causes.NODE_IS_PLACEHOLDER.seen("", evidence)
+        yield causes.NODE_IS_PLACEHOLDER.report("", evidence)
 
 
 def _lacks_network(node: NodeState) -> bool:
-    return node.lease is not Pulse.STALE and bool(re.search(causes.NETWORK_NOT_READY.pattern, node.why))
+    return node.lease is not LeaseState.STALE and bool(re.search(causes.NETWORK_NOT_READY.pattern, node.why))
 
 
 def _is_behind_endpoint(facts: Facts, host: HostFacts) -> bool:
     """Return True if its kubelet only lacks an endpoint that works for the other hosts."""
     if not host.routes:
         return False
-    admin = host.routes.of(ADMIN)
-    kubelet = host.routes.of(KUBELET_CONFIG)
-    return bool(admin and kubelet and admin.error and admin.server == kubelet.server and facts.reaches(kubelet.server))
+    admin = host.routes.with_role(ADMIN)
+    kubelet = host.routes.with_role(KUBELET_CONFIG)
+    return bool(
+        admin and kubelet and admin.error and admin.server == kubelet.server and facts.is_api_reachable(kubelet.server)
+    )
 
 
 def _advise_reading_log(host: HostFacts) -> str:
@@ -110,11 +114,15 @@ def _advise_reading_log(host: HostFacts) -> str:
 
 
 def _steps_to_show_log(host: HostFacts) -> tuple[NextStep, ...]:
-    return (Look(ssh_command(host.place, "journalctl", "-u", KUBELET, "-n", "50"), "shows the kubelet's log"),)
+    return (
+        InspectionStep(ssh_command(host.place, "journalctl", "-u", KUBELET, "-n", "50"), "shows the kubelet's log"),
+    )
 
 
 def _list_names(names: Sequence[str]) -> str:
-    return listed(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if names[SHOWN:] else "")
+    return listed(names[:MAX_NAMED_NODES]) + (
+        f" and {len(names) - MAX_NAMED_NODES} more" if names[MAX_NAMED_NODES:] else ""
+    )
 
 
 def _describe_nodes(facts: Facts, nodes: Sequence[NodeState]) -> str:
@@ -122,7 +130,7 @@ def _describe_nodes(facts: Facts, nodes: Sequence[NodeState]) -> str:
     if first.ready == "True":
         evidence = f"the Node {first.name} will be NotReady: its kubelet renewed no Lease in {facts.nodes.watched} s"
     else:
-        since = f" since {stamp(first.since)}" if first.since else ""
+        since = f" since {format_timestamp(first.since)}" if first.since else ""
         evidence = f"the Node {first.name} is NotReady{since}: {first.why.rstrip('.') or 'it has never reported'}"
     return f"{evidence}; likewise {_list_names([node.name for node in others])}" if others else evidence
 
@@ -131,7 +139,7 @@ def _describe_nodes(facts: Facts, nodes: Sequence[NodeState]) -> str:
 def conditions(facts: Facts) -> Iterator[Problem]:
     """Name the Nodes under pressure, and the kubelets without a Node."""
     if under_pressure := [f"{node.name} ({listed(node.pressures)})" for node in facts.nodes.nodes if node.pressures]:
-        yield causes.NODE_PRESSURE.seen("", f"these Nodes are under pressure: {_list_names(under_pressure)}")
+        yield causes.NODE_PRESSURE.report("", f"these Nodes are under pressure: {_list_names(under_pressure)}")
     if not any(host.nodes for host in facts.hosts):
         return
     registered = {node.host for node in facts.nodes.nodes}
@@ -139,11 +147,11 @@ def conditions(facts: Facts) -> Iterator[Problem]:
         name = host.certificates.node_name if host.certificates else ""
         if name and host.kubelet and host.kubelet.daemon.is_active and host.name not in registered:
             evidence = f"the kubelet on {host.name} runs, but the cluster has no Node {name}"
-            if error := logs.decisive(host.kubelet.current):
+            if error := logs.quote_decisive_line(host.kubelet.current_errors):
                 evidence += f"; it logs: {error}"
             runs_no_pod = error and host.kubelet.daemon.has_settled and not facts.nodes.nodes
-            severity = Severity.FAULT if runs_no_pod else Severity.RISK
-            yield causes.NODE_MISSING.seen(host.name, evidence, service=KUBELET, severity=severity).quoting(error)
+            severity = ProblemSeverity.FAULT if runs_no_pod else ProblemSeverity.RISK
+            yield causes.NODE_MISSING.report(host.name, evidence, service=KUBELET, severity=severity).with_quote(error)
 
 
 @Analyzer
@@ -151,7 +159,7 @@ def leaders(facts: Facts) -> Iterator[Problem | NotChecked]:
     """A controller that runs without its Lease does nothing."""
     for leader in facts.nodes.leaders:
         service = leader.service
-        if leader.lease is Pulse.STALE:
+        if leader.lease is LeaseState.STALE:
             host = next(
                 (
                     candidate
@@ -161,7 +169,9 @@ def leaders(facts: Facts) -> Iterator[Problem | NotChecked]:
                 None,
             )
             evidence = f"no {service} has renewed its Lease in {facts.nodes.watched} s; the last renewal is of "
-            steps = log_of(host, service) if host else ()
-            yield causes.LEASES_STALE.seen("", evidence + stamp(leader.renewed), service=service, steps=steps)
+            steps = steps_to_show_log(host, service) if host else ()
+            yield causes.LEASES_STALE.report(
+                "", evidence + format_timestamp(leader.renewed), service=service, steps=steps
+            )
         elif not leader.renewed:
             yield NotChecked("leases", "", f"whether a {service} leads: its Lease was not found")

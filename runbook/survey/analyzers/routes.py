@@ -11,15 +11,15 @@ from runbook.base.text import listed
 from runbook.model.network_address import host_and_port, is_self_address
 from runbook.model.plan import Node
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cause, Problem, Severity
+from runbook.survey.cause import Cause, Problem, ProblemSeverity
 from runbook.survey.causes import client as causes
 from runbook.survey.causes.certificates import EXPIRES_SOON, KUBECONFIG_INVALID
-from runbook.survey.certificate_flaws import flaws
+from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import ADMIN
 from runbook.survey.facts.client import ApiState, Route
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.facts.nodes import Pulse
+from runbook.survey.facts.nodes import LeaseState
 
 _CAUSES_WITH_PATTERN = (
     KUBECONFIG_INVALID,
@@ -48,7 +48,7 @@ def _describe_error(route: Route) -> str:
 
 
 def _list_admin_routes(facts: Facts) -> list[tuple[HostFacts, Route]]:
-    return [(host, route) for host in facts.hosts if host.routes and (route := host.routes.of(ADMIN))]
+    return [(host, route) for host in facts.hosts if host.routes and (route := host.routes.with_role(ADMIN))]
 
 
 def _find_api_hosts_behind(facts: Facts, host: HostFacts, route: Route) -> Iterator[tuple[Node, ApiState]]:
@@ -107,12 +107,14 @@ def endpoint(facts: Facts) -> Iterator[Problem | NotChecked]:
         if not api.admin_error or (cause, host.name) in reported or _has_flaw(host, ADMIN):
             continue
         evidence = f"{host.place.paths.kubeconfig} on {host.name} fails at the host's own API server: {api.admin_error}"
-        yield NotChecked("admin", host.name, evidence) if cause in _NETWORK_CAUSES else cause.seen(host.name, evidence)
+        yield (
+            NotChecked("admin", host.name, evidence) if cause in _NETWORK_CAUSES else cause.report(host.name, evidence)
+        )
 
 
 def _has_flaw(host: HostFacts, role_or_service: str) -> bool:
     """Return True if a file of this role or service has a problem of its own, which says more than an error."""
-    all_flaws = flaws(host.certificates) if host.certificates else ()
+    all_flaws = find_flaws(host.certificates) if host.certificates else ()
     return any(
         role_or_service in (flaw.file.role, flaw.file.service) and flaw.cause is not EXPIRES_SOON for flaw in all_flaws
     )
@@ -124,9 +126,9 @@ def _report_endpoint(facts: Facts, cause: Cause, group: Sequence[tuple[HostFacts
     evidence = (
         f"the endpoint {route.server} in {posixpath.basename(route.path)} fails from {names}: {_describe_error(route)}"
     )
-    if cause in _NETWORK_CAUSES and facts.reaches(route.server):
-        return cause.seen("", f"{evidence}; other hosts reach the API all the same", severity=Severity.RISK)
-    return _with_port_remedy(cause.seen("", evidence), facts, *group[0])
+    if cause in _NETWORK_CAUSES and facts.is_api_reachable(route.server):
+        return cause.report("", f"{evidence}; other hosts reach the API all the same", severity=ProblemSeverity.RISK)
+    return _with_port_remedy(cause.report("", evidence), facts, *group[0])
 
 
 @Analyzer
@@ -153,11 +155,13 @@ def services(facts: Facts) -> Iterator[Problem]:
 def _report_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, evidence: str) -> Problem:
     """A kubelet that renews its Lease still has an older connection, or an older file."""
     if route.service != KUBELET:
-        return cause.seen(host.name, evidence, service=route.service, explains=("leases-stale", "dependency-was-down"))
-    works = any(node.lease is Pulse.FRESH for node in facts.nodes.nodes if node.host == host.name)
-    severity = Severity.RISK if works else Severity.FAULT
+        return cause.report(
+            host.name, evidence, service=route.service, explains=("leases-stale", "dependency-was-down")
+        )
+    works = any(node.lease is LeaseState.FRESH for node in facts.nodes.nodes if node.host == host.name)
+    severity = ProblemSeverity.RISK if works else ProblemSeverity.FAULT
     effects = ("node-not-ready", "workers-not-ready")
-    return cause.seen(host.name, evidence, service=KUBELET, severity=severity, explains=effects)
+    return cause.report(host.name, evidence, service=KUBELET, severity=severity, explains=effects)
 
 
 @Analyzer
@@ -176,4 +180,4 @@ def proxies(facts: Facts) -> Iterator[Problem]:
             if route.service:
                 yield _report_service(facts, host, route, causes.PROXY, evidence)
             else:
-                yield causes.PROXY.seen(host.name, evidence)
+                yield causes.PROXY.report(host.name, evidence)

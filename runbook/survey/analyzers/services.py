@@ -13,16 +13,16 @@ from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.supervisors.observation import Service
 from runbook.survey import exits, logs, service_settings
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import COMMAND, Cure, Layer, Log, Look, Problem, Severity
+from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, LogKind, Problem, ProblemSeverity
 from runbook.survey.causes import exits as of_exits
 from runbook.survey.causes import machine as of_machine
 from runbook.survey.causes import services as causes
 from runbook.survey.causes.kubelet import PROCESS_FROZEN, PROGRAM_MISSING
 from runbook.survey.facts import Facts
-from runbook.survey.facts.etcd import Data
-from runbook.survey.logs import Match, Weight
-from runbook.survey.requests import log_of
-from runbook.survey.service_view import ServiceView, services
+from runbook.survey.facts.etcd import MemberDataState
+from runbook.survey.logs import LogMatch, Weight
+from runbook.survey.requests import steps_to_show_log
+from runbook.survey.service_view import ServiceView, list_service_views
 
 _VAGUE_CAUSES = (causes.POD_STOPPED, causes.NO_CONTAINER, causes.KILLED_REPEATEDLY, of_exits.DEPENDENCY_WAS_DOWN)
 _WHEN_LOCKED_OUT = (of_exits.UNKNOWN, of_exits.FILE_MISSING, PROGRAM_MISSING)
@@ -40,8 +40,8 @@ _LOOPS_WITHIN = 600
 @Analyzer
 def failing_services(facts: Facts) -> Iterator[Problem]:
     """Yield what is wrong with each service's settings, and with its process unless the settings say it better."""
-    for view in services(facts):
-        settings_problems = [*service_settings.problems(view), *_report_uncontained(view)]
+    for view in list_service_views(facts):
+        settings_problems = [*service_settings.find_problems(view), *_report_uncontained(view)]
         yield from settings_problems
         process_problem = _judge_running(view) if view.service.running else _judge_stopped(view)
         if process_problem and not _is_explained_by_settings(process_problem, settings_problems):
@@ -50,7 +50,7 @@ def failing_services(facts: Facts) -> Iterator[Problem]:
 
 def _is_explained_by_settings(process_problem: Problem, settings_problems: list[Problem]) -> bool:
     cause = process_problem.cause
-    if cause in _WHEN_LOCKED_OUT and any(COMMAND in problem.details for problem in settings_problems):
+    if cause in _WHEN_LOCKED_OUT and any(COMMAND_DETAIL in problem.details for problem in settings_problems):
         return True
     faults = [problem for problem in settings_problems if problem.is_fault]
     reported_causes = [fault.cause for fault in faults if fault.cause is not causes.MANIFEST_COPY]
@@ -62,14 +62,16 @@ def running_services(facts: Facts) -> Iterator[Problem]:
     """Yield the causes in the recent errors of services that run. Where a request fails too, it leads to that log."""
     for host in facts.hosts:
         for error in host.logged or ():
-            if facts.works(host, error.service) is not False and (match := logs.first([error.line], Log.RUNNING)):
+            if facts.works(host, error.service) is not False and (
+                match := logs.find_innermost([error.line], LogKind.RUNNING)
+            ):
                 logged = "keeps logging" if error.goes_on else "has just logged"
-                yield match.cause.seen(
+                yield match.cause.report(
                     host.name,
                     f"{error.service} on {host.name} {logged}: {match.line}",
-                    severity=Severity.FAULT if error.goes_on else Severity.RISK,
-                    steps=log_of(host, error.service),
-                ).quoting(match.line)
+                    severity=ProblemSeverity.FAULT if error.goes_on else ProblemSeverity.RISK,
+                    steps=steps_to_show_log(host, error.service),
+                ).with_quote(match.line)
 
 
 def _report_uncontained(view: ServiceView) -> Iterator[Problem]:
@@ -79,41 +81,43 @@ def _report_uncontained(view: ServiceView) -> Iterator[Problem]:
         evidence = (
             f"{service.name} runs on {host.name} as process {pid}, but the kubelet's runtime lists no container for it"
         )
-        look = Look(ssh_command(host.place, "cat", f"/proc/{pid}/cgroup"), "shows what has started it")
-        problem = view.fault(causes.PROCESS_WITHOUT_CONTAINER, evidence)
+        look = InspectionStep(ssh_command(host.place, "cat", f"/proc/{pid}/cgroup"), "shows what has started it")
+        problem = view.report_fault(causes.PROCESS_WITHOUT_CONTAINER, evidence)
         yield replace(problem, steps=(look,), remedy=f"on {host.name}, {problem.cause.remedy}")
 
 
 def _judge_stopped(view: ServiceView) -> Problem | None:
     service = view.service
     host = view.host.name
-    failure = exits.failure(service, view.works)
+    failure = exits.find_failure(service, view.works)
     if not (service.configured or service.copies):
         return None
-    if refusal := logs.first(view.complaints, Log.POD):
+    if refusal := logs.find_innermost(view.complaints, LogKind.POD):
         return _report_refusal(view, refusal)
     if not service.has_image and not view.is_left_alone:
         evidence = f"{service.name} does not start on {host}, which lacks the image {service.image}"
-        return replace(view.fault(causes.IMAGE_MISSING, evidence, in_kubelet_log=True), prevents=frozenset())
+        return replace(view.report_fault(causes.IMAGE_MISSING, evidence, in_kubelet_log=True), prevents=frozenset())
     if failure:
         return _judge_etcd_connection(view) or _report_failure(view, failure)
     if not view.is_left_alone and (problem := _judge_not_started(view) or _judge_probe_kills(view)):
         return problem
-    return view.fault(causes.POD_STOPPED, f"{service.name} was stopped on {host}, and shows no failure of its own")
+    return view.report_fault(
+        causes.POD_STOPPED, f"{service.name} was stopped on {host}, and shows no failure of its own"
+    )
 
 
-def _report_refusal(view: ServiceView, refusal: Match) -> Problem:
+def _report_refusal(view: ServiceView, refusal: LogMatch) -> Problem:
     service = view.service
     what = f"the image {service.image}" if refusal.cause is causes.IMAGE_MISSING else service.name
     evidence = f"the kubelet on {view.host.name} cannot start {what}: {refusal.line}"
-    problem = view.fault(refusal.cause, evidence, in_kubelet_log=True).quoting(refusal.line)
+    problem = view.report_fault(refusal.cause, evidence, in_kubelet_log=True).with_quote(refusal.line)
     if refusal.cause is causes.SANDBOX_IMAGE_MISSING:  # it is the runtime's, and the same for each pod
         image = f"the sandbox image {problem.subject}".strip()
         evidence = f"no pod starts on {view.host.name} without {image}: {refusal.line}"
         problem = replace(problem, evidence=evidence, remedy=f"on {view.host.name}, {refusal.cause.remedy}")
     if _is_over(view, refusal):
         evidence = f"{service.name} on {view.host.name} did not start, for a reason that is gone: {refusal.line}"
-        return replace(view.fault(causes.POD_STOPPED, evidence).quoting(refusal.line), steps=problem.steps)
+        return replace(view.report_fault(causes.POD_STOPPED, evidence).with_quote(refusal.line), steps=problem.steps)
     return replace(problem, may_be_over=service.has_image)
 
 
@@ -121,22 +125,26 @@ def _judge_not_started(view: ServiceView) -> Problem | None:
     service = view.service
     kubelet = view.host.kubelet
     evidence = f"the kubelet on {view.host.name} does not start {service.name}"
-    if error := logs.decisive(view.complaints):
-        return view.fault(causes.NO_CONTAINER, f"{evidence}: {error}", in_kubelet_log=True).quoting(error)
+    if error := logs.quote_decisive_line(view.complaints):
+        return view.report_fault(causes.NO_CONTAINER, f"{evidence}: {error}", in_kubelet_log=True).with_quote(error)
     if service.has_container:
         return None
     evidence = f"{evidence}: the host has no such container, neither running nor ended"
     remedy = ""
-    if kubelet and (error := logs.decisive(kubelet.current, Weight.PLAIN)):
+    if kubelet and (error := logs.quote_decisive_line(kubelet.current_errors, Weight.PLAIN)):
         evidence += f"; the kubelet logs: {error}"
     if kubelet and kubelet.daemon.age is not None and kubelet.daemon.age < _KUBELET_WAITS:
         remedy = f"run triage again in a minute or two: the kubelet on {view.host.name} has only just started"
-    if service.name == ETCD and API_SERVER not in view.all.stopped and view.facts.works(view.host, API_SERVER) is False:
+    if (
+        service.name == ETCD
+        and API_SERVER not in view.host_services.stopped
+        and view.facts.works(view.host, API_SERVER) is False
+    ):
         remedy = (
             f"wait three minutes, or end the container of {API_SERVER} on {view.host.name}: while that runs "
             "without etcd, each of the kubelet's requests must time out first"
         )
-    return view.fault(causes.NO_CONTAINER, evidence, remedy, in_kubelet_log=True).quoting(error)
+    return view.report_fault(causes.NO_CONTAINER, evidence, remedy, in_kubelet_log=True).with_quote(error)
 
 
 def _judge_probe_kills(view: ServiceView) -> Problem | None:
@@ -145,7 +153,7 @@ def _judge_probe_kills(view: ServiceView) -> Problem | None:
     last_exit = view.service.exit
     if not last_exit or not last_exit.is_from_outside or last_exit.lasted is None:
         return None
-    if service.restarts < 2 or exits.is_corrected(service):
+    if service.restarts < 2 or exits.is_manifest_corrected(service):
         return None
     probes = [probe for probe in service.probes if probe.kills_after <= last_exit.lasted <= probe.kills_after + 70]
     if not probes or last_exit.code == 255 or (service.name == API_SERVER and not _has_etcd_served(view)):
@@ -158,17 +166,17 @@ def _judge_probe_kills(view: ServiceView) -> Problem | None:
         f"{service.name} on {view.host.name} has had {plural(service.restarts, 'restart')}, and was last killed after "
         f"{duration(last_exit.lasted)}, as when its {probes[-1].kind} {probes[-1].url} fails"
     )
-    if error := logs.decisive(last_exit.log, Weight.NETWORK):
+    if error := logs.quote_decisive_line(last_exit.log, Weight.NETWORK):
         evidence += f"; it had logged: {error}"
-    return view.fault(causes.KILLED_REPEATEDLY, evidence).quoting(error)
+    return view.report_fault(causes.KILLED_REPEATEDLY, evidence).with_quote(error)
 
 
 def _judge_running(view: ServiceView) -> Problem | None:
     service = view.service
     if service.frozen:
         evidence = f"the process of {service.name} on {view.host.name} is suspended, as by SIGSTOP"
-        return view.fault(PROCESS_FROZEN, evidence)
-    if failure := exits.failure(service, view.works):
+        return view.report_fault(PROCESS_FROZEN, evidence)
+    if failure := exits.find_failure(service, view.works):
         return _report_failure(view, failure)
     if view.works is False and (problem := _judge_etcd_connection(view)):
         return problem
@@ -176,17 +184,17 @@ def _judge_running(view: ServiceView) -> Problem | None:
     if view.works is False:
         return problem or _judge_logged_errors(view)
     if problem and not (_was_held_back(service) and _is_younger_than_previous(service)):
-        return replace(problem, severity=Severity.RISK)
+        return replace(problem, severity=ProblemSeverity.RISK)
     return problem
 
 
 def _judge_previous_exit(view: ServiceView) -> Problem | None:
     """Return a problem if a service that runs again is likely to end in the same way."""
     service = view.service
-    last_exit = exits.cause_of(service.exit) if service.exit else None
+    last_exit = exits.find_exit_cause(service.exit) if service.exit else None
     if last_exit:
         may_recur = last_exit.cause is of_machine.OUT_OF_MEMORY or _loops_slowly(view, last_exit)
-        if may_recur and not exits.is_corrected(service):
+        if may_recur and not exits.is_manifest_corrected(service):
             return _report_failure(view, last_exit)
     return _judge_probe_kills(view) if _is_younger_than_previous(service) else None
 
@@ -202,7 +210,7 @@ def _was_held_back(service: Service) -> bool:
     return (service.exit.ago or 0) - (service.age or 0) >= _BACK_OFF
 
 
-def _loops_slowly(view: ServiceView, failure: Match) -> bool:
+def _loops_slowly(view: ServiceView, failure: LogMatch) -> bool:
     """Return True for a controller that keeps giving up after minutes. In between, it renews its Lease."""
     service = view.service
     last_exit = view.service.exit
@@ -217,25 +225,27 @@ def _judge_logged_errors(view: ServiceView) -> Problem | None:
     service = view.service
     if service.name == ETCD:
         return None
-    error = logs.decisive(service.log)
+    error = logs.quote_decisive_line(service.log)
     if not error:
         return None
-    etcd = view.all.of(ETCD)
+    etcd = view.host_services.named(ETCD)
     attempts = view.host.api.etcd if view.host.api else ()
     is_reachable = service.name == API_SERVER and any(not attempt.error for attempt in attempts)
     if is_reachable and etcd and etcd.age is not None and etcd.age < min(_RECONNECTS, service.age or 0):
         evidence = (
             f"{API_SERVER} on {view.host.name} is not ready yet: its etcd started again only {duration(etcd.age)} ago"
         )
-        return view.fault(of_exits.LOGS_ERRORS, evidence, "run triage again in a minute, when it has connected again")
+        return view.report_fault(
+            of_exits.LOGS_ERRORS, evidence, "run triage again in a minute, when it has connected again"
+        )
     symptom = (
         f"is not ready: {view.host.api.said}" if service.name == API_SERVER and view.host.api else "renews no Lease"
     )
     evidence = f"{service.name} runs on {view.host.name}, but {symptom}; it logs: {error}"
-    return view.fault(of_exits.LOGS_ERRORS, evidence).quoting(error)
+    return view.report_fault(of_exits.LOGS_ERRORS, evidence).with_quote(error)
 
 
-def _report_failure(view: ServiceView, failure: Match) -> Problem:
+def _report_failure(view: ServiceView, failure: LogMatch) -> Problem:
     service = view.service
     host = view.host.name
     cause = failure.cause
@@ -243,9 +253,11 @@ def _report_failure(view: ServiceView, failure: Match) -> Problem:
     evidence = f"{service.name} fails on {host}: {words}"
     if cause is of_machine.OUT_OF_MEMORY and service.memory_limit:
         evidence += f"; its memory limit is {service.memory_limit}"
-    is_in_manifest = cause is of_exits.FLAG_INVALID and not (service.is_unit or view.all.config_file)
+    is_in_manifest = cause is of_exits.FLAG_INVALID and not (service.is_unit or view.host_services.config_file)
     problem = replace(
-        view.fault(cause, evidence).quoting(words), details={"line": failure.line}, may_be_over=not is_in_manifest
+        view.report_fault(cause, evidence).with_quote(words),
+        details={"line": failure.line},
+        may_be_over=not is_in_manifest,
     )
     if Cure.REPLACE in cause.cured_by:
         return problem
@@ -253,8 +265,8 @@ def _report_failure(view: ServiceView, failure: Match) -> Problem:
     if _is_over(view, failure):
         evidence = f"{service.name} on {host} ended for a reason that may be gone: {failure.line}"
         return replace(startable, evidence=evidence, quote=failure.line, remedy=f"start {service.name} on {host} again")
-    is_of_first_start = re.search(of_exits.OF_FIRST_START, failure.line)
-    if is_in_manifest and not is_of_first_start and exits.is_unchanged(service):
+    is_of_first_start = re.search(of_exits.FIRST_START_PATTERN, failure.line)
+    if is_in_manifest and not is_of_first_start and exits.is_manifest_unchanged(service):
         return problem
     if cause is of_machine.NO_SPACE or (view.is_left_alone and not service.is_unit):
         return replace(startable, is_only_retried=True)
@@ -267,7 +279,7 @@ def _report_failure(view: ServiceView, failure: Match) -> Problem:
     return replace(problem, prevents=frozenset()) if view.is_left_alone or is_expiry else problem
 
 
-def _is_over(view: ServiceView, failure: Match) -> bool:
+def _is_over(view: ServiceView, failure: LogMatch) -> bool:
     """Return True if there is evidence that the next start will not end in the same way."""
     service = view.service
     host = view.host
@@ -280,13 +292,17 @@ def _is_over(view: ServiceView, failure: Match) -> bool:
     if cause is of_machine.PERMISSION_DENIED and service.access and view.is_left_alone:
         return not (service.access.untested or service.access.denials)
     if cause is of_exits.CANNOT_JOIN and view.facts.etcd:  # only an etcd without a log tries to join
-        return any(member.name == host.name and member.data is Data.INTACT for member in view.facts.etcd.members)
+        return any(
+            member.name == host.name and member.data is MemberDataState.INTACT for member in view.facts.etcd.members
+        )
     if cause is of_machine.ADDRESS_MISSING and host.machine:
         return any(
             f" {address}:" in failure.line or f"[{address}]:" in failure.line for address in host.machine.addresses
         )
     is_of_settings = cause.layer is Layer.PODS or cause in (of_machine.OUT_OF_MEMORY, PROGRAM_MISSING)
-    return is_of_settings and failure == exits.failure(service, view.works) and exits.is_corrected(service)
+    return (
+        is_of_settings and failure == exits.find_failure(service, view.works) and exits.is_manifest_corrected(service)
+    )
 
 
 def _has_etcd_served(view: ServiceView) -> bool:
@@ -296,7 +312,7 @@ def _has_etcd_served(view: ServiceView) -> bool:
     since = service.age or 0
     if service.exit and not (service.running and service.log):
         since = (service.exit.ago or 0) + (service.exit.lasted or 0)
-    members = [(host.member, etcd) for host in hosts if host.services and (etcd := host.services.of(ETCD))]
+    members = [(host.member, etcd) for host in hosts if host.services and (etcd := host.services.named(ETCD))]
     return bool(members) and all(state and state.has_leader and (etcd.age or 0) > since for state, etcd in members)
 
 
@@ -308,8 +324,8 @@ def _judge_etcd_connection(view: ServiceView) -> Problem | None:
     """Return why an API server does not reach etcd. Its last words are the same as when etcd is down."""
     service = view.service
     host = view.host.name
-    etcd = view.all.of(ETCD)
-    failure = exits.cause_of(service.exit) if service.exit and not service.running else None
+    etcd = view.host_services.named(ETCD)
+    failure = exits.find_exit_cause(service.exit) if service.exit and not service.running else None
     has_other_cause = failure and failure.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)
     if service.name != API_SERVER or has_other_cause:
         return None
@@ -317,22 +333,26 @@ def _judge_etcd_connection(view: ServiceView) -> Problem | None:
     is_local = service.etcd_urls and all(map(is_self_url, service.etcd_urls))
     etcd_ports = _ports_of(etcd.etcd_urls) if etcd and is_local else set()
     if etcd and etcd_ports and etcd_ports.isdisjoint(_ports_of(service.etcd_urls)):
-        return view.fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: etcd listens on {listed(etcd.etcd_urls)}")
+        return view.report_fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: etcd listens on {listed(etcd.etcd_urls)}")
     attempts = view.host.api.etcd if view.host.api else ()
     if any(not attempt.error for attempt in attempts) or not _has_etcd_served(view):
         return None
-    log = service.exit.log if service.exit and not (service.running or exits.is_corrected(service)) else service.log
+    log = (
+        service.exit.log
+        if service.exit and not (service.running or exits.is_manifest_corrected(service))
+        else service.log
+    )
     lines = [line for line in log if re.search(of_exits.ETCD_UNREACHABLE.pattern, line)]
     if not lines:
         return None
-    line = logs.quoted(lines[-1])
-    return view.fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: {line}").quoting(line)
+    line = logs.shorten(lines[-1])
+    return view.report_fault(of_exits.ETCD_UNREACHABLE, f"{evidence}: {line}").with_quote(line)
 
 
 def _with_upgrade_hint(view: ServiceView, problem: Problem) -> Problem:
     """Say so if the service that fails has another version than its neighbours."""
     service = view.service
-    others = {other.version for other in view.all.services if other.name not in (ETCD, service.name)} - {
+    others = {other.version for other in view.host_services.services if other.name not in (ETCD, service.name)} - {
         "",
         service.version,
     }

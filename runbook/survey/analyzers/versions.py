@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from runbook.base.text import listed
-from runbook.cluster.tested_versions import numbers, series
+from runbook.cluster.tested_versions import parse_numbers, parse_series
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, ETCD
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Problem
@@ -14,7 +14,7 @@ from runbook.survey.causes.kubelet import KUBELET_SKEW
 from runbook.survey.causes.services import UPGRADE_UNFINISHED
 from runbook.survey.facts import Facts
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.service_view import services
+from runbook.survey.service_view import list_service_views
 
 _OLDEST_KUBELET = 3
 """The minor versions by which Kubernetes' skew policy lets a kubelet lag."""
@@ -33,11 +33,11 @@ def unfinished_upgrade(facts: Facts) -> Iterator[Problem]:
     mismatches = [_describe_mixture(versions) for versions in (kubernetes_versions, etcd_versions) if len(versions) > 1]
     if last_backup and len(kubernetes_versions) == 1:
         (version,) = kubernetes_versions
-        configured = numbers(facts.kubeadm_version)
-        if configured and configured < numbers(version):
+        configured = parse_numbers(facts.kubeadm_version)
+        if configured and configured < parse_numbers(version):
             mismatches.append(f"Kubernetes' pods have {version}, but kubeadm-config still has {facts.kubeadm_version}")
     for mismatch in mismatches:
-        yield UPGRADE_UNFINISHED.seen("", f"an upgrade is half done: {mismatch}", remedy=remedy)
+        yield UPGRADE_UNFINISHED.report("", f"an upgrade is half done: {mismatch}", remedy=remedy)
     if not mismatches:
         yield from _report_upgrades_stopped_at_etcd(facts)
 
@@ -49,13 +49,13 @@ def _report_upgrades_stopped_at_etcd(facts: Facts) -> Iterator[Problem]:
                 f"an upgrade is half done: on {host.name}, kubeadm has got as far as etcd, and not to {API_SERVER}"
             )
             remedy = f"unless it still runs, repeat `kubeadm upgrade`; to give it up, leave etcd, and remove {leftover}"
-            yield UPGRADE_UNFINISHED.seen("", evidence, remedy=remedy)
+            yield UPGRADE_UNFINISHED.report("", evidence, remedy=remedy)
 
 
 def _group_by_version(facts: Facts, names: tuple[str, ...]) -> dict[str, list[str]]:
     """Return these services of all hosts, by their versions."""
     places: dict[str, list[str]] = {}
-    for view in services(facts):
+    for view in list_service_views(facts):
         if view.service.name in names and (version := re.match(r"\d+\.\d+\.\d+", view.service.version)):
             places.setdefault(version[0], []).append(f"{view.service.name} on {view.host.name}")
     return places
@@ -70,17 +70,17 @@ def _describe_mixture(places: dict[str, list[str]]) -> str:
 @Analyzer
 def kubelet_skew(facts: Facts) -> Iterator[Problem]:
     """Compare each kubelet with the newest API server: kubeadm upgrades one control plane after the other."""
-    versions = (view.service.version for view in services(facts) if view.service.name == API_SERVER)
-    newest = max(filter(None, map(series, versions)), default=None)
+    versions = (view.service.version for view in list_service_views(facts) if view.service.name == API_SERVER)
+    newest = max(filter(None, map(parse_series, versions)), default=None)
     if not newest:
         return
     api_minor = newest[1]
     for host in facts.hosts:
         if not host.kubelet:
             continue
-        kubelet_series = series(host.kubelet.version)
+        kubelet_series = parse_series(host.kubelet.version)
         if kubelet_series and not 0 <= api_minor - kubelet_series[1] <= _OLDEST_KUBELET:
             evidence = (
                 f"the kubelet on {host.name} has version {host.kubelet.version}, and the API server 1.{api_minor}"
             )
-            yield KUBELET_SKEW.seen(host.name, evidence, service=KUBELET)
+            yield KUBELET_SKEW.report(host.name, evidence, service=KUBELET)

@@ -3,7 +3,7 @@
 import re
 
 from runbook.model.services import API_SERVER
-from runbook.survey.cause import Cause, Cure, Layer, Problem, Severity
+from runbook.survey.cause import Cause, Cure, Layer, Problem, ProblemSeverity
 
 BY_HAND = "by_hand"
 """A detail of a problem that a renewal cures, but not one by runbook."""
@@ -42,7 +42,7 @@ EXPIRES_SOON = Cause(
     layer=Layer.CERTIFICATES,
     title="Certificates expire within 30 days",
     remedy="renew them with the repair `renewCertificates`, or with the cluster's installer",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 PREMATURE = Cause(
     id="certificate-premature",

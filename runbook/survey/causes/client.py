@@ -1,6 +1,6 @@
 """What a client can meet on its way to a write: the endpoint, the API server, its rights, and the webhooks."""
 
-from runbook.survey.cause import TO_RUN_API, Cause, Layer, Log, Severity
+from runbook.survey.cause import NEEDS_TO_RUN_API, Cause, Layer, LogKind, ProblemSeverity
 
 _CUT_OFF = ("node-not-ready", "nodes-not-ready", "workers-not-ready", "leases-stale")
 
@@ -25,7 +25,7 @@ WRONG_ETCD_PORT = Cause(
     layer=Layer.PODS,
     title="An API server looks for etcd at a port that no member uses",
     remedy="correct the API server's --etcd-servers",
-    prevents=TO_RUN_API,
+    prevents=NEEDS_TO_RUN_API,
     explains=CANNOT_REACH_ETCD.explains,
 )
 SECRETS_UNREADABLE = Cause(
@@ -114,7 +114,7 @@ WEBHOOK_WITHOUT_PODS = Cause(
     layer=Layer.CLIENT,
     title="An admission webhook has no ready pod, so the writes that it checks fail",
     remedy="start the webhook's pods, or delete its configuration if it was uninstalled",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("no endpoints available for service",),
 )
 KUBELET_UNREACHABLE = Cause(
@@ -123,7 +123,7 @@ KUBELET_UNREACHABLE = Cause(
     title="An API server cannot ask a kubelet, so `kubectl logs` and `exec` fail",
     remedy="open the kubelet's port 10250, approve its pending certificate request, or bind the user "
     "kube-apiserver-kubelet-client to the ClusterRole system:kubelet-api-admin, as the error says",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     follows_from=lambda problem, other: (
         other.host == problem.host
         and other.is_fault
@@ -149,7 +149,7 @@ API_SERVICE_UNAVAILABLE = Cause(
     layer=Layer.CLIENT,
     title="An aggregated API does not answer, so no namespace can be deleted",
     remedy="start its pods, or delete its APIService if it is not used any more",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("couldn't get resource list for metrics.k8s.io/v1beta1",),
 )
 ADMISSION_FAILS = Cause(
@@ -161,7 +161,7 @@ ADMISSION_FAILS = Cause(
     explains=(*_CUT_OFF, "dependency-was-down"),
     pattern='is forbidden: Post "|denying all modifications|no providers available to validate'
     "|failed to configure (?:binding|policy)|denied request: compilation (?:error|failed)",
-    found_in=(Log.WRITE,),
+    found_in=(LogKind.WRITE,),
     symptoms=("admission control is denying all modifications", "failed to configure binding"),
 )
 CONTROLLER_REFUSED = Cause(
@@ -174,7 +174,7 @@ CONTROLLER_REFUSED = Cause(
     # The errors of add-ons are passed on in the same words.
     pattern='^(?!.*(?i:openapi|metric|webhook|authenticate)).*(?:(?:: |err=")Unauthorized(?:"|$)'
     '|is forbidden: User "[^"]*" cannot )',
-    found_in=(Log.RUNNING,),
+    found_in=(LogKind.RUNNING,),
     symptoms=('User "system:kube-scheduler" cannot create resource "pods/binding"',),
 )
 KIND_UNREADABLE = Cause(
@@ -187,6 +187,6 @@ KIND_UNREADABLE = Cause(
     # An error about a Secret may quote it.
     pattern=r"cacher \((?!secrets)[^)]*\): unexpected ListAndWatch error.*"
     "(?:conversion|convert|decod|unmarshal|proto: |no kind|transform|corrupt|json parse|yaml: )",
-    found_in=(Log.RUNNING,),
+    found_in=(LogKind.RUNNING,),
     symptoms=("unexpected ListAndWatch error: failed to list",),
 )

@@ -5,38 +5,38 @@ from __future__ import annotations
 from functools import partial
 
 from runbook.model.services import ETCD
-from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, Severity
-from runbook.survey.causes.quorum import CORRUPT_ALARM, NO_LEADER, NO_QUORUM, WITHOUT_ETCD, ends_without_etcd
+from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, ProblemSeverity
+from runbook.survey.causes.quorum import CORRUPT_ALARM, EFFECTS_WITHOUT_ETCD, NO_LEADER, NO_QUORUM, ends_without_etcd
 
 DIFFERS_FROM_PEERS = "differs-from-peers"
-REPLACE_IT = "replace that member while the others serve"
-NEW_DATA = (Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT)
-_WITHOUT_OBJECTS = (*WITHOUT_ETCD, "admin-forbidden", "node-missing")
+REPLACE_MEMBER_REMEDY = "replace that member while the others serve"
+NEW_DATA_CURES = (Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT)
+_WITHOUT_OBJECTS = (*EFFECTS_WITHOUT_ETCD, "admin-forbidden", "node-missing")
 BACKUP_OLD = Cause(
     id="backup-old",
     layer=Layer.ETCD,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     title="The store has no recent backup.",
     remedy="take a snapshot, and find out why the schedule stores none; `runbook init --kind backup` sets one up",
 )
 BACKUP_FAILED = Cause(
     id="backup-failed",
     layer=Layer.ETCD,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     title="The newest backup cannot be used.",
     remedy="read the log of the job that wrote it, correct the cause, and take a snapshot",
 )
 WENT_BACK = Cause(
     id="data-went-back",
     layer=Layer.ETCD,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     title="A copy has writes that the members lack, and no restore explains that",
     remedy="check that etcd uses the right data directory; to get those writes back, restore that copy",
 )
 LOG_LACKS_WRITES = Cause(
     id="log-lacks-writes",
     layer=Layer.ETCD,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     title="A new member would get a log that lacks writes of the database",
     remedy="before any host joins, restore the cluster from its own data",
 )
@@ -62,7 +62,7 @@ _unusable_data_cause = partial(
     Cause,
     layer=Layer.ETCD,
     remedy="replace that member if the others have a quorum; otherwise restore the best data that is left",
-    cured_by=NEW_DATA,
+    cured_by=NEW_DATA_CURES,
     explains=(*_WITHOUT_OBJECTS, CORRUPT_ALARM.id),
     also_explains=_is_cured_by_new_data,
     follows_from=lambda problem, other: other.host == problem.host and hides_data(other),
@@ -176,11 +176,11 @@ USES_OTHER_DATA = _data_elsewhere_cause(
     title="The running etcd has another database open than its settings name",
     remedy="save that database before etcd stops, with the command that triage prints",
 )
-ELSEWHERE = {cause.id: cause for cause in (UNMOUNTED, UNEXAMINED, ON_NO_VOLUME, USES_OTHER_DATA)}
+DATA_ELSEWHERE_CAUSES = {cause.id: cause for cause in (UNMOUNTED, UNEXAMINED, ON_NO_VOLUME, USES_OTHER_DATA)}
 MISPLACED = Cause(
     id="data-misplaced",
     layer=Layer.HOST,
     title="A member's data may not be where its next start looks for it",
     remedy="compare the host's mounts with etcd's data directory before the next reboot",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )

@@ -6,7 +6,7 @@ etcd's messages are those of 3.5 to 3.7 (``etcdmain/etcd.go``, ``etcdserver/boot
 
 from __future__ import annotations
 
-from runbook.survey.cause import FILE, FLAG, TO_START, Cause, Cure, Layer, Log
+from runbook.survey.cause import FILE_PATTERN, FLAG_PATTERN, NEEDS_TO_START, Cause, Cure, Layer, LogKind
 
 CERTIFICATE_UNUSABLE = Cause(
     id="certificate-unusable",
@@ -14,11 +14,11 @@ CERTIFICATE_UNUSABLE = Cause(
     title="A service cannot use a certificate or a key",
     remedy="put the certificate and its key back, or issue them with `kubeadm init phase certs` or the cluster's "
     "installer",
-    prevents=TO_START,
-    subject=FILE,
+    prevents=NEEDS_TO_START,
+    subject=FILE_PATTERN,
     pattern=r"tls: |x509: |\.(?:crt|key|pem|pub)\W*: no such file|failed to (?:set up TLS|create TLS listener)"
     "|does not contain (?:any|a) valid RSA or ECDSA",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("tls: failed to find any PEM data",),
 )
 VERSION_MISMATCH = Cause(
@@ -29,7 +29,7 @@ VERSION_MISMATCH = Cause(
     pattern="invalid downgrade|cannot be downgraded|incompatible with current running cluster"
     "|illegal v2store content|cannot detect storage schema version"
     r"|version \W*[\d.]+\W* is not supported|too many learner members in cluster",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("cluster cannot be downgraded",),
 )
 DIFFERS_FROM_PEERS = Cause(
@@ -38,7 +38,7 @@ DIFFERS_FROM_PEERS = Cause(
     title="etcd ends because its data differs from its peers'",
     remedy="name all hosts with --host: the member that exits may be the one with the right data",
     pattern="found data inconsistency with peers",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("found data inconsistency with peers",),
 )
 MEMBER_REMOVED = Cause(
@@ -48,7 +48,7 @@ MEMBER_REMOVED = Cause(
     remedy="replace the member",
     cured_by=(Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT),
     pattern="has been permanently removed from the cluster",
-    found_in=(Log.FAREWELL,),
+    found_in=(LogKind.FAREWELL,),
     symptoms=("the member has been permanently removed from the cluster",),
 )
 CANNOT_JOIN = Cause(
@@ -57,7 +57,7 @@ CANNOT_JOIN = Cause(
     title="An etcd without data cannot join its cluster",
     remedy="compare initial-cluster in etcd's settings with `etcdctl member list`",
     pattern="has already been bootstrapped|cannot fetch cluster info from peer urls|error validating peerURLs",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("has already been bootstrapped", "member count is unequal"),
 )
 DATABASE_DAMAGED = Cause(
@@ -71,7 +71,7 @@ DATABASE_DAMAGED = Cause(
     "|checksum error|invalid meta pages|freepages: failed to get all reachable pages|invalid page type"
     r"|invalid freelist page|page \d+ already freed|above high water mark|Page expected to be"
     "|failed to unmarshal mvccpb|with an unexpected smaller revision|failed to restore mvcc store",
-    found_in=(Log.FATAL,),
+    found_in=(LogKind.FATAL,),
     symptoms=("failed to find database snapshot file", "freepages: failed to get all reachable pages"),
 )
 LOG_DAMAGED = Cause(
@@ -83,25 +83,25 @@ LOG_DAMAGED = Cause(
     pattern="crc mismatch|failed to (?:read|repair) WAL|wal: (?:file not found|snapshot|slice bounds|conflicting)"
     r"|max entry size limit exceeded|do not increase continuously|tocommit\(\d+\) is out of range"
     r"|state\.commit \d+ is out of range|conflict with committed entry",
-    found_in=(Log.FATAL,),
+    found_in=(LogKind.FATAL,),
     symptoms=("walpb: crc mismatch", "Was the raft log corrupted, truncated, or lost?"),
 )
-OF_FIRST_START = "couldn't find local name|but missing from --initial-|has duplicate url"
+FIRST_START_PATTERN = "couldn't find local name|but missing from --initial-|has duplicate url"
 """What etcd says of --initial-cluster. It checks that flag only while it has no data."""
 FLAG_INVALID = Cause(
     id="flag-invalid",
     layer=Layer.PODS,
     title="A service refuses one of its flags",
     remedy="correct that flag",
-    prevents=TO_START,
-    subject=FLAG,
+    prevents=NEEDS_TO_START,
+    subject=FLAG_PATTERN,
     pattern="flag provided but not defined|unknown (?:shorthand )?flag|invalid (?:boolean )?value "
     "|failed to verify flags"
-    f"|{OF_FIRST_START}|conflicting environment variable"
+    f"|{FIRST_START_PATTERN}|conflicting environment variable"
     "|invalid argument .* flag|flag needs an argument|bad flag syntax|does not take any arguments|is a required flag"
     "|unrecognized feature gate|cannot set feature gate|admission-plugins plugin .* is unknown|is not a valid mode"
     "|--[a-z-]+ (?:must|can ?not|should) ",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("unknown flag", "flag provided but not defined"),
 )
 CONTROLLER_FAILS = Cause(
@@ -110,7 +110,7 @@ CONTROLLER_FAILS = Cause(
     title="A controller cannot start, which ends the controller manager",
     remedy="correct the flag or the object that the error names",
     pattern="(?i:error (?:building|starting) controllers)(?!.*(?:connection refused|deadline|canceled|timeout|EOF))",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("Error starting controllers", "failed to mark cidr as occupied for node"),
 )
 DEPENDENCY_WAS_DOWN = Cause(
@@ -121,7 +121,7 @@ DEPENDENCY_WAS_DOWN = Cause(
     cured_by=(Cure.RESTART,),
     pattern="(?i:leaderelection lost|error creating leases|error creating storage factory)"
     "|failed to wait for apiserver being healthy|error retrieving resource lock",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=(
         "leaderelection lost",
         "Error creating leases: error creating storage factory: context deadline exceeded",
@@ -133,7 +133,7 @@ FILE_MISSING = Cause(
     title="A service does not find a file that its settings name",
     remedy="put the file back, or correct its path; a pod sees only the files in its volumes",
     pattern="no such file or directory|: is a directory",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("no such file or directory",),
 )
 CONFIG_INVALID = Cause(
@@ -144,7 +144,7 @@ CONFIG_INVALID = Cause(
     pattern="loading audit policy file|error while parsing file|error decoding encryption provider"
     r"|error loading config file"
     r"|failed to (?:read plugin config|load auth\w+ config)|invalid configuration|strict decoding error|yaml: line \d",
-    found_in=(Log.SERVICE,),
+    found_in=(LogKind.SERVICE,),
     symptoms=("loading audit policy file", "error while parsing file"),
 )
 ETCD_UNREACHABLE = Cause(

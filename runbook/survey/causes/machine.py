@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from runbook.survey.cause import TO_START, Cause, Cure, Layer, Log, Need, Severity
-from runbook.survey.causes.consequences import OF_ETCD, OF_KUBELET, OF_NODE
+from runbook.survey.cause import NEEDS_TO_START, Cause, Cure, Layer, LogKind, Need, ProblemSeverity
+from runbook.survey.causes.consequences import ETCD_EFFECTS, KUBELET_EFFECTS, NODE_EFFECTS
 
 DISK_FULL = Cause(
     id="disk-full",
@@ -12,14 +12,14 @@ DISK_FULL = Cause(
     remedy="free space and inodes on the disk; delete none of etcd's files",
     cured_by=(Cure.RESTART,),
     prevents=frozenset({Need.WRITE_DATA}),
-    explains=("no-space", "unknown", "kubelet-fails", "runtime-fails", *OF_KUBELET),
+    explains=("no-space", "unknown", "kubelet-fails", "runtime-fails", *KUBELET_EFFECTS),
 )
 DISK_NEARLY_FULL = Cause(
     id="disk-nearly-full",
     layer=Layer.HOST,
     title="A disk is so full that the kubelet evicts pods and deletes images",
     remedy="free space and inodes on the disk; delete none of etcd's files",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("The node was low on resource: ephemeral-storage",),
 )
 NO_ROOM_FOR_COPY = Cause(
@@ -27,7 +27,7 @@ NO_ROOM_FOR_COPY = Cause(
     layer=Layer.HOST,
     title="etcd's disk has no room for the second database that a replacement or a restore writes",
     remedy=DISK_FULL.remedy,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     cured_by=DISK_FULL.cured_by,
 )
 NO_SPACE = Cause(
@@ -36,7 +36,7 @@ NO_SPACE = Cause(
     title="A service has ended because a disk was full",
     remedy="free space and inodes on the disk; delete none of etcd's files",
     pattern="no space left on device|disk quota exceeded",
-    found_in=(Log.SERVICE, Log.POD, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.POD, LogKind.DAEMON),
     symptoms=("no space left on device",),
 )
 DISK_READ_ONLY = Cause(
@@ -45,7 +45,7 @@ DISK_READ_ONLY = Cause(
     title="A file system is read-only",
     remedy="read `dmesg` for the reason, repair the disk, and mount it read-write",
     prevents=frozenset({Need.WRITE_DATA}),
-    explains=("disk-fails", "permission-denied", "unknown", *OF_KUBELET),
+    explains=("disk-fails", "permission-denied", "unknown", *KUBELET_EFFECTS),
     symptoms=("read-only file system",),
 )
 DISK_FAILS = Cause(
@@ -53,10 +53,10 @@ DISK_FAILS = Cause(
     layer=Layer.HOST,
     title="A disk or its file system has errors",
     remedy="repair the disk or its file system; `dmesg` shows the kernel's errors",
-    prevents=TO_START | {Need.WRITE_DATA},
+    prevents=NEEDS_TO_START | {Need.WRITE_DATA},
     pattern="input/output error|read-only file system|structure needs cleaning"
     "|I/O error|EXT4-fs error|Remounting filesystem read-only|XFS .*(?:[Cc]orruption|Shutting down)",
-    found_in=(Log.SERVICE, Log.POD, Log.DAEMON, Log.KERNEL),
+    found_in=(LogKind.SERVICE, LogKind.POD, LogKind.DAEMON, LogKind.KERNEL),
     symptoms=("input/output error", "structure needs cleaning"),
 )
 DISK_HANGS = Cause(
@@ -64,9 +64,9 @@ DISK_HANGS = Cause(
     layer=Layer.HOST,
     title="The kernel reports a process that has waited minutes for a disk",
     remedy="check the disk and the storage behind it",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     pattern=r"blocked for more than \d+ seconds",
-    found_in=(Log.KERNEL,),
+    found_in=(LogKind.KERNEL,),
     symptoms=("task etcd blocked for more than 120 seconds",),
 )
 PERMISSION_DENIED = Cause(
@@ -75,7 +75,7 @@ PERMISSION_DENIED = Cause(
     title="A service may not use one of its files",
     remedy="correct the owner, mode or SELinux label of that file",
     pattern="[Pp]ermission denied|operation not permitted",
-    found_in=(Log.SERVICE, Log.POD, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.POD, LogKind.DAEMON),
     symptoms=("permission denied", "status=200/CHDIR"),
 )
 OUT_OF_MEMORY = Cause(
@@ -84,7 +84,7 @@ OUT_OF_MEMORY = Cause(
     title="A service was killed for lack of memory",
     remedy="give the host more memory, or raise the service's limit",
     pattern="cannot allocate memory|[Oo]ut of memory|OOM-?[Kk]illed|memory limit too low|unable to set memory limit",
-    found_in=(Log.SERVICE, Log.POD, Log.DAEMON, Log.KERNEL),
+    found_in=(LogKind.SERVICE, LogKind.POD, LogKind.DAEMON, LogKind.KERNEL),
     symptoms=("OOMKilled",),
 )
 MEMORY_LOW = Cause(
@@ -92,7 +92,7 @@ MEMORY_LOW = Cause(
     layer=Layer.HOST,
     title="A host has hardly any memory left",
     remedy="stop other processes, or give the host more memory",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 LIMIT_REACHED = Cause(
     id="limit-reached",
@@ -100,7 +100,7 @@ LIMIT_REACHED = Cause(
     title="A limit on open files, inotify instances or processes is reached",
     remedy="raise the limit: fs.inotify.max_user_instances or kernel.pid_max, or systemd's LimitNOFILE or TasksMax",
     pattern="too many open files|failed to create new OS thread|pthread_create failed",
-    found_in=(Log.SERVICE, Log.POD, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.POD, LogKind.DAEMON),
     symptoms=("too many open files",),
 )
 ADDRESS_MISSING = Cause(
@@ -109,7 +109,7 @@ ADDRESS_MISSING = Cause(
     title="A host lacks an address that its services are configured with",
     remedy="give the host the address that the service's settings name, or correct them; see the repair `readdress`",
     pattern="cannot assign requested address",
-    found_in=(Log.SERVICE, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.DAEMON),
     symptoms=("bind: cannot assign requested address",),
 )
 PORT_IN_USE = Cause(
@@ -117,9 +117,9 @@ PORT_IN_USE = Cause(
     layer=Layer.HOST,
     title="Another process holds a service's port or files",
     remedy="end the other process that holds the port or the files; `ss -ltnp` names it",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="address already in use|file already locked",
-    found_in=(Log.SERVICE, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.DAEMON),
     symptoms=("bind: address already in use",),
 )
 NO_DEFAULT_ROUTE = Cause(
@@ -128,7 +128,7 @@ NO_DEFAULT_ROUTE = Cause(
     title="A service cannot choose its address, because the host has no default route",
     remedy="give the host a default route",
     pattern="no default routes? found|unable to select an IP from default routes",
-    found_in=(Log.SERVICE, Log.DAEMON),
+    found_in=(LogKind.SERVICE, LogKind.DAEMON),
     symptoms=('no default routes found in "/proc/net/route"',),
 )
 HOSTNAME_CHANGED = Cause(
@@ -136,10 +136,10 @@ HOSTNAME_CHANGED = Cause(
     layer=Layer.HOST,
     title="A host's name is not that of its Node",
     remedy="give the host its former hostname with `hostnamectl set-hostname`, and type `systemctl restart kubelet`",
-    explains=(*OF_NODE, "node-missing"),
+    explains=(*NODE_EFFECTS, "node-missing"),
     pattern="is not allowed to modify node|can only access node lease with the same name"
     "|cannot read .*only its own Node",
-    found_in=(Log.KUBELET,),
+    found_in=(LogKind.KUBELET,),
     symptoms=("can only access node lease with the same name as the requesting node",),
 )
 CLOCK_WRONG = Cause(
@@ -148,7 +148,7 @@ CLOCK_WRONG = Cause(
     title="A clock is too far off to judge or sign certificates",
     remedy="correct the wrong clock, on the host or on this machine, before you renew any certificate",
     prevents=frozenset({Need.SIGN}),
-    explains=("certificate-expired", "kubelet-expired", "certificate-premature", "certificate-unusable", *OF_ETCD),
+    explains=("certificate-expired", "kubelet-expired", "certificate-premature", "certificate-unusable", *ETCD_EFFECTS),
     symptoms=("x509: certificate has expired or is not yet valid",),
 )
 CLOCK_DIFFERS = Cause(
@@ -156,6 +156,6 @@ CLOCK_DIFFERS = Cause(
     layer=Layer.HOST,
     title="A host's clock differs from this machine's",
     remedy="synchronize both clocks, with chrony or systemd-timesyncd",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("prober found high clock drift",),
 )

@@ -1,7 +1,7 @@
 """What hinders an etcd member that has its data: the network, a slow disk, and the quota."""
 
-from runbook.survey.cause import Cause, Cure, Layer, Need, Severity
-from runbook.survey.causes.consequences import OF_ETCD
+from runbook.survey.cause import Cause, Cure, Layer, Need, ProblemSeverity
+from runbook.survey.causes.consequences import ETCD_EFFECTS
 from runbook.survey.causes.quorum import ends_without_etcd
 
 PEER_UNREACHABLE = Cause(
@@ -18,7 +18,7 @@ DISK_SLOW = Cause(
     layer=Layer.ETCD,
     title="etcd's disk is slow",
     remedy="stop what else writes to that disk, or give etcd a faster one",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     explains=("api-not-ready", "request-fails", "leases-stale", "dependency-was-down", "no-leader", "leader-changes"),
     symptoms=("slow fdatasync", "apply request took too long"),
 )
@@ -27,7 +27,7 @@ LEADER_CHANGES = Cause(
     layer=Layer.ETCD,
     title="etcd's leader changes often",
     remedy="unless members were restarted, look for a slow disk, a busy CPU or lost packets on their hosts",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("etcdserver: leader changed",),
 )
 QUOTA_NEARLY_FULL = Cause(
@@ -35,28 +35,28 @@ QUOTA_NEARLY_FULL = Cause(
     layer=Layer.ETCD,
     title="etcd's database is near its quota",
     remedy="stop and delete what fills it, then defragment each member; or raise --quota-backend-bytes",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 PEER_URL_OUTDATED = Cause(
     id="peer-url-outdated",
     layer=Layer.HOST,
     title="etcd's member list has an address that the host has given up",
     remedy="give the host its old address and settings back, or finish the move with the repair `readdress`",
-    explains=("certificate-names", "peer-unreachable", *OF_ETCD),
+    explains=("certificate-names", "peer-unreachable", *ETCD_EFFECTS),
 )
 PEER_URL_LOOPBACK = Cause(
     id="peer-url-loopback",
     layer=Layer.ETCD,
     title="etcd's member list has a peer URL on the loopback, so no other member can join",
     remedy="give the member its own peer URL with `etcdctl member update`",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 PEER_URL_DIFFERS = Cause(
     id="peer-url-differs",
     layer=Layer.ETCD,
     title="etcd's member list has another peer URL than the member's settings",
     remedy=PEER_URL_LOOPBACK.remedy,
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 PEER_URLS_PREVENT_QUORUM = Cause(
     id="peer-urls-prevent-quorum",
@@ -64,7 +64,7 @@ PEER_URLS_PREVENT_QUORUM = Cause(
     title="The members call each other at wrong peer URLs, and only a quorum could correct the member list",
     remedy="restore the members' own data, which writes a new member list",
     cured_by=(Cure.SURVIVOR,),
-    explains=(*OF_ETCD, "killed-repeatedly"),
+    explains=(*ETCD_EFFECTS, "killed-repeatedly"),
     also_explains=lambda problem, other: other.id == "no-leader" or ends_without_etcd(problem, other),
     symptoms=("tls: first record does not look like a TLS handshake",),
 )

@@ -1,6 +1,6 @@
 """Nodes and Leases. None of these prevents a repair or a restore."""
 
-from runbook.survey.cause import Cause, Layer, Severity
+from runbook.survey.cause import Cause, Layer, ProblemSeverity
 
 LEASES_STALE = Cause(
     id="leases-stale",
@@ -21,7 +21,7 @@ NODES_NOT_READY = Cause(
     layer=Layer.NODES,
     title="Single Nodes are not Ready, and their hosts were not looked at",
     remedy="check their power and their network, and name them with --host, so that triage looks at their kubelets",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 WORKERS_NOT_READY = Cause(
     id="workers-not-ready",
@@ -49,14 +49,14 @@ NODE_IS_PLACEHOLDER = Cause(
     title="A Node is the placeholder that a salvage has made",
     remedy="give it its labels and taints, and check its pod network; then type `kubectl uncordon NODE` and "
     "`kubectl annotate node NODE runbook/placeholder-`",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 NODE_MISSING = Cause(
     id="node-missing",
     layer=Layer.NODES,
     title="A kubelet runs, but has no Node",
     remedy="type `systemctl restart kubelet` there, which registers the Node again; then give it its labels and taints",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("Error updating node status, will retry",),
 )
 NODE_PRESSURE = Cause(
@@ -64,6 +64,6 @@ NODE_PRESSURE = Cause(
     layer=Layer.NODES,
     title="Nodes lack disk space, memory, processes or their network",
     remedy="free what the condition names; until then, these Nodes take no new pods",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("node.kubernetes.io/disk-pressure",),
 )

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD
-from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, Severity
+from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, ProblemSeverity
 
-WITHOUT_ETCD = (
+EFFECTS_WITHOUT_ETCD = (
     *("api-not-ready", "api-cannot-reach-etcd", "etcd-unreachable", "dependency-was-down"),
     *("kubeconfig-server-unreachable", "request-fails", "leases-stale", "node-not-ready", "workers-not-ready"),
 )
@@ -66,7 +66,7 @@ API_HOST_SILENT = Cause(
     layer=Layer.HOST,
     title="The host of an API server does not answer",
     remedy="check its power, its network and the login; a restore must stop its API server",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     cured_by=(Cure.RESTART,),
     prevents=frozenset({Need.STOP_SERVICES}),
 )
@@ -75,7 +75,7 @@ NO_LEADER = Cause(
     layer=Layer.ETCD,
     title="A member of etcd does not serve",
     remedy="read etcd's log; check that the members reach each other's peer ports, and that no disk is slow",
-    explains=WITHOUT_ETCD,
+    explains=EFFECTS_WITHOUT_ETCD,
     also_explains=ends_without_etcd,
     follows_from=_keeps_member_down,
     symptoms=("etcdserver: no leader", "failed to publish local member to cluster through raft"),
@@ -85,7 +85,7 @@ NO_QUORUM = Cause(
     layer=Layer.ETCD,
     title="The members of etcd have no quorum",
     remedy="bring a majority of the members back; restore only if their data is gone for good",
-    explains=WITHOUT_ETCD,
+    explains=EFFECTS_WITHOUT_ETCD,
     also_explains=ends_without_etcd,
     follows_from=lambda _, other: keeps_etcd_down(other),
     symptoms=("etcdserver: request timed out", "failed to commit proposal: context deadline exceeded"),
@@ -111,7 +111,7 @@ FENCED = Cause(
     title="A repair has fenced the host",
     remedy="replace its member; if it has the right data, undo the fence with `runbook rollback`, or restore that data",
     cured_by=(Cure.REPLACE,),
-    explains=(*WITHOUT_ETCD, NO_LEADER.id),
+    explains=(*EFFECTS_WITHOUT_ETCD, NO_LEADER.id),
     also_explains=_is_left_stopped,
 )
 LEARNER = Cause(
@@ -120,7 +120,7 @@ LEARNER = Cause(
     title="A member has joined as a learner, and was never promoted",
     remedy="replace that member, which also promotes it",
     cured_by=(Cure.REPLACE,),
-    explains=WITHOUT_ETCD,
+    explains=EFFECTS_WITHOUT_ETCD,
     also_explains=ends_without_etcd,
     symptoms=("etcdserver: rpc not supported for learner",),
 )
@@ -129,7 +129,7 @@ TWO_VOTERS = Cause(
     layer=Layer.ETCD,
     title="The cluster has two voters, and stops if either fails",
     remedy="add a third member soon",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 QUOTA_EXCEEDED = Cause(
     id="quota-exceeded",
@@ -137,7 +137,7 @@ QUOTA_EXCEEDED = Cause(
     title="The database has reached its quota, so etcd refuses writes",
     remedy="compact and defragment etcd, and clear the alarm",
     cured_by=(Cure.ALARM,),
-    explains=(*WITHOUT_ETCD, "quota-nearly-full"),
+    explains=(*EFFECTS_WITHOUT_ETCD, "quota-nearly-full"),
     also_explains=ends_without_etcd,
     symptoms=("etcdserver: mvcc: database space exceeded", "alarm:NOSPACE"),
 )
@@ -147,7 +147,7 @@ CORRUPT_ALARM = Cause(
     title="The leader has found different data on the members, so etcd refuses requests",
     remedy="replace the member that the majority outvotes, and only then clear the alarm",
     cured_by=(Cure.ALARM,),
-    explains=WITHOUT_ETCD,
+    explains=EFFECTS_WITHOUT_ETCD,
     also_explains=ends_without_etcd,
     symptoms=("etcdserver: corrupt cluster", "alarm:CORRUPT"),
 )
@@ -163,7 +163,7 @@ FLAG_DESTROYS_DATA = Cause(
     layer=Layer.ETCD,
     title="A setting of etcd discards or hides data at its next start",
     remedy="correct that setting before etcd starts again",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     prevents=frozenset({Need.START_ETCD}),
 )
 NO_ROOM = Cause(

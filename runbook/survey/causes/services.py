@@ -2,8 +2,18 @@
 
 from __future__ import annotations
 
-from runbook.survey.cause import FILE, IMAGE, TO_START, Cause, Cure, Layer, Log, Need, Severity
-from runbook.survey.causes.consequences import OF_ETCD
+from runbook.survey.cause import (
+    FILE_PATTERN,
+    IMAGE_PATTERN,
+    NEEDS_TO_START,
+    Cause,
+    Cure,
+    Layer,
+    LogKind,
+    Need,
+    ProblemSeverity,
+)
+from runbook.survey.causes.consequences import ETCD_EFFECTS
 
 MANIFEST_MISSING = Cause(
     id="manifest-missing",
@@ -11,16 +21,16 @@ MANIFEST_MISSING = Cause(
     title="A service has no manifest, or no usable unit file",
     remedy="put the manifest back, from a backup or from /etc/kubernetes/tmp, or let kubeadm write it again",
     cured_by=(Cure.RESTART,),
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
 )
 MANIFEST_REFUSED = Cause(
     id="manifest-refused",
     layer=Layer.PODS,
     title="A manifest or a unit file is invalid",
     remedy="correct what the message names",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="couldn't parse as pod|static pods may not|invalid pod: |Could not process manifest file",
-    found_in=(Log.POD,),
+    found_in=(LogKind.POD,),
     symptoms=("Could not process manifest file", "couldn't parse as pod"),
 )
 MANIFEST_COPY = Cause(
@@ -28,7 +38,7 @@ MANIFEST_COPY = Cause(
     layer=Layer.PODS,
     title="A second file in the manifests directory starts the same pod",
     remedy="move the copy out of that directory",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     prevents=frozenset({Need.STOP_SERVICES}),
     explains=("manifest-not-applied",),
 )
@@ -38,24 +48,24 @@ MANIFEST_NOT_APPLIED = Cause(
     title="The pod that runs is not the one in the manifest",
     remedy="make sure that the manifest is right; then type `systemctl restart kubelet`, and stop the old pod "
     "with `crictl stopp`",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 PROCESS_WITHOUT_CONTAINER = Cause(
     id="process-without-container",
     layer=Layer.PODS,
     title="A service runs, but the kubelet's runtime has no container for it",
     remedy="if the kubelet's settings name the wrong runtime, correct them; otherwise end that process",
-    prevents=TO_START | {Need.STOP_SERVICES},
+    prevents=NEEDS_TO_START | {Need.STOP_SERVICES},
 )
 VOLUME_MISSING = Cause(
     id="volume-missing",
     layer=Layer.PODS,
     title="A file or directory that a pod mounts is missing",
     remedy="put it back, or correct the volume's hostPath and type",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="hostPath type check failed|cannot find volume|error mounting",
-    found_in=(Log.POD, Log.SERVICE),
-    subject=FILE,
+    found_in=(LogKind.POD, LogKind.SERVICE),
+    subject=FILE_PATTERN,
     symptoms=("MountVolume.SetUp failed", "hostPath type check failed"),
 )
 USER_MISSING = Cause(
@@ -63,7 +73,7 @@ USER_MISSING = Cause(
     layer=Layer.PODS,
     title="A systemd service names a user or a group that the host lacks",
     remedy="create it, or correct User= and Group=",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     symptoms=("status=217/USER", "status=216/GROUP"),
 )
 SANDBOX_IMAGE_MISSING = Cause(
@@ -71,10 +81,10 @@ SANDBOX_IMAGE_MISSING = Cause(
     layer=Layer.PODS,
     title="The runtime lacks its pause image, and cannot pull it",
     remedy="load that image, or correct the sandbox image in /etc/containerd/config.toml",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="failed to get sandbox image",
-    subject=IMAGE,
-    found_in=(Log.POD,),
+    subject=IMAGE_PATTERN,
+    found_in=(LogKind.POD,),
     symptoms=("failed to get sandbox image",),
 )
 IMAGE_MISSING = Cause(
@@ -82,9 +92,9 @@ IMAGE_MISSING = Cause(
     layer=Layer.PODS,
     title="The host lacks a pod's image, and cannot pull it",
     remedy="correct the image's name, or load it with `crictl pull` or `ctr -n k8s.io images import`",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName",
-    found_in=(Log.POD,),
+    found_in=(LogKind.POD,),
     symptoms=("ImagePullBackOff", "ErrImagePull"),
 )
 POD_NOT_ADMITTED = Cause(
@@ -92,9 +102,9 @@ POD_NOT_ADMITTED = Cause(
     layer=Layer.PODS,
     title="The kubelet does not admit a pod, for example because it requests more than the host has",
     remedy="lower the pod's resource requests, or correct its node selector or its ports",
-    prevents=TO_START,
+    prevents=NEEDS_TO_START,
     pattern="Pod admission denied|Failed to admit pod",
-    found_in=(Log.POD,),
+    found_in=(LogKind.POD,),
     symptoms=("Failed to admit pod",),
 )
 NO_HOST_NETWORK = Cause(
@@ -109,7 +119,7 @@ ADVERTISED_ADDRESS = Cause(
     layer=Layer.PODS,
     title="An API server sends the pods of the cluster to an address that its host does not have",
     remedy="correct --advertise-address, unless that address leads to this host",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
     symptoms=("dial tcp 10.96.0.1:443: i/o timeout",),
 )
 PROBE_FAILS = Cause(
@@ -147,7 +157,7 @@ UPGRADE_UNFINISHED = Cause(
     title="The parts of the control plane have different versions",
     remedy="finish the upgrade with `kubeadm upgrade`, or put the former manifests of Kubernetes back; leave etcd's "
     "version",
-    severity=Severity.RISK,
+    severity=ProblemSeverity.RISK,
 )
 DATA_DIRECTORY_CHANGED = Cause(
     id="data-directory-changed",
@@ -155,5 +165,5 @@ DATA_DIRECTORY_CHANGED = Cause(
     title="etcd was given another data directory, and its data is still in the former one",
     remedy="name the former directory in etcd's settings again",
     prevents=frozenset({Need.TRUST_DATA}),
-    explains=(*OF_ETCD, "cannot-join", "log-damaged"),
+    explains=(*ETCD_EFFECTS, "cannot-join", "log-damaged"),
 )

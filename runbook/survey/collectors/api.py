@@ -16,13 +16,22 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.causes.client import SECRETS_UNREADABLE
-from runbook.survey.collecting import Answers, Collecting, Collector, Cost, Visit
-from runbook.survey.facts.client import ApiState, Attempt
-from runbook.survey.requests import PATIENT, QUICK, curl, error_of, kubectl, may_run, quorum_is_possible, side_by_side
+from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
+from runbook.survey.facts.client import ApiState, RequestAttempt
+from runbook.survey.requests import (
+    PATIENT_TIMEOUT,
+    QUICK_TIMEOUT,
+    curl,
+    error_of,
+    in_parallel,
+    is_quorum_possible,
+    kubectl,
+    may_run,
+)
 
 READ_SECRETS = load(__file__, "read_secrets", "survey.READ_SECRETS")
-FEW = 50
-MANY = 2000
+FEW_SECRETS = 50
+MANY_SECRETS = 2000
 """How many Secrets are read. One that does not decrypt keeps a new API server from getting ready."""
 _SERVER_ERROR = re.compile(r'an error on the server \("(?:internal server error: )?(.*)"\) has prevented')
 _REFUSED = 7
@@ -30,8 +39,8 @@ _REFUSED = 7
 
 
 def _collect(visit: Visit) -> Collecting[ApiState]:
-    readiness = (yield {"ready": _readyz_question(visit.target, QUICK)})["ready"]
-    closer_answers: Answers = {}
+    readiness = (yield {"ready": _readyz_question(visit.target, QUICK_TIMEOUT)})["ready"]
+    closer_answers: NamedAnswers = {}
     if not readiness.ok and (closer_questions := _closer_questions(visit, readiness)):
         closer_answers = yield closer_questions
         readiness = closer_answers.get("ready", readiness)
@@ -61,7 +70,7 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
         if failed_checks
         else error_of(readiness),
         failed_checks=failed_checks,
-        etcd=tuple(Attempt(printable(url), _etcd_error(closer_answers[url])) for url in tried_urls),
+        etcd=tuple(RequestAttempt(printable(url), _etcd_error(closer_answers[url])) for url in tried_urls),
         wrong_port=_names_other_ports(visit) and _all_etcd_urls_refuse(visit, closer_answers),
         secret_error=secret_error,
         lacks_keys_flag=lacks_keys_flag,
@@ -75,24 +84,24 @@ def _last_questions(
     questions = {}
     has_etcd = not any(check.startswith(ETCD) for check in failed_checks)
     if readiness.ok or (failed_checks and has_etcd):
-        questions["secrets"] = _secrets_question(target, FEW if is_ready else MANY)
+        questions["secrets"] = _secrets_question(target, FEW_SECRETS if is_ready else MANY_SECRETS)
     if failed_checks and (has_etcd or _may_have_etcd(visit)):
-        questions["reason"] = kubectl(target, QUICK, "get", "--raw", f"/readyz/{failed_checks[0]}")
+        questions["reason"] = kubectl(target, QUICK_TIMEOUT, "get", "--raw", f"/readyz/{failed_checks[0]}")
     if is_ready and not readiness.ok:  # the server may have got ready between the two requests
-        questions["ready"] = _readyz_question(target, PATIENT)
+        questions["ready"] = _readyz_question(target, PATIENT_TIMEOUT)
     return questions
 
 
-def _all_etcd_urls_refuse(visit: Visit, answers: Answers) -> bool:
+def _all_etcd_urls_refuse(visit: Visit, answers: NamedAnswers) -> bool:
     return all(url in answers and answers[url].code == _REFUSED for url in _etcd_urls(visit))
 
 
 def _readyz_question(target: Target, seconds: float) -> Command:
-    return side_by_side(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
+    return in_parallel(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
 
 
 def _may_have_etcd(visit: Visit) -> bool:
-    return quorum_is_possible(visit) and (may_run(visit.own, ETCD) or not visit.target.plan.is_stacked)
+    return is_quorum_possible(visit) and (may_run(visit.host_facts, ETCD) or not visit.target.plan.is_stacked)
 
 
 def _closer_questions(visit: Visit, answer: Result) -> dict[str, Command]:
@@ -102,17 +111,21 @@ def _closer_questions(visit: Visit, answer: Result) -> dict[str, Command]:
     questions = {}
     if not (_may_have_etcd(visit) or _names_other_ports(visit)):
         return {}
-    if _may_have_etcd(visit) and may_run(visit.own, API_SERVER):
-        questions["ready"] = _readyz_question(target, PATIENT)
+    if _may_have_etcd(visit) and may_run(visit.host_facts, API_SERVER):
+        questions["ready"] = _readyz_question(target, PATIENT_TIMEOUT)
         if not _parse_failed_checks(answer):
-            questions["anonymous"] = curl(f"https://{target.node.api_server.socket}/readyz", PATIENT - 2, "--insecure")
+            questions["anonymous"] = curl(
+                f"https://{target.node.api_server.socket}/readyz", PATIENT_TIMEOUT - 2, "--insecure"
+            )
     flags = {"--cacert": "etcd-cafile", "--cert": "etcd-certfile", "--key": "etcd-keyfile"}
     tls: list[str] = []
     for option, flag in flags.items():
         if config and config.file(flag):
             tls += [option, config.file(flag)]
     for url in _etcd_urls(visit):
-        questions[url] = curl(f"{url}/health?serializable=true", QUICK, *tls, "-o", "/dev/null", "-w", "%{http_code}")
+        questions[url] = curl(
+            f"{url}/health?serializable=true", QUICK_TIMEOUT, *tls, "-o", "/dev/null", "-w", "%{http_code}"
+        )
     return questions
 
 
@@ -151,7 +164,7 @@ def _etcd_error(answer: Result) -> str:
 
 def _parse_failed_checks(answer: Result) -> tuple[str, ...]:
     with contextlib.suppress(ParseError):
-        return tuple(map(printable, kubernetes.readyz(answer.out + answer.err)))
+        return tuple(map(printable, kubernetes.parse_readyz(answer.out + answer.err)))
     return ()
 
 
@@ -163,9 +176,9 @@ def _describe_failed_checks(failed_checks: tuple[str, ...], first_check: Result 
 
 
 def _secrets_question(target: Target, count: int) -> Command:
-    request = kubectl(target, PATIENT, "get", "--raw", f"/api/v1/secrets?limit={count}")
-    return side_by_side(
-        read_only_script(READ_SECRETS, SECRETS_UNREADABLE.pattern, *request.unmasked_argv(), timeout=PATIENT)
+    request = kubectl(target, PATIENT_TIMEOUT, "get", "--raw", f"/api/v1/secrets?limit={count}")
+    return in_parallel(
+        read_only_script(READ_SECRETS, SECRETS_UNREADABLE.pattern, *request.unmasked_argv(), timeout=PATIENT_TIMEOUT)
     )
 
 

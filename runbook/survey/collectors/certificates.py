@@ -11,45 +11,52 @@ from dataclasses import replace
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import certificates, kubeadm_certificates, repair_files
-from runbook.cluster.certificate_files import READ, HostCertificates, decoded, seen
+from runbook.cluster.certificate_files import READ, HostCertificates, decode_base64, parse_host_certificates
 from runbook.hosts.commands import QUERY_TIMEOUT, is_api_host, is_node, read_only_script
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
 from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts import certificates as roles
-from runbook.survey.facts.certificates import ADMIN, KUBELET_CLIENT, KUBELET_CONFIG, Certificates, Credential, Kind
+from runbook.survey.facts.certificates import (
+    ADMIN,
+    KUBELET_CLIENT,
+    KUBELET_CONFIG,
+    Certificates,
+    Credential,
+    CredentialKind,
+)
 
-KUBECTL = 5.0
+KUBECTL_START_SECONDS = 5.0
 """Seconds in which an overloaded host starts kubectl to read one kubeconfig."""
 
 
-def authorities(node: Node) -> list[Credential]:
+def list_authorities(node: Node) -> list[Credential]:
     """Return the CAs that distinguish one cluster from another."""
-    pki = kubeadm_certificates.pki(node)
+    pki = kubeadm_certificates.kubeadm_pki_directory(node)
     cas = {
         roles.ETCD_CA: node.paths.etcd_ca,
         roles.CA: f"{pki}/ca.crt",
         roles.FRONT_PROXY_CA: f"{pki}/front-proxy-ca.crt",
     }
-    return [Credential(role=role, path=path, kind=Kind.AUTHORITY) for role, path in cas.items()]
+    return [Credential(role=role, path=path, kind=CredentialKind.AUTHORITY) for role, path in cas.items()]
 
 
 def fingerprints(node: Node, host_certificates: Certificates) -> dict[str, str]:
     """Return the fingerprints of the readable CAs, by file below the PKI directory."""
     by_path = {file.path: file.fingerprint for file in host_certificates.files if file.fingerprint}
-    pki = f"{kubeadm_certificates.pki(node)}/"
-    return {ca.path.removeprefix(pki): by_path[ca.path] for ca in authorities(node) if ca.path in by_path}
+    pki = f"{kubeadm_certificates.kubeadm_pki_directory(node)}/"
+    return {ca.path.removeprefix(pki): by_path[ca.path] for ca in list_authorities(node) if ca.path in by_path}
 
 
 def question(files: Sequence[Credential]) -> Command:
     """Return the command that reads these files, with their keys and CAs."""
     paths = dict.fromkeys(path for file in files for path in (file.path, file.key, file.ca) if path)
-    kubeconfigs = [file for file in files if file.kind is Kind.KUBECONFIG]
-    return read_only_script(READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL * len(kubeconfigs))
+    kubeconfigs = [file for file in files if file.kind is CredentialKind.KUBECONFIG]
+    return read_only_script(READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL_START_SECONDS * len(kubeconfigs))
 
 
-def read(files: Sequence[Credential], answer: Result) -> Certificates:
+def parse_answer(files: Sequence[Credential], answer: Result) -> Certificates:
     """Return what the answer to :func:`question` says of the files. Raises ParseError."""
     if not answer.ok:  # the files that it did not get to would look lost
         raise ParseError(printable(answer.err)[-200:] or f"exit code {answer.code}")
@@ -58,7 +65,7 @@ def read(files: Sequence[Credential], answer: Result) -> Certificates:
 
 @functools.lru_cache(maxsize=32)  # several checks judge the same answer of each host
 def _parse_files(files: tuple[Credential, ...], text: str) -> Certificates:
-    contents = seen(text)
+    contents = parse_host_certificates(text)
     parsed = Certificates(
         int(contents.now.timestamp()),
         tuple(_with_contents(file, contents) for file in _list_files_in_use(files, contents)),
@@ -71,16 +78,16 @@ def _parse_files(files: tuple[Credential, ...], text: str) -> Certificates:
 
 def _with_serving_ca(file: Credential, parsed: Certificates, contents: HostCertificates) -> Credential:
     """A server's certificate may be from another CA than its clients'. What counts is that each trusts the other."""
-    serving = parsed.of(roles.API_SERVING)
-    admin = parsed.of(ADMIN)
-    if serving and file.kind is Kind.KUBECONFIG:
+    serving = parsed.with_role(roles.API_SERVING)
+    admin = parsed.with_role(ADMIN)
+    if serving and file.kind is CredentialKind.KUBECONFIG:
         return replace(file, trusts_server=is_issued(contents.pem(serving.path), _trusted_cas(file, contents)))
     if file.signed is not False:
         return file
     if file.role == roles.API_SERVING and admin and admin.signed is not False:
         return replace(file, signed=is_issued(contents.pem(file.path), _trusted_cas(admin, contents)))
-    etcd = parsed.of(roles.ETCD_SERVER)
-    client_ca = parsed.of(roles.ETCD_CA)
+    etcd = parsed.with_role(roles.ETCD_SERVER)
+    client_ca = parsed.with_role(roles.ETCD_CA)
     if (
         file.role == roles.API_ETCD_CLIENT
         and etcd
@@ -94,12 +101,12 @@ def _with_serving_ca(file: Credential, parsed: Certificates, contents: HostCerti
 def is_issued(pem: str, ca_pem: str) -> bool:
     """Return True if both are readable, and that CA has signed the certificate."""
     with contextlib.suppress(ParseError):
-        return certificates.issued(pem, ca_pem)
+        return certificates.is_issued_by(pem, ca_pem)
     return False
 
 
 def _trusted_cas(kubeconfig: Credential, contents: HostCertificates) -> str:
-    return decoded(contents.value(kubeconfig.path, "trusts")).decode(errors="replace")
+    return decode_base64(contents.value(kubeconfig.path, "trusts")).decode(errors="replace")
 
 
 def _list_files_in_use(files: Sequence[Credential], contents: HostCertificates) -> Iterator[Credential]:
@@ -111,7 +118,7 @@ def _list_files_in_use(files: Sequence[Credential], contents: HostCertificates) 
         if named := contents.value(file.path, "names"):
             role = KUBELET_CLIENT if file.role == KUBELET_CONFIG else file.role
             key = named if contents.has_key(named) else ""
-            yield replace(file, role=role, path=named, key=key, kind=Kind.CERTIFICATE, needed=True, renew="")
+            yield replace(file, role=role, path=named, key=key, kind=CredentialKind.CERTIFICATE, needed=True, renew="")
 
 
 def _displaces(stored: Credential, kubeconfig: Credential, contents: HostCertificates) -> bool:
@@ -131,16 +138,20 @@ def _with_contents(file: Credential, contents: HostCertificates) -> Credential:
     pem = contents.pem(file.path)
     if not (file.path and file.exists):
         return file
-    file = _with_cluster(file, contents) if file.kind is Kind.KUBECONFIG else _with_keys(file, contents)
-    if file.kind is Kind.PUBLIC_KEY or (file.kind is Kind.KUBECONFIG and not pem):
+    file = _with_cluster(file, contents) if file.kind is CredentialKind.KUBECONFIG else _with_keys(file, contents)
+    if file.kind is CredentialKind.PUBLIC_KEY or (file.kind is CredentialKind.KUBECONFIG and not pem):
         return file
     try:
-        certificate = certificates.certificate(pem)
-        expiry = certificates.lasting(pem).not_after if file.kind is Kind.AUTHORITY else certificate.not_after
+        certificate = certificates.parse_certificate(pem)
+        expiry = (
+            certificates.parse_longest_lasting(pem).not_after
+            if file.kind is CredentialKind.AUTHORITY
+            else certificate.not_after
+        )
     except ParseError:
         return replace(file, unreadable="has no readable certificate")
     with contextlib.suppress(ParseError):
-        file = replace(file, signed=certificates.issued(pem, contents.pem(file.ca)))
+        file = replace(file, signed=certificates.is_issued_by(pem, contents.pem(file.ca)))
     return replace(
         file,
         not_before=int(certificate.not_before.timestamp()),
@@ -165,11 +176,11 @@ def _with_keys(file: Credential, contents: HostCertificates) -> Credential:
     embedded_half = contents.value(file.path, "half")
     keys = certificates.public_keys(contents.pem(file.path))
     if embedded_half and not keys:
-        keys = (certificates.key_digest(decoded(embedded_half)),)
-    key_digest = certificates.key_digest(decoded(public_half)) if public_half else ""
+        keys = (certificates.key_digest(decode_base64(embedded_half)),)
+    key_digest = certificates.key_digest(decode_base64(public_half)) if public_half else ""
     fits = key_digest in keys if keys and public_half is not None else None
     unreadable = "" if keys or contents.has_key(file.path) else "has no readable key"
-    checksum = contents.value(file.key, "sum") if file.kind is Kind.PUBLIC_KEY and public_half is None else ""
+    checksum = contents.value(file.key, "sum") if file.kind is CredentialKind.PUBLIC_KEY and public_half is None else ""
     return replace(
         file, public_keys=keys, own_key=key_digest, key_fits=fits, key_sum=checksum or "", unreadable=unreadable
     )
@@ -177,15 +188,19 @@ def _with_keys(file: Credential, contents: HostCertificates) -> Credential:
 
 def _collect(visit: Visit) -> Collecting[Certificates]:
     target = visit.target
-    files = credentials.expected(target.plan, target.host, visit.config)
+    files = credentials.list_expected_files(target.plan, target.host, visit.config)
     if is_api_host(target):
-        files += credentials.personal(target.node, next(file.ca for file in files if file.role == ADMIN))
+        files += credentials.list_personal_kubeconfigs(
+            target.node, next(file.ca for file in files if file.role == ADMIN)
+        )
     answers = yield {"files": question(files)}
-    parsed = read(files, answers["files"])
+    parsed = parse_answer(files, answers["files"])
     if not (parsed.expired and is_node(target)):
         return parsed
-    words = (*repair_files.renewal_places(target), *parsed.expired)
-    answers = yield {"renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING)}
+    words = (*repair_files.renewal_directories(target), *parsed.expired)
+    answers = yield {
+        "renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING_TIMEOUT)
+    }
     trial = answers["renewal"]
     reasons = tuple(map(printable, trial.out.splitlines()))
     if not (reasons or trial.ok):

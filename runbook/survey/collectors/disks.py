@@ -7,26 +7,26 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster.tools import STORE_OF
 from runbook.hosts.commands import has_pods, is_member, is_node, read_only_script
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.machine import Database, Disk, Disks, Use
+from runbook.survey.facts.machine import DatabaseFile, DirectoryUse, Disk, Disks
 
-LOOK = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
+READ_DISKS = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
 DATABASES = load(__file__, "databases", "survey.DATABASES")
 _POD_DIRECTORIES = ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods")
-Places = Sequence[tuple[Use, str]]
+Places = Sequence[tuple[DirectoryUse, str]]
 
 
 def question(places: Places) -> Command:
     """Return the question for the file systems of these directories."""
-    return read_only_script(LOOK, *(word for use, directory in places for word in (use.value, directory)))
+    return read_only_script(READ_DISKS, *(word for use, directory in places for word in (use.value, directory)))
 
 
-def answered(places: Places, result: Result) -> tuple[Disk, ...]:
+def parse_answer(places: Places, result: Result) -> tuple[Disk, ...]:
     """Parse the answer to :func:`question`. Raises ParseError."""
     lines = [[printable(word) for word in line.split("\t")] for line in result.out.splitlines()]
     if [len(words) for words in lines] != [11] * len(places):
@@ -34,7 +34,7 @@ def answered(places: Places, result: Result) -> tuple[Disk, ...]:
     disks = []
     for (use, directory), columns in zip(places, lines, strict=True):
         *figures, mode, error, mount, device, other_directory = columns
-        number, block, blocks, free, inodes, free_inodes = (whole(figure, 20) or 0 for figure in figures)
+        number, block, blocks, free, inodes, free_inodes = (parse_digits(figure, 20) or 0 for figure in figures)
         if not (block or error):
             raise ParseError(f"cannot read the free space of {directory}")
         disks.append(
@@ -55,18 +55,18 @@ def answered(places: Places, result: Result) -> tuple[Disk, ...]:
     return tuple(disks)
 
 
-def _list_directories(target: Target) -> Iterator[tuple[Use, str]]:
+def _list_directories(target: Target) -> Iterator[tuple[DirectoryUse, str]]:
     paths = target.host.paths
     if is_member(target):
-        yield Use.DATA, paths.data_dir
+        yield DirectoryUse.DATA, paths.data_dir
         if paths.wal_dir:
-            yield Use.WAL, paths.wal_dir
+            yield DirectoryUse.WAL, paths.wal_dir
     if has_pods(target) or not is_node(target):
-        yield from ((Use.PODS, directory) for directory in _POD_DIRECTORIES)
+        yield from ((DirectoryUse.PODS, directory) for directory in _POD_DIRECTORIES)
     if has_pods(target):
-        yield Use.CONFIG, paths.manifests
+        yield DirectoryUse.CONFIG, paths.manifests
     if is_node(target):
-        yield Use.WORKSPACE, paths.workspace
+        yield DirectoryUse.WORKSPACE, paths.workspace
 
 
 def _data_directories(visit: Visit) -> list[str]:
@@ -84,14 +84,14 @@ def _collect(visit: Visit) -> Collecting[Disks]:
     answers = yield {"disks": question(places), "databases": read_only_script(DATABASES, *directories)}
     if not answers["databases"].ok:
         raise ParseError(answers["databases"].tail(1) or "no answer in time")
-    files: dict[str, Database] = {}
+    files: dict[str, DatabaseFile] = {}
     for directory, line in zip(directories, answers["databases"].out.splitlines(), strict=False):
         match line.split():
-            case [inode, size, ago] if whole(size):
-                files.setdefault(inode, Database(directory, int(size), whole(ago) or 0))
+            case [inode, size, ago] if parse_digits(size):
+                files.setdefault(inode, DatabaseFile(directory, int(size), parse_digits(ago) or 0))
     current = next((database for database in files.values() if database.directory == directories[0]), None)
     former = next((database for database in files.values() if database is not current), None)
-    return Disks(answered(places, answers["disks"]), current, former)
+    return Disks(parse_answer(places, answers["disks"]), current, former)
 
 
 DISKS = Collector("disks", "the disks", Cost.LOCAL, _collect)

@@ -10,20 +10,20 @@ from datetime import UTC, datetime
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, Untrusted, from_yaml, syntax_error
+from runbook.base.untrusted import ParseError, Untrusted, describe_syntax_error, from_yaml
 from runbook.cluster import kubelet_settings
 from runbook.cluster.host_config import is_true
 from runbook.hosts.commands import has_pods, is_api_host, is_node, read_only_command, read_only_script
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result
 from runbook.supervisors import log_lines
-from runbook.supervisors.observing import TELLING, lines_of, rows, sentences
+from runbook.supervisors.observing import TELLING, last_messages, masked_lines, parse_rows
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
 from runbook.survey.requests import error_of
 
-SETTINGS = kubelet_settings.before(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
+SETTINGS = kubelet_settings.with_kubelet_functions(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
 ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
 PLUGIN_ERRORS = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
 UNIT = "kubelet.service"
@@ -43,12 +43,12 @@ def is_required(visit: Visit) -> bool:
 
 def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     answers = yield {
-        "unit": state.question(UNIT),
+        "unit": state.state_question(UNIT),
         "settings": read_only_script(SETTINGS),
         "errors": read_only_script(ERRORS),
     }
-    settings = rows(answers["settings"].out)
-    daemon = daemon_of(UNIT, answers["unit"])
+    settings = parse_rows(answers["settings"].out)
+    daemon = parse_daemon(UNIT, answers["unit"])
     is_optional = not is_required(visit)
     if is_optional and not daemon.is_active and (daemon.load, daemon.at_boot) != ("loaded", "enabled"):
         return None
@@ -56,7 +56,7 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
         raise ParseError(f"the host has no {UNIT}")
     if not answers["settings"].ok:
         raise ParseError(error_of(answers["settings"]))
-    kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
+    kubelet = Kubelet(daemon, complaints=tuple(parse_complaints(answers["errors"].out)))
     kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in settings.items()})
     if is_optional:  # a package enables its kubelet before anybody has configured it
         return None if kubelet.config_error and not daemon.is_active else kubelet
@@ -66,24 +66,24 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
         answers = yield {"link": _same_file_question(path, manifests)}
         if answers["link"].ok:
             kubelet = replace(kubelet, static_pod_path=manifests)
-    runtime = yield from _runtime(settings.get("runtime", []), settings.get("named", []))
+    runtime = yield from _collect_runtime(settings.get("runtime", []), settings.get("named", []))
     return replace(kubelet, runtime=runtime)
 
 
-def _runtime(installed: Sequence[str], named: Sequence[str]) -> Collecting[Daemon | None]:
+def _collect_runtime(installed: Sequence[str], named: Sequence[str]) -> Collecting[Daemon | None]:
     """Return the unit that serves the kubelet. Docker's shim needs Docker, so that is returned if it is down."""
     units = [unit for unit in installed if unit != _DOCKER]
     units = [unit for unit in units if unit in named] or units
     if not units:
         return None
-    questions = {unit: state.question(unit) for unit in units}
+    questions = {unit: state.state_question(unit) for unit in units}
     if _DOCKER in installed and any(unit.startswith(_SHIM) for unit in units):
-        questions[_DOCKER] = state.question(_DOCKER)
+        questions[_DOCKER] = state.state_question(_DOCKER)
     answers = yield questions
-    daemons = [daemon_of(unit, answers[unit]) for unit in units]
+    daemons = [parse_daemon(unit, answers[unit]) for unit in units]
     runtime = max(daemons, key=lambda daemon: (daemon.is_active, daemon.at_boot == "enabled"))
     if _DOCKER in questions and runtime.unit.startswith(_SHIM):
-        docker = daemon_of(_DOCKER, answers[_DOCKER])
+        docker = parse_daemon(_DOCKER, answers[_DOCKER])
         if docker.frozen or not docker.is_active:
             return docker
     return runtime
@@ -93,9 +93,9 @@ def _same_file_question(path: str, other_path: str) -> Command:
     return read_only_command("test", path, "-ef", other_path)
 
 
-def daemon_of(unit: str, answer: Result) -> Daemon:
+def parse_daemon(unit: str, answer: Result) -> Daemon:
     """Parse the state of a unit. The last exit of one that somebody has stopped since is history."""
-    unit_state = state.answered(unit, answer)
+    unit_state = state.parse_state(unit, answer)
     active = "activating" if unit_state.exit and unit_state.active == "active" else unit_state.active
     daemon = Daemon(
         unit.removesuffix(".service"), unit_state.load, active, unit_state.at_boot, unit_state.age, unit_state.restarts
@@ -128,22 +128,22 @@ def _with_settings(kubelet: Kubelet, settings: Mapping[str, str]) -> Kubelet:
             kubelet, drivers_differ="cgroupfs" in settings and config.text("cgroupDriver", "") == "systemd"
         )
     except ParseError:
-        return replace(kubelet, config_error=syntax_error(text))
+        return replace(kubelet, config_error=describe_syntax_error(text))
     if "--config-dir" in settings:  # its files may override both
         return kubelet
     return replace(kubelet, static_pod_path=printable(path) if text else None, refuses_swap=refuses_swap)
 
 
-def complaints(output: str) -> Iterator[Complaint]:
+def parse_complaints(output: str) -> Iterator[Complaint]:
     """Parse the output of ``kubelet_errors.sh``."""
     first_line, _, log = output.partition("\n")
     now = _parse_time(first_line)
-    for line in lines_of(log):
+    for line in masked_lines(log):
         if now and (logged_at := _parse_time(line[1:14])):
             component = None if _ONLY_ABOUT_API.search(line[:100]) else _NAMES_COMPONENT.search(line)
             ago = (now - logged_at).total_seconds()
             service = next(filter(None, component.groups())) if component else ""
-            yield Complaint(log_lines.sentence(line), service, 0 if -60 < ago < 0 else int(ago % 86_400))
+            yield Complaint(log_lines.extract_message(line), service, 0 if -60 < ago < 0 else int(ago % 86_400))
 
 
 def _parse_time(stamp: str) -> datetime | None:
@@ -155,12 +155,12 @@ def _parse_time(stamp: str) -> datetime | None:
 
 
 def _collect_plugin_errors(visit: Visit) -> Collecting[Kubelet | None]:
-    kubelet = visit.own.kubelet
-    services = visit.own.services
+    kubelet = visit.host_facts.kubelet
+    services = visit.host_facts.services
     if not (kubelet and kubelet.runtime and kubelet.runtime.is_active and services and services.runtime_error):
         return None
     answer = (yield {"log": read_only_script(PLUGIN_ERRORS, f"{kubelet.runtime.unit}.service")})["log"]
-    return replace(kubelet, plugin_errors=sentences(lines_of(answer.out)))
+    return replace(kubelet, plugin_errors=last_messages(masked_lines(answer.out)))
 
 
 RUNTIME_LOG = Collector("kubelet", "the runtime's log", Cost.REQUEST, _collect_plugin_errors)
@@ -170,5 +170,8 @@ KUBELET = Collector(
     Cost.LOCAL,
     _collect,
     lambda visit: is_required(visit) or is_api_host(visit.target),
-    lambda target: [_same_file_question("$STATIC_POD_PATH", target.host.paths.manifests), state.question("$RUNTIME")],
+    lambda target: [
+        _same_file_question("$STATIC_POD_PATH", target.host.paths.manifests),
+        state.state_question("$RUNTIME"),
+    ],
 )

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from runbook.base.shell import load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, brief, whole
+from runbook.base.untrusted import ParseError, brief, parse_digits
 from runbook.cluster import clients
 from runbook.hosts.commands import is_member, read_only_command, read_only_script
 from runbook.model.durations import parse_duration
@@ -19,22 +19,22 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.member import Connection, KindUsage, MemberState, Metrics, Usage
+from runbook.survey.facts.member import DatabaseUsage, KindUsage, MemberMetrics, MemberState, PeerConnection
 from runbook.survey.requests import (
-    PATIENT,
-    QUICK,
+    PATIENT_TIMEOUT,
+    QUICK_TIMEOUT,
     curl,
     error_of,
     etcdctl,
+    in_parallel,
+    is_quorum_possible,
     may_run,
-    quorum_is_possible,
-    side_by_side,
-    state_in,
+    parse_member_state,
 )
 
 METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
 SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
-SAMPLE = 3
+SAMPLE_INTERVAL = 3
 """Seconds between two readings of the metrics."""
 _LOST_IN_SYNCS = 5
 """Seconds that several syncs in the recent log must have taken together. etcd logs each that takes over a second."""
@@ -42,34 +42,34 @@ _ONE_STALL = 15
 """Seconds from which one sync counts alone: a second one like it would not fit into the recent log."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
 KINDS = load(__file__, "kinds_in_etcd", "survey.KINDS")
-PATIENCE = 20
+PAGING_SECONDS = 20
 """Seconds after which no further page is read."""
 
 
 def _collect(visit: Visit) -> Collecting[MemberState]:
     target = visit.target
-    may_be_running = may_run(visit.own, ETCD)
+    may_be_running = may_run(visit.host_facts, ETCD)
     if not may_be_running and (other_host := _other_host_at_its_url(visit)):
         return MemberState(None, f"its client URL leads to {other_host}")
     surveyed_members = [node for node in target.plan.members if visit.known.host(node.name)]
-    known_status = visit.own.member.status if visit.own.member and _all_have_just_served(visit) else None
+    known_status = visit.host_facts.member.status if visit.host_facts.member and _all_have_just_served(visit) else None
     questions = {} if known_status else {"status": etcdctl(target, "endpoint", "status")}
     if len(surveyed_members) > 1:
         questions["peers"] = peers.question(surveyed_members)
     if may_be_running:
         questions["metrics"] = _metrics_question(visit)
     answers = dict((yield questions))
-    status = known_status or state_in(answers["status"]).status
+    status = known_status or parse_member_state(answers["status"]).status
     first_samples = _parse_samples(answers.get("metrics"))
 
     repeated = {}
-    if may_be_running and not (status and status.leader) and quorum_is_possible(visit):
-        repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT)
-    if _misses_running_peer(visit, peers.connections(surveyed_members, answers.get("peers"))):
+    if may_be_running and not (status and status.leader) and is_quorum_possible(visit):
+        repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT_TIMEOUT)
+    if _misses_running_peer(visit, peers.parse_connections(surveyed_members, answers.get("peers"))):
         repeated["peers"] = questions["peers"]
     metrics = _to_metrics(first_samples)
     if metrics and metrics.pending and metrics.syncs_over_512ms:
-        yield {"pause": read_only_command("sleep", str(SAMPLE))}
+        yield {"pause": read_only_command("sleep", str(SAMPLE_INTERVAL))}
         repeated["metrics"] = questions["metrics"]
     if repeated:
         answers |= yield repeated
@@ -79,23 +79,23 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     logged_sync = None
     if may_be_running and metrics_leave_doubt:
         logged_sync = yield from _collect_logged_sync(visit)
-    status = state_in(answers.get("status", Result(0))).status or status
+    status = parse_member_state(answers.get("status", Result(0))).status or status
     return MemberState(
         status,
         "" if status else error_of(answers["status"]),
-        peers.connections(surveyed_members, answers.get("peers")),
+        peers.parse_connections(surveyed_members, answers.get("peers")),
         metrics,
         _find_quota(visit, first_samples),
         logged_sync,
     )
 
 
-def _misses_running_peer(visit: Visit, connections: tuple[Connection, ...]) -> bool:
+def _misses_running_peer(visit: Visit, connections: tuple[PeerConnection, ...]) -> bool:
     running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
     return any(connection.error and connection.member in running for connection in connections)
 
 
-def _with_recent_sync(earlier: Metrics | None, later: Metrics | None) -> Metrics | None:
+def _with_recent_sync(earlier: MemberMetrics | None, later: MemberMetrics | None) -> MemberMetrics | None:
     """Return the later reading with the mean of the syncs in between; the earlier one if there were none."""
     if not (earlier and later and later.syncs > earlier.syncs):
         return earlier
@@ -112,12 +112,14 @@ def _find_quota(visit: Visit, samples: dict[str, float]) -> int | None:
 def _all_have_just_served(visit: Visit) -> bool:
     """Return True if each member has just listed the others. Statuses are compared, so all must be of one moment."""
     hosts = filter(None, (visit.known.host(node.name) for node in visit.target.plan.members))
-    return all(host.roster.members and host.setup.is_recent and may_run(host, ETCD) for host in (visit.own, *hosts))
+    return all(
+        host.roster.members and host.setup.is_recent and may_run(host, ETCD) for host in (visit.host_facts, *hosts)
+    )
 
 
 def _collect_logged_sync(visit: Visit) -> Collecting[float | None]:
     """Ask the log instead: the metrics wait for a lock that etcd holds while it syncs the end of a lease."""
-    service = visit.own.services and visit.own.services.of(ETCD)
+    service = visit.host_facts.services and visit.host_facts.services.named(ETCD)
     if not (service and service.recent_log):
         return None
     answers = yield {"syncs": read_only_script(SLOW_SYNCS, *service.recent_log)}
@@ -135,7 +137,7 @@ def _other_host_at_its_url(visit: Visit) -> str:
     owners = [
         host.name for host in visit.known.hosts if endpoint and host.machine and endpoint[0] in host.machine.addresses
     ]
-    return owners[0] if owners and visit.own.machine and visit.target.name not in owners else ""
+    return owners[0] if owners and visit.host_facts.machine and visit.target.name not in owners else ""
 
 
 def _metrics_question(visit: Visit) -> Command:
@@ -146,8 +148,8 @@ def _metrics_question(visit: Visit) -> Command:
     url = next(iter((*plain, *node.client_urls)), "")
     paths = node.paths
     tls = ("--cacert", paths.etcd_ca, "--cert", paths.etcd_cert, "--key", paths.etcd_key)
-    request = curl(f"{url}/metrics", QUICK - 1, *(tls if url.startswith("https:") else ()))
-    return side_by_side(read_only_script(METRICS, *request.unmasked_argv(), timeout=QUICK))
+    request = curl(f"{url}/metrics", QUICK_TIMEOUT - 1, *(tls if url.startswith("https:") else ()))
+    return in_parallel(read_only_script(METRICS, *request.unmasked_argv(), timeout=QUICK_TIMEOUT))
 
 
 def _parse_samples(answer: Result | None) -> dict[str, float]:
@@ -160,11 +162,11 @@ def _parse_samples(answer: Result | None) -> dict[str, float]:
     return samples
 
 
-def _to_metrics(samples: dict[str, float]) -> Metrics | None:
+def _to_metrics(samples: dict[str, float]) -> MemberMetrics | None:
     if f"{_SYNC}_count" not in samples:
         return None
     syncs = int(samples[f"{_SYNC}_count"])
-    return Metrics(
+    return MemberMetrics(
         uptime=samples.get("now", 0) - samples.get("process_start_time_seconds", 0),
         leader_changes=int(samples.get("etcd_server_leader_changes_seen_total", 0)),
         syncs=syncs,
@@ -183,20 +185,22 @@ def _is_first_full(visit: Visit) -> bool:
     return next(full, "") == visit.target.name
 
 
-def _collect_usage(visit: Visit) -> Collecting[Usage]:
-    etcdctl = clients.etcdctl(visit.target, timeout=PATIENT, early=True).unmasked_argv()
-    answers = yield {"kinds": read_only_script(KINDS, str(PATIENCE), *etcdctl, timeout=PATIENCE + 2 * PATIENT)}
-    return usage(answers["kinds"].out)
+def _collect_usage(visit: Visit) -> Collecting[DatabaseUsage]:
+    etcdctl = clients.etcdctl(visit.target, timeout=PATIENT_TIMEOUT, early=True).unmasked_argv()
+    answers = yield {
+        "kinds": read_only_script(KINDS, str(PAGING_SECONDS), *etcdctl, timeout=PAGING_SECONDS + 2 * PATIENT_TIMEOUT)
+    }
+    return parse_usage(answers["kinds"].out)
 
 
-def usage(text: str) -> Usage:
+def parse_usage(text: str) -> DatabaseUsage:
     """Parse the output of :data:`KINDS`. Raises ParseError."""
     kinds: dict[str, KindUsage] = {}
     last_kind = None
     keys_left = 0
     for line in text.splitlines():
         word, *values = line.split(" ", 4)
-        numbers = [whole(value) or 0 for value in values[:3]]
+        numbers = [parse_digits(value) or 0 for value in values[:3]]
         if word == "page" and numbers:
             if last_kind and last_kind.keys and keys_left > numbers[0]:
                 kinds[last_kind.prefix] = _extrapolate(last_kind, last_kind.keys + keys_left - numbers[0])
@@ -211,7 +215,7 @@ def usage(text: str) -> Usage:
     if not kinds:
         raise ParseError("etcd did not list its keys")
     largest_first = sorted(kinds.values(), key=lambda kind: -kind.size)
-    return Usage(tuple(largest_first[:200]), complete="end" in text.splitlines())
+    return DatabaseUsage(tuple(largest_first[:200]), complete="end" in text.splitlines())
 
 
 def _extrapolate(sample: KindUsage, keys: int) -> KindUsage:

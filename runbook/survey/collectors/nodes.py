@@ -13,37 +13,37 @@ from datetime import datetime
 
 from runbook.base.redaction import redact
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, brief, whole
+from runbook.base.untrusted import ParseError, brief, parse_digits
 from runbook.cluster import node_listing
 from runbook.cluster.kubernetes import KubeNode
 from runbook.hosts.commands import read_only_command
 from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
-from runbook.survey.collecting import Answers, Collecting, Collector, Cost, Visit
+from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
-from runbook.survey.facts.nodes import Leader, Nodes, NodeState, Pulse
-from runbook.survey.requests import PATIENT, error_of, kubectl, may_run, speaks_for_cluster
+from runbook.survey.facts.nodes import LeaderLease, LeaseState, Nodes, NodeState
+from runbook.survey.requests import PATIENT_TIMEOUT, error_of, kubectl, may_run, speaks_for_cluster
 
-OF_NODES = "kube-node-lease"
+NODE_LEASE_NAMESPACE = "kube-node-lease"
 PAUSES = (2, 2, 2, 3, 3, 4, 3, 3, 3, 5, 6)
 """Seconds between the readings."""
-RENEWAL = {OF_NODES: 12, KUBE_SYSTEM: 5}
+RENEWAL_INTERVAL = {NODE_LEASE_NAMESPACE: 12, KUBE_SYSTEM: 5}
 """Seconds in which a Lease is renewed: by a kubelet every 10, and by a leader every 2."""
-RETURN = 12
+RECONNECT_WAIT = 12
 """Seconds to wait for a kubelet that tries again every 7."""
-HEARTBEATS = 22
+HEARTBEAT_WAIT = 22
 """Seconds to wait for a kubelet that counts as Ready."""
-ELECTION = 36
+ELECTION_WAIT = 36
 """Seconds to wait for a new leader."""
-TAKEOVER = 25
+TAKEOVER_WAIT = 25
 """Seconds to wait instead if the candidates have long been running."""
-ALIVE = 6
+FAILING_LEADER_WAIT = 6
 """Seconds to wait instead if each candidate is seen to fail."""
-DURATION = {OF_NODES: 40, KUBE_SYSTEM: 15}
+LEASE_DURATION = {NODE_LEASE_NAMESPACE: 40, KUBE_SYSTEM: 15}
 """The usual seconds for which a Lease holds. One that holds longer is renewed less often."""
-FIRST_STATUS = 30
+FIRST_STATUS_SECONDS = 30
 """Seconds in which a kubelet reports on a new pod. It does that before it mounts a volume or pulls an image."""
 
 # Only a few words of each object travel, because a cluster may have 5,000 Nodes.
@@ -75,12 +75,12 @@ class _LeaseReading:
 
     def stretch(self, lease: str) -> float:
         """Return how many times longer than usual its holder may take."""
-        return max(1, self.durations.get(lease, 0) / DURATION[lease.partition("/")[0]])
+        return max(1, self.durations.get(lease, 0) / LEASE_DURATION[lease.partition("/")[0]])
 
     def looks_fresh(self, lease: str) -> bool:
         with contextlib.suppress(ValueError, KeyError):
             age = self.now - datetime.fromisoformat(self.renewed[lease]).timestamp()
-            return -self.took - 2 <= age <= RENEWAL[lease.partition("/")[0]] * self.stretch(lease)
+            return -self.took - 2 <= age <= RENEWAL_INTERVAL[lease.partition("/")[0]] * self.stretch(lease)
         return False
 
 
@@ -92,12 +92,12 @@ class _LeaseWatch:
     waits: Mapping[str, float]
     seconds: int
 
-    def pulse_of(self, lease: str) -> Pulse:
+    def pulse_of(self, lease: str) -> LeaseState:
         if lease in self.fresh:
-            return Pulse.FRESH
+            return LeaseState.FRESH
         if lease in self.waits and self.waits[lease] <= self.seconds:
-            return Pulse.STALE
-        return Pulse.UNKNOWN
+            return LeaseState.STALE
+        return LeaseState.UNKNOWN
 
 
 def _parse_renewals(answer: Result) -> dict[str, str]:
@@ -108,7 +108,7 @@ def _parse_renewals(answer: Result) -> dict[str, str]:
 
 
 def _parse_durations(answer: Result) -> dict[str, int]:
-    return {line.partition(" ")[0]: whole(line.partition("\t")[2]) or 0 for line in answer.out.splitlines()}
+    return {line.partition(" ")[0]: parse_digits(line.partition("\t")[2]) or 0 for line in answer.out.splitlines()}
 
 
 def _collect(visit: Visit) -> Collecting[Nodes]:
@@ -116,9 +116,9 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
     facts = visit.known
     listed_nodes = _find_recent_listing(visit)
     answers = yield from _ask_first_questions(target, needs_nodes=not listed_nodes)
-    nodes = Nodes(tuple(_make_node_states(listed_nodes or node_listing.nodes(answers["nodes"].out), facts)))
+    nodes = Nodes(tuple(_make_node_states(listed_nodes or node_listing.parse_nodes(answers["nodes"].out), facts)))
     first_reading = _LeaseReading(
-        now=whole(answers["now"].out.strip()) or 0,
+        now=parse_digits(answers["now"].out.strip()) or 0,
         renewed=_parse_renewals(answers["leases"]),
         took=answers["leases"].seconds,
         durations=_parse_durations(answers["leases"]),
@@ -127,9 +127,9 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
 
     watch = yield from _watch_leases(visit, nodes, elected, first_reading)
     if watch.seconds and any(node.ready == "False" for node in nodes.nodes):
-        listing = (yield {"nodes": node_listing.ask(target, node_listing.EACH)})["nodes"]
+        listing = (yield {"nodes": node_listing.nodes_question(target, node_listing.PAGE_TIMEOUT)})["nodes"]
         if listing.ok:
-            nodes = Nodes(tuple(_make_node_states(node_listing.nodes(listing.out), facts)))
+            nodes = Nodes(tuple(_make_node_states(node_listing.parse_nodes(listing.out), facts)))
 
     ignored_pods = dict(_parse_ignored_pods(answers["pods"].out, first_reading.now))
     if ignored_pods and watch.seconds:  # a kubelet may have come back meanwhile
@@ -146,17 +146,17 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
 
 def _leases_question(target: Target) -> Command:
     words = ("get", "leases", "--all-namespaces", f"--output=go-template={_LEASES}")
-    return replace(kubectl(target, node_listing.ALL, *words), large_output=True)
+    return replace(kubectl(target, node_listing.ALL_PAGES_TIMEOUT, *words), large_output=True)
 
 
 def _pending_pods_question(target: Target) -> Command:
     words = ("get", "pods", "--all-namespaces", "--field-selector=status.phase=Pending")
-    return kubectl(target, PATIENT, *words, f"--output=go-template={_WITHOUT_STATUS}")
+    return kubectl(target, PATIENT_TIMEOUT, *words, f"--output=go-template={_WITHOUT_STATUS}")
 
 
-def _ask_first_questions(target: Target, *, needs_nodes: bool) -> Collecting[Answers]:
+def _ask_first_questions(target: Target, *, needs_nodes: bool) -> Collecting[NamedAnswers]:
     """Ask for the Nodes a second time if that fails at once. Raises ParseError if they are needed, and not listed."""
-    listing = node_listing.ask(target, node_listing.EACH)
+    listing = node_listing.nodes_question(target, node_listing.PAGE_TIMEOUT)
     questions = {
         "now": read_only_command("date", "+%s"),
         "leases": _leases_question(target),
@@ -187,7 +187,7 @@ def _watch_leases(
     }
     seconds = 0
     for pause in PAUSES:
-        awaits_kubelet = seconds < RETURN and any(map(_is_kubelet_starting, nodes.nodes))
+        awaits_kubelet = seconds < RECONNECT_WAIT and any(map(_is_kubelet_starting, nodes.nodes))
         if not awaits_kubelet and all(lease in fresh or wait <= seconds for lease, wait in waits.items()):
             break
         yield {"pause": read_only_command("sleep", str(pause))}
@@ -204,9 +204,9 @@ def _is_kubelet_starting(node: NodeState) -> bool:
     return any(reason in node.why for reason in _STARTING)
 
 
-def _make_leader(service: str, watch: _LeaseWatch, first_reading: _LeaseReading) -> Leader:
+def _make_leader(service: str, watch: _LeaseWatch, first_reading: _LeaseReading) -> LeaderLease:
     lease = f"{KUBE_SYSTEM}/{service}"
-    return Leader(service, watch.pulse_of(lease), printable(first_reading.renewed.get(lease, "")))
+    return LeaderLease(service, watch.pulse_of(lease), printable(first_reading.renewed.get(lease, "")))
 
 
 def _parse_ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
@@ -214,12 +214,15 @@ def _parse_ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
     for line in text.splitlines():
         with contextlib.suppress(ValueError):
             node, pod, *markers, scheduled_at = printable(line).split()
-            if "mirror" not in markers and now - datetime.fromisoformat(scheduled_at).timestamp() > FIRST_STATUS:
+            if (
+                "mirror" not in markers
+                and now - datetime.fromisoformat(scheduled_at).timestamp() > FIRST_STATUS_SECONDS
+            ):
                 yield node, pod
 
 
 def _lease_of(node: NodeState) -> str:
-    return f"{OF_NODES}/{node.name}"
+    return f"{NODE_LEASE_NAMESPACE}/{node.name}"
 
 
 def _is_doubted(node: NodeState, facts: Facts) -> bool:
@@ -228,7 +231,7 @@ def _is_doubted(node: NodeState, facts: Facts) -> bool:
     routes = (*node_host.routes.direct, *node_host.routes.proxied) if node_host and node_host.routes else ()
     if any(route.error for route in routes if route.role == KUBELET_CONFIG):
         return True
-    admin_routes = (host.routes.of(ADMIN) for host in facts.hosts if host.routes and host.api and host.api.ready)
+    admin_routes = (host.routes.with_role(ADMIN) for host in facts.hosts if host.routes and host.api and host.api.ready)
     return not node.control_plane and any(route and route.error for route in admin_routes)
 
 
@@ -242,7 +245,7 @@ def _choose_waits(
     for service in elected:
         if candidates := [host for host in ready_hosts if may_run(host, service)]:
             lease = f"{KUBE_SYSTEM}/{service}"
-            yield lease, min(ELECTION, _election_wait(candidates, service) * first_reading.stretch(lease))
+            yield lease, min(ELECTION_WAIT, _election_wait(candidates, service) * first_reading.stretch(lease))
     yield from _choose_kubelet_waits(nodes, ready_hosts, facts, first_reading)
 
 
@@ -257,19 +260,19 @@ def _choose_kubelet_waits(
         if node.control_plane and (host not in ready_hosts or lacks_kubelet):
             continue
         if node.ready != "Unknown":
-            wait = HEARTBEATS * first_reading.stretch(_lease_of(node))
+            wait = HEARTBEAT_WAIT * first_reading.stretch(_lease_of(node))
             if wait <= sum(PAUSES):  # or its condition must do
                 yield _lease_of(node), wait
         elif (node.control_plane or most_are_silent) and not lacks_kubelet:
-            yield _lease_of(node), RETURN
+            yield _lease_of(node), RECONNECT_WAIT
 
 
 def _election_wait(candidates: list[HostFacts], service: str) -> int:
     """Return the seconds in which one of these hosts would renew a controller's Lease."""
     if all(_keeps_logging_errors(host, service) for host in candidates):
-        return ALIVE
+        return FAILING_LEADER_WAIT
     ages = (process.age or 0 for host in candidates if host.services for process in host.services.services)
-    return TAKEOVER if min(ages, default=0) > 2 * ELECTION else ELECTION
+    return TAKEOVER_WAIT if min(ages, default=0) > 2 * ELECTION_WAIT else ELECTION_WAIT
 
 
 def _keeps_logging_errors(host: HostFacts, service: str) -> bool:
@@ -282,7 +285,7 @@ def _has_no_kubelet(host: HostFacts) -> bool:
 
 def _find_recent_listing(visit: Visit) -> Sequence[KubeNode]:
     """Return the Nodes that a host of the same cluster has listed, if all were ready."""
-    cluster_ids = {status.cluster_id for status in visit.own.statuses}
+    cluster_ids = {status.cluster_id for status in visit.host_facts.statuses}
     for host in visit.known.hosts:
         nodes = host.registered.nodes
         is_same_cluster = any(status.cluster_id in cluster_ids for status in host.statuses)

@@ -16,7 +16,7 @@ from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential
 from runbook.survey.facts.client import Route, Routes
-from runbook.survey.requests import PATIENT, QUICK, error_of, may_run, quorum_is_possible, side_by_side
+from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, error_of, in_parallel, is_quorum_possible, may_run
 
 THROUGH_PROXY = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
 NOT_FOUND = 2
@@ -25,15 +25,15 @@ NOT_FOUND = 2
 
 def _is_needed(visit: Visit) -> bool:
     hosts = (visit.known.host(node.name) for node in visit.target.plan.api_hosts)
-    may_serve = any(host and may_run(host, API_SERVER) for host in hosts) and quorum_is_possible(visit)
+    may_serve = any(host and may_run(host, API_SERVER) for host in hosts) and is_quorum_possible(visit)
     return may_serve and any(_list_kubeconfigs(visit))
 
 
 def _list_kubeconfigs(visit: Visit) -> Iterator[Credential]:
     """Yield those in use. A person's own counts only if it is for this cluster."""
-    if not (certificates := visit.own.certificates):
+    if not (certificates := visit.host_facts.certificates):
         return
-    admin = certificates.of(ADMIN)
+    admin = certificates.with_role(ADMIN)
     for file in certificates.files:
         is_ours = file.role == PERSONAL and admin and {*file.public_keys} & {*admin.public_keys}
         if file.server and (file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS or is_ours):
@@ -48,12 +48,12 @@ def _request(visit: Visit, file: Credential, seconds: float) -> Command:
     words = clients.with_kubeconfig(file.path, seconds)
     if file.role == PERSONAL:
         words = (*clients.with_kubeconfig(visit.target.node.paths.kubeconfig, seconds), f"--server={file.server}")
-    return side_by_side(Command((*words, "get", "--raw", "/api"), seconds, changes=False))
+    return in_parallel(Command((*words, "get", "--raw", "/api"), seconds, changes=False))
 
 
 def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
     whose = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
-    return side_by_side(
+    return in_parallel(
         read_only_script(THROUGH_PROXY, *whose, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds)
     )
 
@@ -67,12 +67,12 @@ def _collect(visit: Visit) -> Collecting[Routes]:
         questions = {file.path: _request(visit, file, seconds) for file in direct}
         return questions | {name: _proxied_request(visit, file, seconds) for name, file in proxied.items()}
 
-    answers = dict((yield make_questions(QUICK)))
+    answers = dict((yield make_questions(QUICK_TIMEOUT)))
     failing_servers = {file.server for file in direct if _error(answers[file.path])}
     direct += [file for file in files if file.server in failing_servers and file not in direct]
     repeated = {
         name: command
-        for name, command in make_questions(PATIENT).items()
+        for name, command in make_questions(PATIENT_TIMEOUT).items()
         if name not in answers or _error(answers[name])
     }
     if repeated:
@@ -109,7 +109,7 @@ def _lookup_question(server: str) -> Command | None:
     name, _ = host_and_port(server, 0) or ("", 0)
     if not name or parse_ip_address(name):
         return None
-    return Command(("getent", "ahosts", "--", name), PATIENT, changes=False, parallel=True)
+    return Command(("getent", "ahosts", "--", name), PATIENT_TIMEOUT, changes=False, parallel=True)
 
 
 def _parse_addresses(answer: Result | None) -> tuple[str, ...] | None:

@@ -8,17 +8,17 @@ from runbook.base.shell import load
 from runbook.hosts.commands import is_node, read_only_script
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, ETCD
 from runbook.model.step import Command
-from runbook.supervisors.log_lines import sentence
+from runbook.supervisors.log_lines import extract_message
 from runbook.supervisors.observation import Service
-from runbook.supervisors.observing import lines_of
+from runbook.supervisors.observing import masked_lines
 from runbook.supervisors.registry import supervisor
 from runbook.survey import logs
-from runbook.survey.cause import Log
+from runbook.survey.cause import LogKind
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.services import Logged, Services
+from runbook.survey.facts.services import LoggedError, Services
 
 RECENT_ERRORS = load(__file__, "recent_errors", "survey.RECENT_ERRORS")
-WATCHED = 5
+WATCH_SECONDS = 5
 """Seconds in which an error must come again. A controller asks for its Lease at least that often."""
 _NAMED_IN_ADVICE = ("force-new-cluster", "proxy", "data-dir", "initial-advertise-peer-urls")
 _SETTLED_AGE = 75
@@ -27,7 +27,7 @@ _SETTLED_AGE = 75
 
 def _find_failing(visit: Visit) -> list[str]:
     """Return the services that run, but do not do their work although they could."""
-    host_facts = visit.own
+    host_facts = visit.host_facts
     known = visit.known
     names = [service.name for service in host_facts.services.services if service.running] if host_facts.services else []
     members = [host.member for host in known.hosts if host.member]
@@ -45,14 +45,14 @@ def _collect(visit: Visit) -> Collecting[Services]:
         dangers=member.dangers if member else (),
         forces_new_cluster=bool(member and member.forces_new_cluster),
         config_file=member.config_file if member else "",
-        setting_places=tuple(map(member.place_of, _NAMED_IN_ADVICE)) if member else (),
+        setting_places=tuple(map(member.locate_setting, _NAMED_IN_ADVICE)) if member else (),
         listen_peer_urls=member.urls("listen-peer-urls") if member else (),
     )
 
 
 def _needs_second_look(visit: Visit) -> bool:
     """Return True if a service fails, or may have started or ended while the requests were sent."""
-    host = visit.own
+    host = visit.host_facts
     services = host.services.services if host.services else ()
     if _find_failing(visit):
         return True
@@ -75,18 +75,20 @@ SERVICES = Collector(
     Cost.LOCAL,
     _collect,
     lambda visit: is_node(visit.target),
-    lambda target: supervisor(target).may_observe(),
+    lambda target: supervisor(target).follow_up_questions(),
 )
 SERVICES_AGAIN = Collector("services", "the logs of failing services", Cost.EXPENSIVE, _collect, _needs_second_look)
 
 
 def _find_settled_services(visit: Visit) -> list[Service]:
-    servers = (host.services.of(API_SERVER) for host in visit.known.hosts if host.services)
+    servers = (host.services.named(API_SERVER) for host in visit.known.hosts if host.services)
     ages = [service.age or 0 for service in servers if service and service.running]
-    if not visit.own.services or min(ages, default=0) < _SETTLED_AGE:
+    if not visit.host_facts.services or min(ages, default=0) < _SETTLED_AGE:
         return []
     return [
-        service for service in visit.own.services.services if service.name in API_AND_CONTROLLERS and service.recent_log
+        service
+        for service in visit.host_facts.services.services
+        if service.name in API_AND_CONTROLLERS and service.recent_log
     ]
 
 
@@ -94,22 +96,24 @@ def _question(service: Service, after: int) -> Command:
     return replace(read_only_script(RECENT_ERRORS, str(after), *service.recent_log), parallel=True)
 
 
-def _known(log: str) -> list[str]:
-    return [line for line in lines_of(log) if logs.first([sentence(line)], Log.RUNNING)]
+def _find_known_errors(log: str) -> list[str]:
+    return [line for line in masked_lines(log) if logs.find_innermost([extract_message(line)], LogKind.RUNNING)]
 
 
-def _collect_logged_errors(visit: Visit) -> Collecting[tuple[Logged, ...]]:
+def _collect_logged_errors(visit: Visit) -> Collecting[tuple[LoggedError, ...]]:
     services = _find_settled_services(visit)
     answers = yield {service.name: _question(service, 0) for service in services}
-    first_errors = {name: _known(answer.out) for name, answer in answers.items()}
-    questions = {service.name: _question(service, WATCHED) for service in services if first_errors[service.name]}
+    first_errors = {name: _find_known_errors(answer.out) for name, answer in answers.items()}
+    questions = {service.name: _question(service, WATCH_SECONDS) for service in services if first_errors[service.name]}
     if not questions:
         return ()
     errors = []
     answers = yield questions
     for name, answer in answers.items():
-        new_errors = [line for line in _known(answer.out) if line not in first_errors[name]]
-        errors.append(Logged(name, sentence((new_errors or first_errors[name])[-1]), goes_on=bool(new_errors)))
+        new_errors = [line for line in _find_known_errors(answer.out) if line not in first_errors[name]]
+        errors.append(
+            LoggedError(name, extract_message((new_errors or first_errors[name])[-1]), goes_on=bool(new_errors))
+        )
     return tuple(errors)
 
 

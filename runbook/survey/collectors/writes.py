@@ -17,9 +17,9 @@ from runbook.cluster import admission, clients
 from runbook.hosts.commands import read_only_script
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.client import Attempt, Requests, Webhook
+from runbook.survey.facts.client import AdmissionWebhook, ClusterRequests, RequestAttempt
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.requests import PATIENT, QUICK, error_of, kubectl, side_by_side, speaks_for_cluster
+from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, error_of, in_parallel, kubectl, speaks_for_cluster
 
 DRY_RUN = load(__file__, "dry_run", "survey.DRY_RUN")
 SLOWEST_WEBHOOK = 38.0
@@ -62,28 +62,28 @@ def _dry_run_question(target: Target, kind: str) -> Command:
     group = "api/v1" if body["apiVersion"] == "v1" else f"apis/{body['apiVersion']}"
     path = f"/{group}/namespaces/default/{kind.lower()}s?dryRun=All"
     words = (*clients.kubectl_words(target, SLOWEST_WEBHOOK), "create", "--raw", path, "-f", "-")
-    return side_by_side(read_only_script(DRY_RUN, json.dumps(body), *words, timeout=SLOWEST_WEBHOOK))
+    return in_parallel(read_only_script(DRY_RUN, json.dumps(body), *words, timeout=SLOWEST_WEBHOOK))
 
 
-def _collect(visit: Visit) -> Collecting[Requests]:
+def _collect(visit: Visit) -> Collecting[ClusterRequests]:
     """The lists wait for the roles of an API server that has just started, so the second writes have them."""
     target = visit.target
-    certificates = visit.own.certificates
+    certificates = visit.host_facts.certificates
     attempts = {kind: _dry_run_question(target, kind) for kind in _OBJECTS}
     if certificates and certificates.node_name:
         attempts[KUBELET] = kubectl(
-            target, QUICK, "get", "--raw", f"/api/v1/nodes/{quote(certificates.node_name, '')}/proxy/healthz"
+            target, QUICK_TIMEOUT, "get", "--raw", f"/api/v1/nodes/{quote(certificates.node_name, '')}/proxy/healthz"
         )
     lists = {
-        "apis": _list(target, _UNAVAILABLE, "apiservices"),
-        "hooks": _list(target, _WEBHOOKS, ",".join(admission.KINDS)),
+        "apis": _list_question(target, _UNAVAILABLE, "apiservices"),
+        "hooks": _list_question(target, _WEBHOOKS, ",".join(admission.KINDS)),
     }
     answers = dict((yield attempts | lists))
 
     repeated = {name: command for name, command in attempts.items() if not answers[name].ok}
     hooks = [_parse_webhook(name, rest) for name, rest in _parse_rows(answers["hooks"]) if rest]
     if names := ",".join(sorted({hook.service.partition("/")[2] for hook in hooks if hook.service})):
-        repeated["served"] = _list(
+        repeated["served"] = _list_question(
             target, _SERVED, "endpointslices", "--all-namespaces", f"--selector={_SERVICE} in ({names})"
         )
     if repeated:
@@ -92,21 +92,21 @@ def _collect(visit: Visit) -> Collecting[Requests]:
         served = {"", *answers["served"].out.split()}
         hooks = [replace(hook, lacks_pods=hook.service not in served) for hook in hooks]
     proxied = answers.get(KUBELET, Result(0))
-    return Requests(
-        tuple(Attempt(kind, error_of(answers[kind])) for kind in _OBJECTS),
+    return ClusterRequests(
+        tuple(RequestAttempt(kind, error_of(answers[kind])) for kind in _OBJECTS),
         tuple(hooks),
-        tuple(Attempt(name, reason) for name, reason in _parse_rows(answers["apis"])),
+        tuple(RequestAttempt(name, reason) for name, reason in _parse_rows(answers["apis"])),
         "" if "(NotFound)" in proxied.err else error_of(proxied),
     )
 
 
-def _parse_webhook(name: str, rest: str) -> Webhook:
+def _parse_webhook(name: str, rest: str) -> AdmissionWebhook:
     configuration, _, service = rest.partition(" ")
-    return Webhook(name, configuration.lower(), service)
+    return AdmissionWebhook(name, configuration.lower(), service)
 
 
-def _list(target: Target, template: str, *words: str) -> Command:
-    return kubectl(target, PATIENT, "get", *words, f"--output=go-template={template}")
+def _list_question(target: Target, template: str, *words: str) -> Command:
+    return kubectl(target, PATIENT_TIMEOUT, "get", *words, f"--output=go-template={template}")
 
 
 def _parse_rows(answer: Result) -> Iterator[tuple[str, str]]:

@@ -12,18 +12,18 @@ from runbook.model.step import Result
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.setup import Registered, Roster
-from runbook.survey.requests import PATIENT, QUICK, etcdctl, reason_of, roster_in, state_in
+from runbook.survey.facts.setup import RegisteredNodes, Roster
+from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, etcdctl, parse_member_state, parse_roster, reason_of
 
 
 def _collect_status(visit: Visit) -> Collecting[MemberState]:
     answers = yield {"status": etcdctl(visit.target, "endpoint", "status")}
-    return state_in(answers["status"])
+    return parse_member_state(answers["status"])
 
 
 def _collect_roster(visit: Visit) -> Collecting[Roster]:
     target = visit.target
-    host_facts = visit.own
+    host_facts = visit.host_facts
     questions = {}
     list_members = etcdctl(target, "member", "list")
     all_statuses = etcdctl(target, "endpoint", "status", "--cluster", timeout=8)
@@ -31,17 +31,17 @@ def _collect_roster(visit: Visit) -> Collecting[Roster]:
         questions["members"] = list_members
     else:
         questions["written"] = read_only_script(
-            member_database.NAMED, f"{target.node.paths.data_dir}/member/snap/db", timeout=QUICK
+            member_database.NAMED, f"{target.node.paths.data_dir}/member/snap/db", timeout=QUICK_TIMEOUT
         )
         if host_facts.statuses:
             questions |= {
-                "members": clients.of_quorum(target, list_members),
-                "everyone": clients.of_quorum(target, all_statuses),
+                "members": clients.requiring_quorum(target, list_members),
+                "everyone": clients.requiring_quorum(target, all_statuses),
             }
-    if host_facts.statuses and (host_facts.setup.etcd_only or host_facts.setup.unit):
-        questions["leases"] = api_leases.question(target)
+    if host_facts.statuses and (host_facts.setup.is_etcd_only or host_facts.setup.unit):
+        questions["leases"] = api_leases.leases_question(target)
     answers = dict((yield questions))
-    roster = roster_in(answers["members"]) if "members" in answers else Roster()
+    roster = parse_roster(answers["members"]) if "members" in answers else Roster()
     answering_ids = {status.member_id for host in visit.known.hosts for status in host.statuses}
     all_have_answered = roster.members and {member.id for member in roster.members} <= answering_ids
     if "written" not in answers and not all_have_answered:
@@ -49,9 +49,11 @@ def _collect_roster(visit: Visit) -> Collecting[Roster]:
     nothing = Result(0)
     return replace(
         roster,
-        everyone=etcd.statuses(answers.get("everyone", nothing)),
-        written=tuple(filter(None, map(member_database.written, answers.get("written", nothing).out.splitlines()))),
-        api_addresses=tuple(api_leases.addresses(answers.get("leases", nothing).out.split())),
+        all_statuses=etcd.answering_endpoints(answers.get("everyone", nothing)),
+        stored_members=tuple(
+            filter(None, map(member_database.parse_member, answers.get("written", nothing).out.splitlines()))
+        ),
+        api_addresses=tuple(api_leases.addresses_in_keys(answers.get("leases", nothing).out.split())),
     )
 
 
@@ -61,32 +63,34 @@ def is_serving_voter(host: HostFacts) -> bool:
 
 
 def _collect_late_roster(visit: Visit) -> Collecting[Roster | None]:
-    if visit.own.roster.members or not is_serving_voter(visit.own):
+    if visit.host_facts.roster.members or not is_serving_voter(visit.host_facts):
         return None
-    answers = yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)}
-    return roster_in(answers["members"])
+    answers = yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT_TIMEOUT)}
+    return parse_roster(answers["members"])
 
 
-def _collect_nodes(visit: Visit) -> Collecting[Registered]:
-    if not (visit.own.setup.kubeconfig or visit.own.api_only):
-        return Registered(said="no kubeconfig on this host")
-    answer = (yield {"nodes": node_listing.ask(visit.target, QUICK, early=True)})["nodes"]
+def _collect_nodes(visit: Visit) -> Collecting[RegisteredNodes]:
+    if not (visit.host_facts.setup.kubeconfig or visit.host_facts.is_api_only):
+        return RegisteredNodes(error="no kubeconfig on this host")
+    answer = (yield {"nodes": node_listing.nodes_question(visit.target, QUICK_TIMEOUT, early=True)})["nodes"]
     if not answer.ok:
-        return Registered(said=reason_of(answer, "kubectl is not on PATH"))
+        return RegisteredNodes(error=reason_of(answer, "kubectl is not on PATH"))
     try:
         page = Untrusted(from_json(node_listing.first_page(answer.out), "NodeList"), "NodeList")
-        return Registered(node_listing.nodes(answer.out), page.maybe("metadata").number("resourceVersion", 0))
+        return RegisteredNodes(
+            node_listing.parse_nodes(answer.out), page.optional_child("metadata").number("resourceVersion", 0)
+        )
     except ParseError as error:
-        return Registered(said=printable(error))
+        return RegisteredNodes(error=printable(error))
 
 
 def _is_unasked(host: HostFacts) -> bool:
-    may_have_api = host.api_only or (host.setup.member and not host.setup.etcd_only)
-    return bool(may_have_api) and host.registered == Registered()
+    may_have_api = host.is_api_only or (host.setup.member and not host.setup.is_etcd_only)
+    return bool(may_have_api) and host.registered == RegisteredNodes()
 
 
 def _is_first_unasked(visit: Visit) -> bool:
-    return visit.own is next(filter(_is_unasked, visit.known.hosts), None)
+    return visit.host_facts is next(filter(_is_unasked, visit.known.hosts), None)
 
 
 def _is_one_list_enough(facts: Facts) -> bool:
@@ -98,15 +102,15 @@ def _is_one_list_enough(facts: Facts) -> bool:
 
 def _collect_kubeadm_config(visit: Visit) -> Collecting[dict[str, str] | None]:
     """One host whose API server answers reads the plain values of kubeadm's ClusterConfiguration."""
-    if visit.own is not next((host for host in visit.known.hosts if host.registered.nodes), None):
+    if visit.host_facts is not next((host for host in visit.known.hosts if host.registered.nodes), None):
         return None
     path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
-    answer = (yield {"config": clients.kubectl(visit.target, "get", "--raw", path, timeout=QUICK)})["config"]
+    answer = (yield {"config": clients.kubectl(visit.target, "get", "--raw", path, timeout=QUICK_TIMEOUT)})["config"]
     if "NotFound" in answer.err:  # another installer has made this cluster
         return None
     if not answer.ok:
         raise ParseError(reason_of(answer))
-    data = Untrusted(from_json(answer.out, "kubeadm-config"), "kubeadm-config").maybe("data")
+    data = Untrusted(from_json(answer.out, "kubeadm-config"), "kubeadm-config").optional_child("data")
     values = from_yaml(data.text("ClusterConfiguration", ""))
     if not isinstance(values, dict):
         return None
@@ -115,17 +119,19 @@ def _collect_kubeadm_config(visit: Visit) -> Collecting[dict[str, str] | None]:
 
 def has_member(visit: Visit) -> bool:
     """Return True if the host's files show a member."""
-    return bool(visit.own.setup.member)
+    return bool(visit.host_facts.setup.member)
 
 
 STATUS = Collector("member", "etcd's status", Cost.REQUEST, _collect_status, has_member)
 ROSTER = Collector("roster", "etcd's member list", Cost.CLUSTER, _collect_roster, has_member)
 LATE_ROSTER = Collector("roster", "etcd's member list", Cost.CLUSTER, _collect_late_roster)
-NODES_OF_EACH = Collector("registered", "the Nodes", Cost.REQUEST, _collect_nodes, lambda visit: _is_unasked(visit.own))
+NODES_OF_EACH = Collector(
+    "registered", "the Nodes", Cost.REQUEST, _collect_nodes, lambda visit: _is_unasked(visit.host_facts)
+)
 NODES_OF_FIRST = replace(NODES_OF_EACH, is_needed=_is_first_unasked)
 NODES_IN_DOUBT = replace(
     NODES_OF_EACH,
     cost=Cost.CLUSTER,
-    is_needed=lambda visit: _is_unasked(visit.own) and not _is_one_list_enough(visit.known),
+    is_needed=lambda visit: _is_unasked(visit.host_facts) and not _is_one_list_enough(visit.known),
 )
 KUBEADM = Collector("kubeadm", "kubeadm-config", Cost.EXPENSIVE, _collect_kubeadm_config)

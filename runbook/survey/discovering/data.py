@@ -6,7 +6,7 @@ import contextlib
 from dataclasses import replace
 
 from runbook.base.shell import load
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster import etcd, tools
 from runbook.etcd_files.format import file_kind
 from runbook.hosts.commands import read_only_script
@@ -17,76 +17,80 @@ from runbook.survey.collectors import certificates
 from runbook.survey.discovering.cluster import has_member
 from runbook.survey.facts import etcd_prefix
 from runbook.survey.facts.certificates import Certificates
-from runbook.survey.facts.setup import OnDisk, Stat
-from runbook.survey.requests import FINDING, QUICK, etcdctl
+from runbook.survey.facts.setup import DatabaseOnDisk, FileStat
+from runbook.survey.requests import QUICK_TIMEOUT, TOOL_SEARCH_SECONDS, etcdctl
 
 STAT = load(__file__, "file_facts", "survey.STAT")
 SECRET_NAMES = load(__file__, "secret_names", "survey.SECRET_NAMES")
 KIND = f"f=$1\n{file_kind.LOOK}"
-MOST_SECRETS = 100
+MAX_SECRETS = 100
 
 
-def stats(paths: tuple[str, ...], result: Result) -> dict[str, Stat | None]:
+def parse_stats(paths: tuple[str, ...], result: Result) -> dict[str, FileStat | None]:
     """Parse the output of :data:`STAT`."""
-    file_stats: dict[str, Stat | None] = {}
+    file_stats: dict[str, FileStat | None] = {}
     for path, line in zip(paths, result.out.splitlines(), strict=False):
         match line.split(" ", 6):
             case ["-"]:
                 file_stats[path] = None
-            case [uid, gid, mode, user, group, _, kind] if None not in (whole(uid), whole(gid)):
-                file_stats[path] = Stat(int(uid), int(gid), mode, f"{user}:{group}", kind)
+            case [uid, gid, mode, user, group, _, kind] if None not in (parse_digits(uid), parse_digits(gid)):
+                file_stats[path] = FileStat(int(uid), int(gid), mode, f"{user}:{group}", kind)
     return file_stats
 
 
 def _collect_revision(target: Target, path: str, seconds: float) -> Collecting[int | None]:
     """Etcdutl opens the database read-only, and waits if etcd has it open."""
-    words = (*tools.early(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
-    answer = (yield {"status": Command(words, seconds + FINDING, changes=False)})["status"]
+    words = (*tools.early_argv(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
+    answer = (yield {"status": Command(words, seconds + TOOL_SEARCH_SECONDS, changes=False)})["status"]
     with contextlib.suppress(ParseError):
-        return etcd.snapshot_status(answer.out).revision if answer.ok else None
+        return etcd.parse_snapshot_status(answer.out).revision if answer.ok else None
     return None
 
 
-def _collect_data(visit: Visit) -> Collecting[OnDisk]:
-    directory = visit.own.setup.paths.data_dir
+def _collect_data(visit: Visit) -> Collecting[DatabaseOnDisk]:
+    directory = visit.host_facts.setup.paths.data_dir
     database = f"{directory}/member/snap/db"
-    answers = yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK)}
-    file_stats = stats((directory, database), answers["stat"])
-    if visit.own.statuses or not file_stats.get(database):
-        return OnDisk(file_stats)
-    revision = yield from _collect_revision(visit.target, database, QUICK)
-    return OnDisk(file_stats, revision)
+    answers = yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK_TIMEOUT)}
+    file_stats = parse_stats((directory, database), answers["stat"])
+    if visit.host_facts.statuses or not file_stats.get(database):
+        return DatabaseOnDisk(file_stats)
+    revision = yield from _collect_revision(visit.target, database, QUICK_TIMEOUT)
+    return DatabaseOnDisk(file_stats, revision)
 
 
-def named_file(host: str, path: str) -> Collector:
+def named_file_collector(host: str, path: str) -> Collector:
     """Return the collector for the file of ``host://HOST/PATH``."""
 
-    def collect(visit: Visit) -> Collecting[OnDisk]:
+    def collect(visit: Visit) -> Collecting[DatabaseOnDisk]:
         answers = yield {
-            "stat": read_only_script(STAT, path, timeout=QUICK),
-            "kind": read_only_script(KIND, path, timeout=QUICK),
+            "stat": read_only_script(STAT, path, timeout=QUICK_TIMEOUT),
+            "kind": read_only_script(KIND, path, timeout=QUICK_TIMEOUT),
         }
         kind = file_kind.parse(dict(line.split(" ", 1) for line in answers["kind"].out.splitlines() if " " in line))
-        file_stats = stats((path,), answers["stat"])
+        file_stats = parse_stats((path,), answers["stat"])
         revision = yield from _collect_revision(visit.target, path, 30)
-        return OnDisk(file_stats, revision, kind)
+        return DatabaseOnDisk(file_stats, revision, kind)
 
-    return Collector("named_file", "the snapshot", Cost.CLUSTER, collect, lambda visit: visit.own.is_called(host))
+    return Collector(
+        "named_file", "the snapshot", Cost.CLUSTER, collect, lambda visit: visit.host_facts.is_called(host)
+    )
 
 
 def _collect_secret_names(visit: Visit) -> Collecting[dict[str, int] | None]:
-    if visit.own is not next((host for host in visit.known.hosts if host.statuses), None):
+    if visit.host_facts is not next((host for host in visit.known.hosts if host.statuses), None):
         return None
     prefix = etcd_prefix(visit.known.hosts)
-    words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={MOST_SECRETS}", "--consistency=s")
+    words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={MAX_SECRETS}", "--consistency=s")
     question = read_only_script(
-        SECRET_NAMES, *etcdctl(visit.target, *words, form="fields").unmasked_argv(), timeout=QUICK + FINDING
+        SECRET_NAMES,
+        *etcdctl(visit.target, *words, form="fields").unmasked_argv(),
+        timeout=QUICK_TIMEOUT + TOOL_SEARCH_SECONDS,
     )
     answers = yield {"names": question}
-    return secret_names(answers["names"], prefix)
+    return parse_secret_names(answers["names"], prefix)
 
 
-def secret_names(result: Result, prefix: str) -> dict[str, int]:
+def parse_secret_names(result: Result, prefix: str) -> dict[str, int]:
     """Return ``namespace/name`` → creation revision of each Secret, without temporary ones."""
     revisions: dict[str, int] = {}
     name = ""
@@ -102,21 +106,21 @@ def secret_names(result: Result, prefix: str) -> dict[str, int]:
 
 
 def _collect_authorities(visit: Visit) -> Collecting[Certificates | None]:
-    if visit.own.certificates:
+    if visit.host_facts.certificates:
         return None
-    files = certificates.authorities(visit.target.node)
+    files = certificates.list_authorities(visit.target.node)
     answers = yield {"files": certificates.question(files)}
-    return certificates.read(files, answers["files"])
+    return certificates.parse_answer(files, answers["files"])
 
 
-def _backups(visit: Visit) -> Collecting[search.Listing]:
-    question = search.question("backups", visit.own.setup.paths, visit.own.setup.etcd_user)
+def _collect_backups(visit: Visit) -> Collecting[search.Listing]:
+    question = search.search_command("backups", visit.host_facts.setup.paths, visit.host_facts.setup.etcd_user)
     answers = yield {"files": replace(question, parallel=True)}
-    return search.Listing.of(answers["files"])
+    return search.Listing.parse(answers["files"])
 
 
 DATA = Collector("data", "the data directory", Cost.CLUSTER, _collect_data, has_member)
 SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _collect_secret_names)
 AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _collect_authorities, has_member)
-BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _backups, if_lost=search.Listing.of)
+BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _collect_backups, if_lost=search.Listing.parse)
 """Name it after all others: a dead mount may hang."""

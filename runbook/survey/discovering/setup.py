@@ -19,8 +19,8 @@ from runbook.model.plan import Paths
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import HOST_LOCK_PATH
-from runbook.model.trouble import Cause, HostFailure
-from runbook.supervisors.observing import rows
+from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.supervisors.observing import parse_rows
 from runbook.supervisors.static_pods import host_config, host_paths, manifest_files, pod_manifest
 from runbook.supervisors.systemd import unit
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
@@ -28,9 +28,9 @@ from runbook.survey.discovering import units
 from runbook.survey.facts.setup import HostSetup
 
 _SETUP = KUBECONFIG + load(__file__, "only_etcd_manifest") + load(__file__, "setup")
-LOOK = k3s_server.before(kubelet_settings.before(Script("survey.SETUP", _SETUP)))
+READ_SETUP = k3s_server.with_k3s_questions(kubelet_settings.with_kubelet_functions(Script("survey.SETUP", _SETUP)))
 READ_LOCK = load(__file__, "read_lock", "locks.READ")
-MOST_LOOKS = 10
+MAX_SETUP_READS = 10
 """How often a host gets the first question at most: once more for each stray manifest."""
 _NO_DIRECTORY = 3
 
@@ -44,12 +44,12 @@ def _collect(visit: Visit) -> Collecting[HostSetup]:
     manifests_question = _manifests_question(visit.target, usual.manifests)
     read_lock = read_only_script(READ_LOCK, HOST_LOCK_PATH, usual.workspace)
     answers = dict((yield {"look": setup_question, "lock": read_lock, "manifests": manifests_question}))
-    for _ in range(MOST_LOOKS):
+    for _ in range(MAX_SETUP_READS):
         first_values = _parse_first_values(answers["look"])
         path = _parse_static_pod_path(first_values.get("config-text", ""))
         if path and path.rstrip("/") != usual.manifests:
             configured = path
-        for volume in host_paths.named_in(_decode(first_values.get("stray-text", ""))):
+        for volume in host_paths.find_host_paths(_decode(first_values.get("stray-text", ""))):
             if volume.startswith("/") and volume.isprintable():
                 volumes[f"{first_values.get('stray')}={volume}"] = None
         next_question = _setup_question(usual, configured, *volumes)
@@ -61,7 +61,7 @@ def _collect(visit: Visit) -> Collecting[HostSetup]:
         return _make_silent_setup(answers["look"])
     if first_values["uid"] != "0":
         reason = f"commands run as user ID {first_values['uid'][:20]}, not as root (0)"
-        return HostSetup(reason, HostFailure(reason, Cause.SUDO_REFUSED))
+        return HostSetup(reason, HostFailure(reason, HostFailureCause.SUDO_REFUSED))
     if first_values["manifests"] != usual.manifests:
         manifests_question = _manifests_question(visit.target, first_values["manifests"])
         answers |= yield {"manifests": manifests_question}
@@ -69,11 +69,15 @@ def _collect(visit: Visit) -> Collecting[HostSetup]:
         return _make_silent_setup(replace(answers["manifests"], out=""))
     setup = _with_manifests(_parse_setup(answers["look"]), answers["manifests"], first_values)
     holder = host_lock.parse_lock_output(answers["lock"].out) if answers["lock"].ok else None
-    return replace(setup, holder=holder, answered={manifests_question: answers["manifests"]}, read_at=time.monotonic())
+    return replace(
+        setup, lock_holder=holder, recent_answers={manifests_question: answers["manifests"]}, read_at=time.monotonic()
+    )
 
 
 def _setup_question(usual: Paths, configured: str, *volumes: str) -> Command:
-    return read_only_script(LOOK, "|".join(distributions.SIGNS), usual.manifests, configured, *volumes, timeout=20)
+    return read_only_script(
+        READ_SETUP, "|".join(distributions.SIGNS), usual.manifests, configured, *volumes, timeout=20
+    )
 
 
 def _manifests_question(target: Target, directory: str) -> Command:
@@ -81,13 +85,13 @@ def _manifests_question(target: Target, directory: str) -> Command:
 
 
 def _parse_first_values(answer: Result) -> dict[str, str]:
-    return {word: printable(values[0]) for word, values in rows(answer.out).items()}
+    return {word: printable(values[0]) for word, values in parse_rows(answer.out).items()}
 
 
 def _make_silent_setup(answer: Result) -> HostSetup:
     if answer.unknown:
         return HostSetup(printable(answer.tail()) or "no answer", answer.trouble)
-    trouble = answer.trouble or HostFailure("unexpected answer", Cause.SHELL_UNUSABLE)
+    trouble = answer.trouble or HostFailure("unexpected answer", HostFailureCause.SHELL_UNUSABLE)
     if not answer.ok and not answer.out.strip():
         return HostSetup(printable(answer.tail()) or f"exit code {answer.code}", trouble)
     reason = printable(answer.tail(1))[:200] or "nothing"
@@ -110,11 +114,11 @@ def _parse_static_pod_path(encoded: str) -> str:
 def _parse_setup(answer: Result) -> HostSetup:
     first_values = _parse_first_values(answer)
     all_values = {
-        word: tuple(printable(value) for value in values if value) for word, values in rows(answer.out).items()
+        word: tuple(printable(value) for value in values if value) for word, values in parse_rows(answer.out).items()
     }
     return HostSetup(
         machine_id=first_values.get("machine-id", ""),
-        boot=first_values.get("boot", ""),
+        boot_id=first_values.get("boot", ""),
         architecture=first_values.get("machine", ""),
         host_keys=frozenset(all_values.get("host-key", ())),
         tools={name: path for name, _, path in (line.partition(" ") for line in all_values.get("tool", ()))},
@@ -122,11 +126,13 @@ def _parse_setup(answer: Result) -> HostSetup:
         kubeconfig=first_values.get("kubeconfig", ""),
         cluster_name=first_values.get("cluster", ""),
         kubelet_config=first_values.get("config", ""),
-        standalone="standalone" in first_values,
+        is_standalone="standalone" in first_values,
         may_have_units="units" in first_values,
-        signs=all_values.get("sign", ()),
-        active=tuple(line.partition(" ")[0] for line in all_values.get("service", ()) if line.endswith(" active")),
-        rancher=all_values.get(k3s_server.WORD, ()),
+        distribution_files=all_values.get("sign", ()),
+        distribution_services=tuple(
+            line.partition(" ")[0] for line in all_values.get("service", ()) if line.endswith(" active")
+        ),
+        rancher_settings=all_values.get(k3s_server.LINE_PREFIX, ()),
     )
 
 
@@ -135,27 +141,27 @@ def _with_manifests(setup: HostSetup, answer: Result, first_values: Mapping[str,
     stray = None
     unusable = ""
     not_etcd = ""
-    files = manifest_files.readable(answer)
+    files = manifest_files.parse_if_readable(answer)
     if files is None and (answer.ok or not setup.may_have_units):
         why = printable(replace(answer, out="").tail(1)) or "it cannot be listed"
         unusable = f"{directory} is not readable: {why}"
     files = files or {}
     with contextlib.suppress(ValueError):
-        stray = pod_manifest.manifest(_decode(first_values.get("stray-text", "")))
-    config = replace(host_config.of_files(files, directory, stray), moved_to=first_values.get("stray", ""))
-    file = manifest_files.manifest_of(files, ETCD)
+        stray = pod_manifest.parse_manifest(_decode(first_values.get("stray-text", "")))
+    config = replace(host_config.from_manifests(files, directory, stray), moved_to=first_values.get("stray", ""))
+    file = manifest_files.find_manifest(files, ETCD)
     setup = _with_member_paths(replace(setup, manifests=tuple(files), has_etcd_manifest=bool(file), config=config))
     if setup.member:
         return setup
     if file and file.pod:
-        not_etcd = manifest_files.not_running(file.pod, "etcd")
+        not_etcd = manifest_files.describe_other_program(file.pod, "etcd")
     elif file:
         unusable = f"{directory}/{printable(file.name)}: {file.why}"
     elif not setup.api:
         misnamed = [manifest.name for manifest in files.values() if manifest.pod and manifest.pod.runs("etcd")]
         if misnamed:
             unusable = f"etcd runs from {listed(misnamed)}, but not as the command of a pod that is called etcd"
-    return replace(setup, unusable=unusable, not_etcd=not_etcd)
+    return replace(setup, why_unusable=unusable, not_etcd=not_etcd)
 
 
 def _with_member_paths(setup: HostSetup) -> HostSetup:
@@ -165,14 +171,14 @@ def _with_member_paths(setup: HostSetup) -> HostSetup:
 
 def _collect_units(visit: Visit) -> Collecting[HostSetup | None]:
     """Beside any host's etcd.yaml, a unit is a package's, and no member."""
-    setup = visit.own.setup
+    setup = visit.host_facts.setup
     if not setup.may_have_units or any(host.setup.has_etcd_manifest for host in visit.known.hosts):
         return None
     answer = (yield {"units": units.question()})["units"]
     if not answer.ok:
         return _make_silent_setup(replace(answer, out=""))
-    setup = replace(setup, units=unit.units(answer.out))
-    config = units.added(setup.config, setup.units)
+    setup = replace(setup, units=unit.parse_units(answer.out))
+    config = units.add_units(setup.config, setup.units)
     is_meant = (config.member and config.api) or not setup.config.member
     return _with_member_paths(replace(setup, config=config)) if is_meant else setup
 

@@ -20,26 +20,26 @@ def question() -> Command:
     return unit.read(f"+{ETCD}", f"{API_SERVER}.service")
 
 
-def added(pods: HostConfig, units: Mapping[str, Unit]) -> HostConfig:
+def add_units(pods: HostConfig, units: Mapping[str, Unit]) -> HostConfig:
     """Add the services that the host has as units, and not as static pods."""
     api_unit = units.get(f"{API_SERVER}.service")
     api = pods.api
     if not api and api_unit and api_unit.runs(API_SERVER):
-        api = host_config.api_server(api_unit)
-    chosen = _select_cluster_members(members(units), api)
+        api = host_config.api_server_config(api_unit)
+    chosen = _select_cluster_members(find_members(units), api)
     if api and not (chosen or pods.member):
-        chosen = [member for member in members(units) if _is_meant_by_api_server(member, api)]
+        chosen = [member for member in find_members(units) if _is_meant_by_api_server(member, api)]
     chosen = [member for member in chosen if units[member.unit].is_wanted] or chosen
     fenced = pods.fenced or any(candidate.is_fenced for candidate in units.values())
     return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api, fenced=fenced)
 
 
-def members(units: Mapping[str, Unit]) -> list[MemberConfig]:
+def find_members(units: Mapping[str, Unit]) -> list[MemberConfig]:
     """Return the members among the units, without aliases."""
     return [
-        host_config.member(candidate)
+        host_config.member_config(candidate)
         for candidate in units.values()
-        if candidate.runs(ETCD) and candidate.facts.get("Id") == candidate.name
+        if candidate.runs(ETCD) and candidate.properties.get("Id") == candidate.name
     ]
 
 
@@ -69,7 +69,7 @@ def has_unusable_member(units: Mapping[str, Unit], api: ApiServerConfig | None) 
 
     Beside kubeadm's own etcd, the API server is a pod, and names only the loopback address.
     """
-    if not (api and obstacles(units)):
+    if not (api and find_obstacles(units)):
         return False
     return bool(api.unit) or not all(map(is_self_url, api.urls("etcd-servers")))
 
@@ -79,9 +79,9 @@ def _ports_and_schemes(urls: Iterable[str]) -> set[tuple[int, str]]:
     return {(endpoint[1], url.partition("://")[0]) for url in urls if (endpoint := host_and_port(url, USUAL_PORT))}
 
 
-def obstacles(units: Mapping[str, Unit]) -> dict[str, str]:
+def find_obstacles(units: Mapping[str, Unit]) -> dict[str, str]:
     """Return why none of the units counts as the host's member, by a unit that shows it."""
-    if etcds := [member for member in members(units) if units[member.unit].is_wanted]:
+    if etcds := [member for member in find_members(units) if units[member.unit].is_wanted]:
         places = ", ".join(f"{member.unit} at {','.join(member.client_urls)}" for member in etcds)
         if len(etcds) > 1:
             places = f"one of {places}"
@@ -92,5 +92,7 @@ def obstacles(units: Mapping[str, Unit]) -> dict[str, str]:
         if candidate.is_loaded and candidate.is_wanted and candidate.name.startswith(ETCD)
     )
     return {
-        starter.name: host_config.not_running(starter, ETCD) for starter in starters if starter.setting("Restart")
+        starter.name: host_config.describe_other_program(starter, ETCD)
+        for starter in starters
+        if starter.setting("Restart")
     }  # no job

@@ -13,15 +13,15 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Result
 from runbook.sources.copies.search import Listing
 from runbook.survey.facts.certificates import ADMIN, Certificates
-from runbook.survey.facts.client import ApiState, Requests, Routes
-from runbook.survey.facts.etcd import Cluster
+from runbook.survey.facts.client import ApiState, ClusterRequests, Routes
+from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.gaps import Blocker, NotChecked
 from runbook.survey.facts.kubelet import Kubelet
-from runbook.survey.facts.machine import Disks, Machine
-from runbook.survey.facts.member import MemberState, Usage
-from runbook.survey.facts.nodes import Nodes, Pulse
-from runbook.survey.facts.services import Former, Logged, Services
-from runbook.survey.facts.setup import HostSetup, OnDisk, Registered, Roster
+from runbook.survey.facts.machine import Disks, MachineFacts
+from runbook.survey.facts.member import DatabaseUsage, MemberState
+from runbook.survey.facts.nodes import LeaseState, Nodes
+from runbook.survey.facts.services import FormerManifestChoice, LoggedError, Services
+from runbook.survey.facts.setup import DatabaseOnDisk, HostSetup, RegisteredNodes, Roster
 
 __all__ = ["Facts", "HostFacts", "NotChecked"]
 
@@ -33,31 +33,31 @@ class HostFacts:
     place: Node | Worker
 
     # The host and its services.
-    machine: Machine | None = None
+    machine: MachineFacts | None = None
     disks: Disks | None = None
     kubelet: Kubelet | None = None
     services: Services | None = None
-    logged: tuple[Logged, ...] | None = None
+    logged: tuple[LoggedError, ...] | None = None
 
     # The way of a request.
     certificates: Certificates | None = None
     member: MemberState | None = None
     api: ApiState | None = None
     routes: Routes | None = None
-    requests: Requests | None = None
+    requests: ClusterRequests | None = None
     nodes: Nodes | None = None
-    usage: Usage | None = None
+    usage: DatabaseUsage | None = None
 
-    former: Former | None = None
+    former: FormerManifestChoice | None = None
     """Only triage searches for former manifests, and only where the other facts call for it."""
 
     # What is found without a plan. These are empty if nobody has looked, and are never saved.
     setup: HostSetup = field(default_factory=HostSetup, hash=False, repr=False)
     roster: Roster = field(default_factory=Roster)
-    registered: Registered = field(default_factory=Registered)
+    registered: RegisteredNodes = field(default_factory=RegisteredNodes)
     kubeadm: Mapping[str, str] = field(default_factory=dict, hash=False)
-    data: OnDisk = field(default_factory=OnDisk, hash=False)
-    named_file: OnDisk = field(default_factory=OnDisk, hash=False)
+    data: DatabaseOnDisk = field(default_factory=DatabaseOnDisk, hash=False)
+    named_file: DatabaseOnDisk = field(default_factory=DatabaseOnDisk, hash=False)
     secrets: Mapping[str, int] = field(default_factory=dict, hash=False)
     """The names of some Secrets, with the revisions that created them."""
     backups: Listing = field(default_factory=Listing, hash=False)
@@ -78,9 +78,9 @@ class HostFacts:
         return self.place
 
     @property
-    def silent(self) -> str:
+    def why_silent(self) -> str:
         """Why a host of the command line could not be asked."""
-        return self.setup.silent
+        return self.setup.why_silent
 
     @property
     def label(self) -> str:
@@ -98,7 +98,7 @@ class HostFacts:
         return self.machine.own_addresses if self.machine else ()
 
     @property
-    def called(self) -> frozenset[str]:
+    def known_names(self) -> frozenset[str]:
         """Every known name and address: its own, its member's, and the one on the command line."""
         names = map(normalize_host, (self.hostname, self.place.host, *self.addresses))
         return frozenset({*names, *map(host_of, self.setup.client_urls)} - {""})
@@ -108,18 +108,22 @@ class HostFacts:
         if word in (self.name, self.setup.name):
             return True
         short_hostname = self.hostname.partition(".")[0]
-        return normalize_host(word) in {*self.called, short_hostname}
+        return normalize_host(word) in {*self.known_names, short_hostname}
 
     @property
-    def foreign(self) -> tuple[str, ...]:
+    def remote_etcd_servers(self) -> tuple[str, ...]:
         """The etcd servers of its API server, except this host's own member."""
-        local_names = {"127.0.0.1", "localhost", "::1", *self.called}
+        local_names = {"127.0.0.1", "localhost", "::1", *self.known_names}
         return tuple(url for url in self.setup.etcd_servers if host_of(url) not in local_names)
 
     @property
-    def api_only(self) -> bool:
+    def is_api_only(self) -> bool:
         """Whether it has an API server and no member, and that server names only etcd servers on other hosts."""
-        return not self.setup.member and bool(self.foreign) and self.foreign == self.setup.etcd_servers
+        return (
+            not self.setup.member
+            and bool(self.remote_etcd_servers)
+            and self.remote_etcd_servers == self.setup.etcd_servers
+        )
 
     @property
     def statuses(self) -> tuple[EndpointStatus, ...]:
@@ -138,7 +142,7 @@ class Facts:
 
     hosts: tuple[HostFacts, ...] = ()
     not_checked: tuple[NotChecked, ...] = ()
-    etcd: Cluster | None = None
+    etcd: ClusterFacts | None = None
     """Only triage compares the members and reads their disks."""
     kubeadm_version: str = ""
     """The version of Kubernetes in kubeadm-config, which an upgrade changes after the pods; "" if it was not read."""
@@ -170,14 +174,14 @@ class Facts:
             return bool(host.member.status) if host.member else None
         if service == API_SERVER:
             return host.api.ready if host.api else None
-        is_stale = any(leader.service == service and leader.lease is Pulse.STALE for leader in self.nodes.leaders)
+        is_stale = any(leader.service == service and leader.lease is LeaseState.STALE for leader in self.nodes.leaders)
         return False if is_stale else None
 
-    def reaches(self, server: str) -> bool:
+    def is_api_reachable(self, server: str) -> bool:
         """Return True if clients reach the API: the workers renew their Leases, or, without any, this URL works."""
         if self.nodes.workers:
-            return self.nodes.workers_are_heard
-        routes = (host.routes.of(ADMIN) for host in self.hosts if host.routes)
+            return self.nodes.workers_renew_leases
+        routes = (host.routes.with_role(ADMIN) for host in self.hosts if host.routes)
         return any(route and route.server == server and not route.error for route in routes)
 
     def host(self, name: str) -> HostFacts | None:

@@ -29,7 +29,7 @@ PERSONAL = "personal"
 """A ``~/.kube/config``. The login's comes first."""
 
 
-class Kind(StrEnum):
+class CredentialKind(StrEnum):
     """What a file holds."""
 
     AUTHORITY = "authority"
@@ -44,7 +44,7 @@ class Credential:
 
     role: str
     path: str
-    kind: Kind = Kind.CERTIFICATE
+    kind: CredentialKind = CredentialKind.CERTIFICATE
     service: str = ""
     """The service that fails without it; "" if none does."""
     needed: bool = False
@@ -99,7 +99,7 @@ class Certificates:
     not_links: tuple[str, ...] = ()
     """The plain files in a place where the kubelet needs a symbolic link."""
 
-    def of(self, role: str) -> Credential | None:
+    def with_role(self, role: str) -> Credential | None:
         """Return the file that has this role."""
         return next((file for file in self.files if file.role == role), None)
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Attempt:
+class RequestAttempt:
     """One request. ``what`` is its URL, or what it does."""
 
     what: str
@@ -22,7 +22,7 @@ class ApiState:
     failed_checks: tuple[str, ...] = ()
     admin_error: str = ""
     """Why the admin's kubeconfig fails, although the server answers a client without one."""
-    etcd: tuple[Attempt, ...] = ()
+    etcd: tuple[RequestAttempt, ...] = ()
     """Each of its ``--etcd-servers``, tried with its certificates if it is not ready."""
     wrong_port: bool = False
     """Whether nothing listens at any of them, and no member would."""
@@ -57,13 +57,13 @@ class Routes:
     direct: tuple[Route, ...] = ()
     proxied: tuple[Route, ...] = ()
 
-    def of(self, role: str) -> Route | None:
+    def with_role(self, role: str) -> Route | None:
         """Return the direct route of one kubeconfig."""
         return next((route for route in self.direct if route.role == role), None)
 
 
 @dataclass(frozen=True)
-class Webhook:
+class AdmissionWebhook:
     """One whose failure refuses requests. ``configuration`` is KIND/NAME, and ``service`` NAMESPACE/NAME or ""."""
 
     name: str
@@ -73,12 +73,12 @@ class Webhook:
 
 
 @dataclass(frozen=True)
-class Requests:
+class ClusterRequests:
     """The admin's requests that concern the whole cluster. Only one host sends them, and writes are dry runs."""
 
-    attempts: tuple[Attempt, ...] = ()
-    fail_closed: tuple[Webhook, ...] = ()
-    unavailable: tuple[Attempt, ...] = ()
+    attempts: tuple[RequestAttempt, ...] = ()
+    fail_closed: tuple[AdmissionWebhook, ...] = ()
+    unavailable: tuple[RequestAttempt, ...] = ()
     """The aggregated APIs that do not answer."""
     kubelet_error: str = ""
     """Why the API server cannot ask the kubelet of its own host."""

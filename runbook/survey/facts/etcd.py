@@ -8,11 +8,11 @@ from urllib.parse import quote
 
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM, Setup
-from runbook.cluster.member_database import Written
-from runbook.members.recovery.account import PassedOver
+from runbook.cluster.member_database import StoredMember
+from runbook.members.recovery.note_texts import PassedOver
 from runbook.model.plan import Node
 from runbook.survey.facts.gaps import NotChecked
-from runbook.survey.facts.snapshot import FoundCopy, Searched, Source
+from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
 
 NOT_NAMED = "not given with --host"
 """Why a member's data is unknown."""
@@ -22,7 +22,7 @@ COPIED = "copied"
 """The fault of a member whose data was copied from another one. etcd takes its ID from the log, and poses as that."""
 
 
-class Data(StrEnum):
+class MemberDataState(StrEnum):
     """The state of a member's data. Only verified data is INTACT.
 
     EMPTY is a new cluster on a wiped disk. CORRUPT data differs from the other members', by its hash or etcd's alarm.
@@ -38,12 +38,16 @@ class Data(StrEnum):
     REMOVED = "removed"
 
 
-BY_REFUSAL = {"database-damaged": Data.DAMAGED, "log-damaged": Data.DAMAGED, "member-removed": Data.REMOVED}
+DATA_STATE_BY_REFUSAL = {
+    "database-damaged": MemberDataState.DAMAGED,
+    "log-damaged": MemberDataState.DAMAGED,
+    "member-removed": MemberDataState.REMOVED,
+}
 """The causes of an exit by which etcd says more about its data than its disk shows."""
 
 
 @dataclass(frozen=True)
-class Refusal:
+class StartRefusal:
     """The line with which etcd has refused to start on its data."""
 
     cause: str
@@ -53,7 +57,7 @@ class Refusal:
 
 
 @dataclass(frozen=True)
-class Unnamed:
+class UnnamedMember:
     """An etcd that runs on a host that was not named. ``peer_hosts`` are the other such hosts in its member list."""
 
     host: str
@@ -77,7 +81,7 @@ class Advice:
 
 
 @dataclass(frozen=True)
-class Member:
+class MemberFacts:
     """One control plane. ``why`` says what is wrong with its data, or why that is unknown.
 
     ``answers``: its etcd does, in whatever cluster. ``serves``: it also has a leader, in the right cluster. ``id`` is
@@ -85,7 +89,7 @@ class Member:
     """
 
     node: Node
-    data: Data = Data.UNKNOWN
+    data: MemberDataState = MemberDataState.UNKNOWN
     why: str = ""
     id: int = 0
     revision: int = 0
@@ -95,7 +99,7 @@ class Member:
     serves: bool = False
     bare: bool = False
     """Whether its host answers, but lacks etcd's settings. No restore can then read its disk."""
-    refusal: Refusal | None = None
+    refusal: StartRefusal | None = None
     own_writes: Advice | None = None
     """Set for a former member with writes that the cluster lacks."""
     blamed: bool = False
@@ -116,7 +120,7 @@ class Member:
     started: bool = True
     """False for a member that was added to the cluster, and has never run."""
     hash: int | None = None
-    """Of its keys at the revision ``Cluster.compared``; None if it was not compared."""
+    """Of its keys at the revision ``ClusterFacts.compared``; None if it was not compared."""
 
     @property
     def name(self) -> str:
@@ -126,33 +130,33 @@ class Member:
     @property
     def verified_by(self) -> str:
         """What shows that its data is intact: ``disk`` or ``hashes``; "" if it is not."""
-        if self.data is not Data.INTACT:
+        if self.data is not MemberDataState.INTACT:
             return ""
         return "hashes" if self.unread else "disk"
 
     @property
-    def silent(self) -> bool:
+    def is_silent(self) -> bool:
         """Whether its disk was not read: usually its host did not answer, or was not named."""
-        return self.absent or (self.data is Data.UNKNOWN and not self.unverified)
+        return self.absent or (self.data is MemberDataState.UNKNOWN and not self.unverified)
 
     @property
     def has_own_cluster(self) -> bool:
         """Whether it is in another cluster than the one that counts."""
-        return self.data in (Data.EMPTY, Data.FOREIGN)
+        return self.data in (MemberDataState.EMPTY, MemberDataState.FOREIGN)
 
     @property
     def has_wrong_data(self) -> bool:
         """Whether its etcd would start, and mislead an API server."""
-        return self.has_own_cluster or self.data is Data.CORRUPT or self.fault == COPIED
+        return self.has_own_cluster or self.data is MemberDataState.CORRUPT or self.fault == COPIED
 
     @property
-    def broken(self) -> bool:
+    def is_broken(self) -> bool:
         """Whether its data must not be used again."""
-        return self.blamed or self.data not in (Data.INTACT, Data.UNKNOWN)
+        return self.blamed or self.data not in (MemberDataState.INTACT, MemberDataState.UNKNOWN)
 
 
 @dataclass(frozen=True)
-class Listed:
+class MemberListEntry:
     """An entry of etcd's member list. ``name`` is "" until the member has started."""
 
     id: int
@@ -162,7 +166,7 @@ class Listed:
 
 
 @dataclass(frozen=True)
-class Deletion:
+class NamespaceDeletion:
     """The start of a namespace's deletion. ``time``: RFC 3339 or ""; ``later`` counts the writes to objects since."""
 
     namespace: str
@@ -186,7 +190,7 @@ class Deletion:
 
 
 @dataclass(frozen=True)
-class SetAside:
+class SetAsideMemberData:
     """A renamed or copied ``member`` directory. ``revision`` is 0 unless it was verified, and is of this cluster."""
 
     member: str
@@ -210,13 +214,13 @@ class OtherSource:
     loses: str
     has_log: bool = False
     """Whether it has a log of its own. The cluster's deletions are then those in that log."""
-    members: tuple[Written, ...] = ()
+    members: tuple[StoredMember, ...] = ()
     """The members that data which was set aside names."""
     passed_over: PassedOver = field(default_factory=PassedOver)
 
 
 @dataclass(frozen=True)
-class Objects:
+class ObjectSample:
     """Some of a history's objects. ``kinds`` counts them, and ``names`` may have only the first ones."""
 
     count: int = 0
@@ -225,7 +229,7 @@ class Objects:
 
 
 @dataclass(frozen=True)
-class History:
+class CompetingHistory:
     """What one of several competing histories holds. Times are in RFC 3339, or "" if the data shows none."""
 
     hosts: tuple[str, ...]
@@ -238,13 +242,13 @@ class History:
     """The last renewal of a Lease or creation of an object. etcd itself keeps no time."""
     age_seconds: int | None = None
     newest_object: str = ""
-    only: Objects | None = None
+    only: ObjectSample | None = None
     """What no other history has; None if it was not compared."""
-    different: Objects | None = None
+    different: ObjectSample | None = None
     """What others have too, but none with this content."""
     log_lacks_writes: bool = False
     """Whether a new member would be built from a log that lacks some of the database's writes."""
-    if_chosen: Cluster | None = None
+    if_chosen: ClusterFacts | None = None
     """If it has a quorum: the cluster by its member list, in which the other histories are foreign."""
     longer_logs: tuple[str, ...] = ()
     """Its members that have writes after ``revision``, but no usable database."""
@@ -259,24 +263,24 @@ class LastHistory:
 
 
 @dataclass(frozen=True)
-class Cluster:
+class ClusterFacts:
     """All members. ``survivor`` is the URL of the best data on their disks, "" if there is none.
 
     ``complete``: that data has every acknowledged write. ``compacted`` and ``logged`` are the first revisions in the
     database and in the log. ``deletions`` are the recent ones, oldest first. ``found``: backup files on the hosts.
     """
 
-    members: tuple[Member, ...] = ()
+    members: tuple[MemberFacts, ...] = ()
     voters: int = 0
-    snapshot: Source = field(default_factory=Source)
+    snapshot: SnapshotCandidate = field(default_factory=SnapshotCandidate)
     survivor: str = ""
     complete: bool = False
     alarms: tuple[str, ...] = ()
     compacted: int = 0
     logged: int = 0
-    deletions: tuple[Deletion, ...] = ()
+    deletions: tuple[NamespaceDeletion, ...] = ()
     found: tuple[str, ...] = ()
-    roster: tuple[Listed, ...] = ()
+    roster: tuple[MemberListEntry, ...] = ()
     """The member list in the freshest data; empty if there is no such data."""
     unconfigured: bool = False
     """Whether the cluster that serves lacks the object in ``setup``, and its log does not say why."""
@@ -288,14 +292,14 @@ class Cluster:
     dispute: str = ""
     """Why the election supports none of the ``histories``. Each of these lists its members, the best one first."""
     histories: tuple[tuple[str, ...], ...] = ()
-    rivals: tuple[History, ...] = ()
+    rivals: tuple[CompetingHistory, ...] = ()
     """The contents of the ``histories``."""
     last_history: LastHistory | None = None
     """Set if the ``dispute`` leaves nothing to choose."""
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
-    set_aside: tuple[SetAside, ...] = ()
-    kept: Source | None = None
+    set_aside: tuple[SetAsideMemberData, ...] = ()
+    kept: SnapshotCandidate | None = None
     """The best snapshot that a run has kept on a host, if the members' own data does not suffice."""
     other_source: OtherSource | None = None
     """Data that was set aside, or a database without a log, if that is better than the survivor."""
@@ -303,14 +307,14 @@ class Cluster:
     """The snapshot with a member's log applied to it, if no database is left."""
     voters_at_start: int = 0
     """The fewest voters that a member with usable data counts after a start; 0 if that is unknown for one of them."""
-    unnamed: tuple[Unnamed, ...] = ()
+    unnamed: tuple[UnnamedMember, ...] = ()
     empty_snapshot: str = ""
     """The URL of the named snapshot if it is of an empty cluster. ``snapshot`` then does not have it."""
     saved_since: int | None = None
     """The first revision in the databases that repairs have saved. Only asked if etcd has compacted a deletion."""
     stacked: bool = True
     """Whether it is kubeadm's stacked etcd. Otherwise each API server uses all members."""
-    clients: tuple[Member, ...] = ()
+    clients: tuple[MemberFacts, ...] = ()
     """The hosts with an API server and no member."""
     silent_hosts: tuple[str, ...] = ()
     """The hosts that were named, and did not answer."""
@@ -325,18 +329,18 @@ class Cluster:
     """Those of the ``silent_hosts`` that did not let triage in, each with the reason."""
     copies: tuple[FoundCopy, ...] = ()
     """All copies of the data, the best first, if a restore is in question."""
-    searched: tuple[Searched, ...] = ()
+    searched: tuple[SearchedPlace, ...] = ()
     undecided: tuple[str, ...] = ()
     """The last copies of several histories, if nothing shows which is present."""
     unexplained: tuple[str, ...] = ()
     """The copies with writes that a viable cluster lacks, although no restore has given these up."""
     needs_restore: str = ""
     """Why a viable cluster must not simply start on its data."""
-    before_deletion: Source | None = None
+    before_deletion: SnapshotCandidate | None = None
     """The best backup from before the deletions to undo, if ``snapshot`` is later."""
 
     @property
-    def undoing(self) -> Source:
+    def undo_snapshot(self) -> SnapshotCandidate:
         """The snapshot with which a deletion may be undone."""
         return self.before_deletion or self.snapshot
 
@@ -347,87 +351,92 @@ class Cluster:
                 return copy
         return None
 
-    def newer_than(self, source: str) -> list[FoundCopy]:
+    def copies_newer_than(self, source: str) -> list[FoundCopy]:
         """Return the usable copies with writes that this source may lack."""
         source_copy = self.copy_of(source)
         return [copy for copy in self.copies if source_copy and copy.source in source_copy.lacks]
 
-    def is_stranger(self, copy: FoundCopy, source: str) -> bool:
+    def may_be_of_other_cluster(self, copy: FoundCopy, source: str) -> bool:
         """Return True if such a newer copy may be of another cluster than this source."""
         source_copy = self.copy_of(source)
         return bool(source_copy and copy.source in source_copy.strangers)
 
-    def failed_login(self, member: Member) -> Advice | None:
+    def failed_login(self, member: MemberFacts) -> Advice | None:
         """Return why the login to a member's host has failed; None if it has not, or if the host is down."""
         return dict(self.failed_logins).get(member.node.host)
 
     @property
-    def runs_elsewhere(self) -> list[Unnamed]:
+    def unnamed_running_members(self) -> list[UnnamedMember]:
         """The unnamed members that run while no named one serves. Without them, the cluster cannot be judged."""
-        return [] if self.quorum else [member for member in self.unnamed if member.shares_cluster]
+        return [] if self.has_quorum else [member for member in self.unnamed if member.shares_cluster]
 
     @property
-    def cannot_grow(self) -> bool:
+    def cannot_replace_member(self) -> bool:
         """Whether a host needs new data, and cannot get it from the others."""
-        return self.log_lacks_writes and any(not member.silent for member in self.broken)
+        return self.log_lacks_writes and any(not member.is_silent for member in self.broken_members)
 
     @property
-    def lacks_object(self) -> bool:
+    def lacks_needed_object(self) -> bool:
         """Whether an object was deleted that the control plane needs."""
         return any(deletion.is_fault for deletion in self.deletions)
 
     @property
-    def awaits_removed(self) -> bool:
+    def awaits_removed_member(self) -> bool:
         """Whether a quorum needs more votes than ``voters`` implies, because no member that is left knows a removal."""
-        may_help = any(member.silent or (member.data is Data.REMOVED and member.answers) for member in self.voting)
-        return self.voters_at_start // 2 > self.voters // 2 and not (self.quorum or may_help)
+        may_help = any(
+            member.is_silent or (member.data is MemberDataState.REMOVED and member.answers)
+            for member in self.voting_members
+        )
+        return self.voters_at_start // 2 > self.voters // 2 and not (self.has_quorum or may_help)
 
     @property
     def majority(self) -> int:
         """The number of members that make a quorum."""
-        return (self.voters_at_start if self.awaits_removed else self.voters) // 2 + 1
+        return (self.voters_at_start if self.awaits_removed_member else self.voters) // 2 + 1
 
     @property
-    def voting(self) -> list[Member]:
+    def voting_members(self) -> list[MemberFacts]:
         """The members that are no learners."""
         return [member for member in self.members if not member.learner]
 
     @property
-    def spare(self) -> int:
+    def spare_voters(self) -> int:
         """How many of the voting members a quorum can do without. One that was removed already is no voter."""
-        return max(self.voters, len(self.voting)) - self.majority
+        return max(self.voters, len(self.voting_members)) - self.majority
 
     @property
-    def sound(self) -> list[Member]:
+    def healthy_voters(self) -> list[MemberFacts]:
         """The voters that serve, whose hosts answer, and whose data has no known fault."""
-        return [member for member in self.voting if member.serves and not (member.silent or member.broken)]
+        return [
+            member for member in self.voting_members if member.serves and not (member.is_silent or member.is_broken)
+        ]
 
     @property
-    def disputed(self) -> bool:
+    def hashes_disagree(self) -> bool:
         """Whether the members' hashes differ, and no majority shows which is right."""
-        return len({member.hash for member in self.members if member.hash is not None and not member.broken}) > 1
+        return len({member.hash for member in self.members if member.hash is not None and not member.is_broken}) > 1
 
     @property
-    def broken(self) -> list[Member]:
+    def broken_members(self) -> list[MemberFacts]:
         """The members whose data must not be used again."""
-        return [member for member in self.members if member.broken]
+        return [member for member in self.members if member.is_broken]
 
     @property
     def serves_its_data(self) -> bool:
         """Whether the cluster has a leader, and a majority with usable data."""
-        return self.quorum and self.viable
+        return self.has_quorum and self.is_viable
 
     @property
-    def viable(self) -> bool:
+    def is_viable(self) -> bool:
         """Whether a majority may still have its data."""
-        return sum(member.broken for member in self.voting) <= self.spare
+        return sum(member.is_broken for member in self.voting_members) <= self.spare_voters
 
     @property
-    def quorum(self) -> bool:
+    def has_quorum(self) -> bool:
         """Whether the cluster has a leader. A leader without a majority steps down within seconds."""
         return any(member.serves for member in self.members)
 
 
-def names(members: list[Member]) -> str:
+def list_names(members: list[MemberFacts]) -> str:
     """List members for a sentence."""
     return listed(member.name for member in members)

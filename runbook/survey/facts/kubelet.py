@@ -71,7 +71,7 @@ class Kubelet:
     """Why the running runtime has left plugins out. Only read if it does not answer."""
 
     @property
-    def current(self) -> list[str]:
+    def current_errors(self) -> list[str]:
         """Its complaints that last, and that concern no single pod."""
         return [
             complaint.line

@@ -7,16 +7,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from runbook.base.text import duration
-from runbook.cluster.certificates import BACKDATED
+from runbook.cluster.certificates import BACKDATED_SECONDS
 from runbook.model.network_address import is_self_address, normalize_host, parse_ip_address
 
-WAL_FILE = 64_000_000
+WAL_FILE_BYTES = 64_000_000
 """Bytes of one file of etcd's log. etcd stops if it cannot allocate the next one."""
-INODES = 100
+MIN_FREE_INODES = 100
 """A run and a new member create a few dozen files."""
-CLOCKS_AGREE = 1
+MAX_CLOCK_SKEW = 1
 """Seconds by which clocks may differ. etcd warns of more, and Leases and certificates rely on them."""
-SIGNS_AHEAD = 10
+MAX_SIGNER_AHEAD = 10
 """Seconds by which the clock of a host that signs may be ahead: its peers refuse a new certificate for that long."""
 
 
@@ -33,12 +33,12 @@ def room_for_member(database: int) -> int:
     return database + (128 << 20)
 
 
-def reserve(total: int) -> int:
+def reserved_bytes(total: int) -> int:
     """Return the bytes that must stay free: the old cluster still writes while the restore is prepared."""
     return min(max(total // 20, 64 << 20), 1024 << 20)
 
 
-class Use(StrEnum):
+class DirectoryUse(StrEnum):
     """What a directory is for."""
 
     DATA = "data"
@@ -53,7 +53,7 @@ class Use(StrEnum):
 class Disk:
     """The file system of one directory. Sizes are in bytes; ``inodes`` is 0 if it has no limit."""
 
-    use: Use
+    use: DirectoryUse
     directory: str
     mount: str = "/"
     size: int = 0
@@ -78,16 +78,16 @@ class Disk:
     @property
     def lacks_inodes(self) -> bool:
         """Whether it has too few inodes for a run or a new member."""
-        return self.inodes > 0 and self.free_inodes < INODES
+        return self.inodes > 0 and self.free_inodes < MIN_FREE_INODES
 
     @property
     def is_full(self) -> bool:
         """Whether it lacks the space for one of etcd's log files, or inodes."""
-        return self.free < WAL_FILE or self.lacks_inodes
+        return self.free < WAL_FILE_BYTES or self.lacks_inodes
 
 
 @dataclass(frozen=True)
-class Database:
+class DatabaseFile:
     """A database file of etcd in this data directory, last written ``ago`` seconds."""
 
     directory: str
@@ -100,27 +100,30 @@ class Disks:
     """The directories that the control plane writes to."""
 
     disks: tuple[Disk, ...] = ()
-    database: Database | None = None
-    former: Database | None = None
+    database: DatabaseFile | None = None
+    former: DatabaseFile | None = None
     """One in the directory that etcd has by default, if its settings name another."""
 
-    def of(self, *uses: Use) -> list[Disk]:
+    def used_for(self, *uses: DirectoryUse) -> list[Disk]:
         """Return those with one of these uses."""
         return [disk for disk in self.disks if disk.use in uses]
 
     @property
-    def full(self) -> bool:
+    def is_etcd_disk_full(self) -> bool:
         """Whether a disk of etcd is full."""
-        return any(disk.is_full for disk in self.of(Use.DATA, Use.WAL))
+        return any(disk.is_full for disk in self.used_for(DirectoryUse.DATA, DirectoryUse.WAL))
 
     @property
-    def room_for_copy(self) -> bool:
+    def has_room_for_copy(self) -> bool:
         """Whether a copy of the database in the workspace leaves etcd enough, in case both use the same disk."""
-        return any(self.database and disk.free > room_for_member(self.database.size) for disk in self.of(Use.WORKSPACE))
+        return any(
+            self.database and disk.free > room_for_member(self.database.size)
+            for disk in self.used_for(DirectoryUse.WORKSPACE)
+        )
 
 
 @dataclass(frozen=True)
-class Machine:
+class MachineFacts:
     """Sizes are in bytes, and times in seconds."""
 
     hostname: str = ""
@@ -151,13 +154,13 @@ class Machine:
     @property
     def may_sign(self) -> bool:
         """Whether its clock is good enough to date new certificates."""
-        return -BACKDATED <= self.clock <= SIGNS_AHEAD
+        return -BACKDATED_SECONDS <= self.clock <= MAX_SIGNER_AHEAD
 
     @property
-    def clock_differs(self) -> str:
+    def clock_difference(self) -> str:
         """How its clock differs from the responder's, as words that follow "is"; "" if the two agree."""
         offset = abs(self.clock)
-        if offset <= CLOCKS_AGREE:
+        if offset <= MAX_CLOCK_SKEW:
             return ""
         amount = duration(offset) if offset < 2 * 86_400 else f"{offset // 86_400} days"
         return f"{amount} {'ahead of' if self.clock > 0 else 'behind'} this machine's"

@@ -10,7 +10,7 @@ from runbook.model.step import Result
 
 
 @dataclass(frozen=True)
-class Connection:
+class PeerConnection:
     """An attempt to connect to a member's peer port. ``error`` is "" if it succeeded."""
 
     member: str
@@ -21,7 +21,7 @@ class Connection:
 
 
 @dataclass(frozen=True)
-class Metrics:
+class MemberMetrics:
     """Counters since the member's start. A sync is one of the write-ahead log."""
 
     uptime: float = 0.0
@@ -42,9 +42,9 @@ class MemberState:
 
     status: EndpointStatus | None = None
     said: str = ""
-    peers: tuple[Connection, ...] = ()
+    peers: tuple[PeerConnection, ...] = ()
     """To all members on hosts that answer, also to itself."""
-    metrics: Metrics | None = None
+    metrics: MemberMetrics | None = None
     quota: int | None = None
     """In bytes; None if it is disabled or unknown."""
     logged_sync: float | None = None
@@ -90,13 +90,13 @@ class KindUsage:
 
 
 @dataclass(frozen=True)
-class Usage:
+class DatabaseUsage:
     """What the database holds, the largest kind first."""
 
     kinds: tuple[KindUsage, ...] = ()
     complete: bool = True
 
-    def described(self, database: int) -> str:
+    def describe(self, database: int) -> str:
         """Say what fills a database of this size."""
         largest = (f"{kind.name} ({plural(kind.keys, 'key')}, about {size(kind.size)})" for kind in self.kinds[:2])
         if not self.complete:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Pulse(StrEnum):
+class LeaseState(StrEnum):
     """Whether a Lease is renewed. No clock makes one STALE: it was watched, and did not change."""
 
     FRESH = "fresh"
@@ -26,7 +26,7 @@ class NodeState:
     since: str = ""
     why: str = ""
     pressures: tuple[str, ...] = ()
-    lease: Pulse = Pulse.FRESH
+    lease: LeaseState = LeaseState.FRESH
     addresses: tuple[str, ...] = ()
     """They are only kept for a control plane."""
     placeholder: bool = False
@@ -37,22 +37,22 @@ class NodeState:
     @property
     def is_idle(self) -> bool:
         """Whether its kubelet takes no new pods, although it can write to the API."""
-        return bool(self.ignored_pod) and self.ready == "True" and self.lease is Pulse.FRESH
+        return bool(self.ignored_pod) and self.ready == "True" and self.lease is LeaseState.FRESH
 
     @property
     def is_down(self) -> bool:
         """Whether it does not work. The Lease shows a kubelet's end and its return before the condition does."""
         if self.ready == "Unknown":
-            return self.lease is not Pulse.FRESH
-        return self.ready != "True" or self.lease is Pulse.STALE
+            return self.lease is not LeaseState.FRESH
+        return self.ready != "True" or self.lease is LeaseState.STALE
 
 
 @dataclass(frozen=True)
-class Leader:
+class LeaderLease:
     """The Lease of the scheduler or the controller manager."""
 
     service: str
-    lease: Pulse = Pulse.FRESH
+    lease: LeaseState = LeaseState.FRESH
     renewed: str = ""
 
 
@@ -61,7 +61,7 @@ class Nodes:
     """What one API server says. ``watched`` is for how many seconds the Leases were watched."""
 
     nodes: tuple[NodeState, ...] = ()
-    leaders: tuple[Leader, ...] = ()
+    leaders: tuple[LeaderLease, ...] = ()
     watched: int = 0
     pods_error: str = ""
     """Why the pending pods could not be listed."""
@@ -77,7 +77,7 @@ class Nodes:
         return 2 * len([node for node in self.workers if node.is_down]) > len(self.workers)
 
     @property
-    def workers_are_heard(self) -> bool:
+    def workers_renew_leases(self) -> bool:
         """Whether there are workers, and at least half of them renew their Leases."""
-        fresh = [node for node in self.workers if node.lease is Pulse.FRESH]
+        fresh = [node for node in self.workers if node.lease is LeaseState.FRESH]
         return bool(fresh) and 2 * len(fresh) >= len(self.workers)

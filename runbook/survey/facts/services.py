@@ -24,7 +24,7 @@ class Services(Observation):
     """Those of etcd's settings that advice may name."""
     listen_peer_urls: tuple[str, ...] = ()
 
-    def of(self, name: str) -> Service | None:
+    def named(self, name: str) -> Service | None:
         """Return the service of this name, if the host should run it."""
         return next((service for service in self.services if service.name == name), None)
 
@@ -40,7 +40,7 @@ class Services(Observation):
 
 
 @dataclass(frozen=True)
-class Logged:
+class LoggedError:
     """A recent error of a running service. ``goes_on`` if it was logged while the survey watched."""
 
     service: str
@@ -61,7 +61,7 @@ class FormerManifest:
 
 
 @dataclass(frozen=True)
-class Former:
+class FormerManifestChoice:
     """``node`` is the host as the ``chosen`` manifests describe it. ``refused`` says why other copies are unfit."""
 
     node: Node

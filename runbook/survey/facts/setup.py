@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from runbook.cluster import etcd
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.cluster.kubernetes import KubeNode
-from runbook.cluster.member_database import Written
-from runbook.etcd_files.format.file_kind import Kind
+from runbook.cluster.member_database import StoredMember
+from runbook.etcd_files.format.file_kind import FileKind
 from runbook.model.host_lock import LockHolder
 from runbook.model.plan import ApiServer, Paths, RunsAs
 from runbook.model.services import STATIC_POD, SYSTEMD
@@ -18,7 +18,7 @@ from runbook.model.step import Command, Result
 from runbook.model.trouble import HostFailure
 from runbook.supervisors.systemd.unit import Unit
 
-STILL_TRUE = 15
+ANSWERS_VALID_SECONDS = 15
 """Seconds for which the first answers of a host spare a question. A prompt may have waited since."""
 
 
@@ -26,11 +26,11 @@ STILL_TRUE = 15
 class HostSetup:
     """``why_silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
 
-    silent: str = ""
+    why_silent: str = ""
     trouble: HostFailure | None = None
-    holder: LockHolder | None = None
+    lock_holder: LockHolder | None = None
     machine_id: str = ""
-    boot: str = ""
+    boot_id: str = ""
     architecture: str = ""
     host_keys: frozenset[str] = frozenset()
     tools: Mapping[str, str] = field(default_factory=dict)
@@ -40,15 +40,15 @@ class HostSetup:
     kubeconfig: str = ""
     cluster_name: str = ""
     kubelet_config: str = ""
-    standalone: bool = False
+    is_standalone: bool = False
     """It has neither a kubelet's kubeconfig nor the cluster's CA."""
-    signs: tuple[str, ...] = ()
-    active: tuple[str, ...] = ()
-    rancher: tuple[str, ...] = ()
+    distribution_files: tuple[str, ...] = ()
+    distribution_services: tuple[str, ...] = ()
+    rancher_settings: tuple[str, ...] = ()
     """The files and services of other distributions, and the settings of k3s or RKE2."""
     manifests: tuple[str, ...] = ()
     has_etcd_manifest: bool = False
-    unusable: str = ""
+    why_unusable: str = ""
     """Why the manifests show no etcd, if they are unreadable, invalid or misnamed."""
     not_etcd: str = ""
     """What a valid etcd.yaml starts instead of etcd."""
@@ -62,14 +62,14 @@ class HostSetup:
     """The warning if the command line names the host by a virtual IP."""
     own_address: str = ""
     """Its own address in that case, if no login works there yet."""
-    answered: Mapping[Command, Result] = field(default_factory=dict)
+    recent_answers: Mapping[Command, Result] = field(default_factory=dict)
     read_at: float = 0.0
     """The answers that a later collector needs too, and their ``time.monotonic()``."""
 
     @property
     def is_recent(self) -> bool:
         """Whether the host's first answers still count."""
-        return time.monotonic() - self.read_at < STILL_TRUE
+        return time.monotonic() - self.read_at < ANSWERS_VALID_SECONDS
 
     @property
     def member(self) -> MemberConfig | None:
@@ -92,9 +92,9 @@ class HostSetup:
         return self.member.unit if self.member else ""
 
     @property
-    def etcd_only(self) -> bool:
+    def is_etcd_only(self) -> bool:
         """Whether it is the host of an external etcd: it has a member, and no trace of a control plane."""
-        alone = self.unit or (self.standalone and not self.kubeconfig)
+        alone = self.unit or (self.is_standalone and not self.kubeconfig)
         return bool(self.member and alone) and not self.api
 
     @property
@@ -139,10 +139,10 @@ class Roster:
     """Whom a member knows. ``error`` is why it has listed nobody."""
 
     members: tuple[etcd.Member, ...] = ()
-    said: str = ""
-    everyone: tuple[etcd.EndpointStatus, ...] = ()
+    error: str = ""
+    all_statuses: tuple[etcd.EndpointStatus, ...] = ()
     """Only asked if a member has not answered on its own host."""
-    written: tuple[Written, ...] = ()
+    stored_members: tuple[StoredMember, ...] = ()
     """The members in its data, if it has no leader."""
     api_addresses: tuple[str, ...] = ()
     """The API servers that its data names. Only an external etcd is asked."""
@@ -150,17 +150,17 @@ class Roster:
 
 
 @dataclass(frozen=True)
-class Registered:
+class RegisteredNodes:
     """The Nodes that a host's API server lists at this revision of etcd, or why it does not."""
 
     nodes: tuple[KubeNode, ...] = ()
     revision: int = 0
-    said: str = ""
+    error: str = ""
     answer: Result = field(default=Result(0), compare=False)
 
 
 @dataclass(frozen=True)
-class Stat:
+class FileStat:
     """One path on a host. ``owner`` has the names of its user and its group."""
 
     uid: int
@@ -171,13 +171,13 @@ class Stat:
 
 
 @dataclass(frozen=True)
-class OnDisk:
+class DatabaseOnDisk:
     """A database and the paths around it. A missing one is None; one without an answer is left out."""
 
-    stats: Mapping[str, Stat | None] = field(default_factory=dict)
+    stats: Mapping[str, FileStat | None] = field(default_factory=dict)
     revision: int | None = None
     """Of a member's database only if that is stopped, and then a lower bound."""
-    other_kind: Kind | None = None
+    other_kind: FileKind | None = None
     """What the file is, if it is no database."""
 
     def lacks(self, path: str) -> bool:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from runbook.cluster.member_database import Written
+from runbook.cluster.member_database import StoredMember
 from runbook.model.plan import NewerCopy
-from runbook.sources.copies.copy import Kind, State, described
+from runbook.sources.copies.copy import CopyKind, CopyState, describe_copy
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class StoreState:
 
 
 @dataclass(frozen=True)
-class Source:
+class SnapshotCandidate:
     """The snapshot named on the command line. ``revision`` None: unknown."""
 
     url: str = ""
@@ -34,7 +34,7 @@ class Source:
     revision: int | None = None
     raw: bool = False
     """Whether it has no checksum at its end."""
-    members: tuple[Written, ...] = ()
+    members: tuple[StoredMember, ...] = ()
     """The cluster's members when it was taken."""
     damage: str = ""
     """Warnings for the responder."""
@@ -70,8 +70,8 @@ class FoundCopy:
     """One entry of the ranking. ``last_write`` is in seconds since 1970; it and ``revision`` are 0 if unknown."""
 
     source: str
-    kind: Kind
-    state: State
+    kind: CopyKind
+    state: CopyState
     reason: str
     revision: int = 0
     last_write: int = 0
@@ -79,7 +79,7 @@ class FoundCopy:
     count: int = 1
     lacks: tuple[str, ...] = ()
     """The sources of the usable copies with writes that this one may lack. Only known for those that get a plan."""
-    snapshot: Source | None = None
+    snapshot: SnapshotCandidate | None = None
     """What a plan says of it; None if it is unusable."""
     unplanned_host: str = ""
     """The address of its host, if no plan can have that."""
@@ -89,11 +89,11 @@ class FoundCopy:
     """Those in ``lacks`` that may be of another cluster."""
 
     def __str__(self) -> str:
-        return described(self.source, self.revision, self.last_write)
+        return describe_copy(self.source, self.revision, self.last_write)
 
 
 @dataclass(frozen=True)
-class Searched:
+class SearchedPlace:
     """A place with what it has, or a ``limit`` that the search has reached there."""
 
     place: str

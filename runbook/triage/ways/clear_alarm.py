@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from runbook.model.repairs import NOSPACE, ClearAlarm
 from runbook.survey.cause import Cure, Need
-from runbook.survey.facts.etcd import Data
+from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage.situation import Situation
-from runbook.triage.way import NO_LOGIN, Rank, Way, WayOut, Work
+from runbook.triage.way import NO_LOGIN, Rank, Way, WayRule, Work
 
 
-class ClearAlarms(WayOut):
+class ClearAlarms(WayRule):
     """Let etcd take writes again."""
 
     id = Cure.ALARM
@@ -21,22 +21,24 @@ class ClearAlarms(WayOut):
     def judge(self, situation: Situation) -> Way:
         cluster = situation.cluster
         if not cluster.alarms:
-            return self.closed("no member reports an alarm")
-        if cluster.disputed or any(member.blamed or member.data is Data.CORRUPT for member in cluster.members):
-            return self.closed("the members have different data; clearing the alarm would hide that")
+            return self.rule_out("no member reports an alarm")
+        if cluster.hashes_disagree or any(
+            member.blamed or member.data is MemberDataState.CORRUPT for member in cluster.members
+        ):
+            return self.rule_out("the members have different data; clearing the alarm would hide that")
         if not cluster.serves_its_data:
-            return self.closed("that needs a quorum of members with intact data")
-        return self.opened(
+            return self.rule_out("that needs a quorum of members with intact data")
+        return self.offer(
             Rank.NEEDED_FIRST,
             f"etcd refuses writes because of the alarm {' and '.join(cluster.alarms)}",
             loses="no object, but the old revisions: after `runbook finish`, going back in time needs a snapshot",
             outage="writes fail until the last step; each member pauses while it defragments",
         )
 
-    def work(self, situation: Situation) -> Work:
+    def plan_work(self, situation: Situation) -> Work:
         """Return the entries. The compaction keeps the revisions from which a recent deletion can be undone."""
         cluster = situation.cluster
-        if not cluster.sound:
+        if not cluster.healthy_voters:
             return Work(by_hand=[NO_LOGIN])
         serving = [member for member in cluster.members if member.serves] if NOSPACE in cluster.alarms else []
         if obstacles := [work for member in serving for work in situation.obstacles(member, self.needs)]:
@@ -46,7 +48,9 @@ class ClearAlarms(WayOut):
         ]
         compact_to = {NOSPACE: kept_revisions[0]} if kept_revisions else {}
         manual_defrags = [
-            f"run `etcdctl defrag` on {member.name} too, or name it with --host" for member in serving if member.silent
+            f"run `etcdctl defrag` on {member.name} too, or name it with --host"
+            for member in serving
+            if member.is_silent
         ]
         return Work(
             [ClearAlarm(alarm, compact_to=compact_to.get(alarm, 0)) for alarm in cluster.alarms], manual_defrags

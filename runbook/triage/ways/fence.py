@@ -5,12 +5,12 @@ from __future__ import annotations
 from runbook.model.repairs import Fence
 from runbook.model.services import ETCD
 from runbook.survey.cause import Cure, Need
-from runbook.survey.facts.etcd import Data, Member, names
+from runbook.survey.facts.etcd import MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work
+from runbook.triage.way import Rank, Way, WayRule, Work
 
 
-class FenceEmpty(WayOut):
+class FenceEmpty(WayRule):
     """Stop the hosts that serve an empty cluster."""
 
     id = Cure.FENCE
@@ -20,98 +20,102 @@ class FenceEmpty(WayOut):
     chooses_data = False
 
     def judge(self, situation: Situation) -> Way:
-        serving = serving_empty(situation)
+        serving = find_hosts_serving_empty(situation)
         if not serving:
-            return self.closed("no host serves an empty cluster")
-        where = real_data(situation)
+            return self.rule_out("no host serves an empty cluster")
+        where = locate_real_data(situation)
         if not where:
-            return self.closed("nothing that was read shows where the real data is")
+            return self.rule_out("nothing that was read shows where the real data is")
         danger = "takes writes that will be lost"
         if not any(_has_leader(situation, member) for member in serving):
             danger = "serves nobody now, but any write that it takes later is lost"
-        why = f"an empty cluster on {names(serving)} {danger}; the real data is {where}"
+        why = f"an empty cluster on {list_names(serving)} {danger}; the real data is {where}"
         down = "no API server answers until the real cluster is back"
-        outage = "none for the real cluster" if situation.cluster.quorum else down
-        external_etcd_serves = situation.cluster.quorum and not situation.cluster.stacked
+        outage = "none for the real cluster" if situation.cluster.has_quorum else down
+        external_etcd_serves = situation.cluster.has_quorum and not situation.cluster.stacked
         if external_etcd_serves and (
             api_hosts := [member for member in _find_hosts_to_fence(situation) if member.node.is_api_host]
         ):
-            outage = f"none for etcd; the API server on {names(api_hosts)} stops too, until its member is replaced"
+            outage = f"none for etcd; the API server on {list_names(api_hosts)} stops too, until its member is replaced"
         why_not = "the recommended plan stops that cluster too"
-        return self.opened(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
+        return self.offer(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
 
-    def work(self, situation: Situation) -> Work:
+    def plan_work(self, situation: Situation) -> Work:
         hosts = _find_hosts_to_fence(situation)
         if obstacles := [work for member in hosts for work in situation.obstacles(member, self.needs)]:
             return Work(by_hand=obstacles)
         return Work([Fence(member.name) for member in hosts])
 
 
-def serving_empty(situation: Situation) -> list[Member]:
+def find_hosts_serving_empty(situation: Situation) -> list[MemberFacts]:
     """Return the hosts on which an empty cluster runs, or is about to start again."""
     empty = (
         member
         for member in situation.cluster.members
-        if member.data is Data.EMPTY and not _waits_in_vain(situation, member)
+        if member.data is MemberDataState.EMPTY and not _waits_in_vain(situation, member)
     )
     return [member for member in empty if member.answers or not _stays_down(situation, member)]
 
 
-def _waits_in_vain(situation: Situation, member: Member) -> bool:
+def _waits_in_vain(situation: Situation, member: MemberFacts) -> bool:
     """Return True if it runs, but has never served, while the API servers work with the real cluster's members."""
     has_served = member.answers or member.revision > 1
-    return situation.cluster.quorum and not (
+    return situation.cluster.has_quorum and not (
         situation.cluster.stacked or has_served or situation.process(member).is_stopped
     )
 
 
-def _has_leader(situation: Situation, member: Member) -> bool:
+def _has_leader(situation: Situation, member: MemberFacts) -> bool:
     host = situation.facts.host(member.name)
     return bool(host and host.member and host.member.has_leader)
 
 
-def _stays_down(situation: Situation, member: Member) -> bool:
+def _stays_down(situation: Situation, member: MemberFacts) -> bool:
     process = situation.process(member)
     return process.is_stopped and (process.is_fenced or process.is_switched_off or ETCD in process.unconfigured)
 
 
-def real_data(situation: Situation) -> str:
+def locate_real_data(situation: Situation) -> str:
     """Return where the cluster's data is proven to be; "" without such a proof.
 
     The fence's own check sees only the members. Without another one's data, each etcd must show that it is empty.
     """
     cluster = situation.cluster
     if holders := [
-        member for member in cluster.members if member.data is Data.INTACT or (member.serves and not member.broken)
+        member
+        for member in cluster.members
+        if member.data is MemberDataState.INTACT or (member.serves and not member.is_broken)
     ]:
-        return f"on {names(holders)}"
+        return f"on {list_names(holders)}"
     if any(
         situation.blockers(member, {Need.TRUST_DATA}) for member in cluster.members
     ):  # the newest data may be on that very host
         return ""
-    if not all(member.answers for member in _find_hosts_to_fence(situation) if member.data is Data.EMPTY):
+    if not all(member.answers for member in _find_hosts_to_fence(situation) if member.data is MemberDataState.EMPTY):
         return ""
-    if any(member.has_workloads for member in serving_empty(situation)) and not any(
-        member.data is Data.DAMAGED for member in cluster.members
+    if any(member.has_workloads for member in find_hosts_serving_empty(situation)) and not any(
+        member.data is MemberDataState.DAMAGED for member in cluster.members
     ):
         return ""
     source = cluster.other_source.url if cluster.other_source else cluster.survivor
     if source:
         return f"in {source}"
-    return "in the snapshot" if cluster.snapshot.revision and all(member.broken for member in cluster.members) else ""
+    return (
+        "in the snapshot" if cluster.snapshot.revision and all(member.is_broken for member in cluster.members) else ""
+    )
 
 
-def _find_hosts_to_fence(situation: Situation) -> list[Member]:
+def _find_hosts_to_fence(situation: Situation) -> list[MemberFacts]:
     """Return the hosts that serve an empty cluster, and the other wiped ones: at its next start, each could too."""
-    serving = serving_empty(situation)
+    serving = find_hosts_serving_empty(situation)
     wiped = (
         member
         for member in situation.cluster.members
-        if member.data in (Data.EMPTY, Data.MISSING) and member not in serving
+        if member.data in (MemberDataState.EMPTY, MemberDataState.MISSING) and member not in serving
     )
     may_start = (
         member
         for member in wiped
-        if not (member.silent or situation.process(member).is_fenced or situation.process(member).unconfigured)
+        if not (member.is_silent or situation.process(member).is_fenced or situation.process(member).unconfigured)
     )
     return [*serving, *(member for member in may_start if not situation.obstacles(member, FenceEmpty.needs))]

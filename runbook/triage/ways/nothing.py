@@ -8,10 +8,10 @@ from runbook.survey.collectors.nodes import NODES
 from runbook.survey.collectors.writes import WRITES
 from runbook.survey.facts import NotChecked
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut
+from runbook.triage.way import Rank, Way, WayRule
 
 
-class Nothing(WayOut):
+class DoNothing(WayRule):
     """Leave a healthy cluster alone."""
 
     id = Cure.NOTHING
@@ -20,12 +20,12 @@ class Nothing(WayOut):
 
     def judge(self, situation: Situation) -> Way:
         if situation.faults:
-            return self.closed("the cluster is not healthy")
-        if gaps := blind_spots(situation):
-            return self.closed(gaps)
+            return self.rule_out("the cluster is not healthy")
+        if gaps := describe_blind_spot(situation):
+            return self.rule_out(gaps)
         why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
         loses = "what was deleted stays deleted" if situation.cluster.deletions else "nothing"
-        return self.opened(Rank.OTHERWISE, why, outage="none", loses=loses)
+        return self.offer(Rank.OTHERWISE, why, outage="none", loses=loses)
 
 
 def _may_hide_fault(gap: NotChecked) -> bool:
@@ -33,11 +33,11 @@ def _may_hide_fault(gap: NotChecked) -> bool:
     return gap.id == ANALYZER_FAILED or (bool(gap.host) and gap.id in (NODES.field, WRITES.field))
 
 
-def blind_spots(situation: Situation) -> str:
+def describe_blind_spot(situation: Situation) -> str:
     """Return why the lack of a fault does not show that the cluster works; "" if it does."""
     if failed := [gap.why for gap in situation.analysis.not_checked if _may_hide_fault(gap)]:
         return f"a fault may have been missed: {failed[0]}"
-    if not situation.cluster.quorum:
+    if not situation.cluster.has_quorum:
         return "no member of etcd was seen to serve"
     if not any(host.api for host in situation.facts.hosts):
         return "no API server could be asked"

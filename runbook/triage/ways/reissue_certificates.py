@@ -3,42 +3,42 @@
 from __future__ import annotations
 
 from runbook.model.repairs import Reissue
-from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need, Problem
+from runbook.survey.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need, Problem
 from runbook.survey.causes.certificates import OTHER_CA, REISSUABLE
-from runbook.survey.facts.etcd import Member
+from runbook.survey.facts.etcd import MemberFacts
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work, against_old_data, said, stop_etcd
+from runbook.triage.way import Rank, Way, WayRule, Work, advise_against_old_data, advise_stopping_etcd, join_evidence
 
 
-class ReissueCertificates(WayOut):
+class ReissueCertificatesRule(WayRule):
     """Give a host new keys and certificates."""
 
     id = Cure.REISSUE
     title = "issue new certificates"
     open_if = "a host has another host's certificates or another CA; only offered for a lost or damaged pair"
-    needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES}
+    needs = NEEDS_TO_RUN_ETCD | NEEDS_TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES}
 
     def judge(self, situation: Situation) -> Way:
         hosts = _find_hosts_to_reissue(situation)
         if not hosts:
-            return self.closed("no certificate was found that runbook should issue anew")
+            return self.rule_out("no certificate was found that runbook should issue anew")
         if blockers := [
             problem
             for member in hosts
             for problem in situation.blockers(member, self.needs)
             if problem not in _find_reissuable_flaws(situation, member)
         ]:
-            return self.closed(f"the host would fail with new certificates too: {said(blockers)}")
-        why = said(flaw for member in hosts for flaw in _find_reissuable_flaws(situation, member))
+            return self.rule_out(f"the host would fail with new certificates too: {join_evidence(blockers)}")
+        why = join_evidence(flaw for member in hosts for flaw in _find_reissuable_flaws(situation, member))
         outage = "none for etcd; each API server is down for about a minute, one after the other"
-        if not situation.cluster.quorum:
+        if not situation.cluster.has_quorum:
             outage = "the cluster stays down at least until the hosts have their certificates"
-        if any(situation.cured(member, self.id) for member in hosts):
-            return self.opened(Rank.NEEDED_FIRST, why, outage=outage)
-        return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not="the right files may still exist")
+        if any(situation.faults_cured_by(member, self.id) for member in hosts):
+            return self.offer(Rank.NEEDED_FIRST, why, outage=outage)
+        return self.offer(Rank.BEST_OFFER, why, outage=outage, why_not="the right files may still exist")
 
-    def work(self, situation: Situation) -> Work:
-        if stops := against_old_data(situation):
+    def plan_work(self, situation: Situation) -> Work:
+        if stops := advise_against_old_data(situation):
             return Work(by_hand=stops)
         work = Work()
         for member in _find_hosts_to_reissue(situation):
@@ -50,26 +50,30 @@ class ReissueCertificates(WayOut):
                 if remedy not in flaw_remedies
             ]:
                 work.by_hand += obstacles
-            elif member.broken and process.unit and not (process.is_stopped or situation.cured(member, self.id)):
+            elif (
+                member.is_broken
+                and process.unit
+                and not (process.is_stopped or situation.faults_cured_by(member, self.id))
+            ):
                 work.by_hand.append(
-                    stop_etcd(situation, member, "with new certificates, it might start an empty cluster")
+                    advise_stopping_etcd(situation, member, "with new certificates, it might start an empty cluster")
                 )
             else:
-                files_only = member.broken or process.is_fenced or bool(situation.cluster.needs_restore)
+                files_only = member.is_broken or process.is_fenced or bool(situation.cluster.needs_restore)
                 work.repairs.append(
                     Reissue(member.name, process.moved_manifest, process.config_file, files_only=files_only)
                 )
         return work
 
 
-def _find_reissuable_flaws(situation: Situation, member: Member) -> list[Problem]:
-    return [problem for problem in situation.on(member) if REISSUABLE in problem.details]
+def _find_reissuable_flaws(situation: Situation, member: MemberFacts) -> list[Problem]:
+    return [problem for problem in situation.problems_on(member) if REISSUABLE in problem.details]
 
 
-def _find_hosts_to_reissue(situation: Situation) -> list[Member]:
+def _find_hosts_to_reissue(situation: Situation) -> list[MemberFacts]:
     """Return the hosts. Those with another CA come alone, so that any other host can give the right one."""
     hosts = [member for member in situation.hosts if _find_reissuable_flaws(situation, member)]
     strangers = [
         member for member in hosts if any(flaw.cause is OTHER_CA for flaw in _find_reissuable_flaws(situation, member))
     ]
-    return strangers or [member for member in hosts if situation.cured(member, Cure.REISSUE)] or hosts
+    return strangers or [member for member in hosts if situation.faults_cured_by(member, Cure.REISSUE)] or hosts

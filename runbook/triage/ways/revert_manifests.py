@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import duration, listed
-from runbook.cluster.tested_versions import numbers
+from runbook.cluster.tested_versions import parse_numbers
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from runbook.survey.cause import Cure, Layer, Need, Problem
 from runbook.survey.causes import exits, services
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.services import Former, FormerManifest
+from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
 from runbook.triage.situation import Situation
-from runbook.triage.way import ONLY_EDITS, Rank, Way, WayOut
+from runbook.triage.way import ONLY_EDITS, Rank, Way, WayRule
 
-RECENT = 86_400
+RECENT_SECONDS = 86_400
 """Seconds for which an edit or an upgrade counts as the likely cause of a failure."""
 _CAUSED_BY_MANIFEST = (
     *(services.MANIFEST_MISSING, services.MANIFEST_REFUSED, services.NO_HOST_NETWORK, services.PROBE_FAILS),
@@ -27,7 +27,7 @@ _NOT_CURED_BY_REVERT = (
 """The last two are also what a sound pod shows in its first minute."""
 
 
-class RevertToFormer(WayOut):
+class RevertToFormer(WayRule):
     """Put back the last manifests that can have worked. ``triage/former_manifests.py`` finds them."""
 
     id = Cure.REVERT
@@ -36,13 +36,13 @@ class RevertToFormer(WayOut):
     needs_members = False
 
     def judge(self, situation: Situation) -> Way:
-        revertible = to_revert(situation)
+        revertible = find_hosts_to_revert(situation)
         if not revertible:
             searched = [(host.name, host.former) for host in situation.facts.hosts if host.former]
             if not searched:
-                return self.closed("nothing shows that a change of a manifest has failed")
+                return self.rule_out("nothing shows that a change of a manifest has failed")
             refused = "; ".join(f"on {name}, {why}" for name, former in searched for why in former.refused)
-            return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
+            return self.rule_out(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
         why = "; ".join(
             f"{host.name} can go back to {listed(map(_describe_manifest, former.chosen))}"
             for host, former in revertible
@@ -55,28 +55,28 @@ class RevertToFormer(WayOut):
         ):
             loses = "the writes that only the other directory has"
             why_not = "a person must choose between the two"
-            return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
+            return self.offer(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
         if doubt := situation.cluster.needs_restore or next(_find_doubts(situation, revertible), ""):
-            return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
-        return self.opened(Rank.REPAIR, why, outage=outage, loses=ONLY_EDITS, remark=why)
+            return self.offer(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
+        return self.offer(Rank.REPAIR, why, outage=outage, loses=ONLY_EDITS, remark=why)
 
 
 def _is_down(situation: Situation) -> bool:
     """Return True if no API server can serve. One that was not asked may."""
-    if not situation.cluster.quorum:
+    if not situation.cluster.has_quorum:
         return True
     failing_hosts = {host.name for host in situation.facts.hosts if situation.facts.works(host, API_SERVER) is False}
     api_hosts = {member.name for member in situation.hosts if member.node.is_api_host}
     return bool(api_hosts) and api_hosts <= failing_hosts
 
 
-def to_revert(situation: Situation) -> list[tuple[HostFacts, Former]]:
+def find_hosts_to_revert(situation: Situation) -> list[tuple[HostFacts, FormerManifestChoice]]:
     """Return the hosts with former manifests. One whose etcd is down comes first, because the others may need it."""
     revertible = [(host, host.former) for host in situation.facts.hosts if host.former and host.former.chosen]
     return sorted(revertible, key=lambda pair: situation.facts.works(pair[0], ETCD) is not False)
 
 
-def failing(situation: Situation, host: HostFacts) -> list[Problem]:
+def find_manifest_faults(situation: Situation, host: HostFacts) -> list[Problem]:
     """Return the faults of a host that a former manifest may cure, unless another way's plan cures them all."""
     problems = [
         problem
@@ -94,9 +94,9 @@ def version_before_upgrade(situation: Situation) -> str:
 
     Once kubeadm-config has the new version, the way leads forward: `kubeadm upgrade node` on the other hosts.
     """
-    versions = sorted(filter(numbers, _versions_in_use(situation, API_SERVER)), key=numbers)
+    versions = sorted(filter(parse_numbers, _versions_in_use(situation, API_SERVER)), key=parse_numbers)
     first = situation.facts.kubeadm_version or "".join(versions[:1])
-    return first if versions and numbers(first) < numbers(versions[-1]) else ""
+    return first if versions and parse_numbers(first) < parse_numbers(versions[-1]) else ""
 
 
 def _describe_manifest(manifest: FormerManifest) -> str:
@@ -105,10 +105,10 @@ def _describe_manifest(manifest: FormerManifest) -> str:
     return f"{place} ({version}saved {duration(max(0, manifest.saved_ago))} ago)"
 
 
-def _find_doubts(situation: Situation, revertible: list[tuple[HostFacts, Former]]) -> Iterator[str]:
+def _find_doubts(situation: Situation, revertible: list[tuple[HostFacts, FormerManifestChoice]]) -> Iterator[str]:
     """Yield why a program should not take this way by itself."""
     cluster = situation.cluster
-    cured = [problem for host, _ in revertible for problem in failing(situation, host)]
+    cured = [problem for host, _ in revertible for problem in find_manifest_faults(situation, host)]
     if not any(problem.is_fault for problem in cured):
         yield "these pods work, so you can also finish the upgrade, or correct the manifest"
     with_etcd = {
@@ -124,17 +124,17 @@ def _find_doubts(situation: Situation, revertible: list[tuple[HostFacts, Former]
             yield f"another fault comes first: {fault.id}"
     able = [
         member
-        for member in cluster.voting
-        if member.name in with_etcd or (not member.broken and (member.answers or member.name in names))
+        for member in cluster.voting_members
+        if member.name in with_etcd or (not member.is_broken and (member.answers or member.name in names))
     ]
-    if not cluster.quorum and len(able) < cluster.majority:
+    if not cluster.has_quorum and len(able) < cluster.majority:
         yield "etcd would still have no quorum"
     for host, former in revertible:
         yield from _find_doubts_on_host(situation, host, former)
 
 
-def _find_doubts_on_host(situation: Situation, host: HostFacts, former: Former) -> Iterator[str]:
-    faults = (problem for problem in failing(situation, host) if problem.is_fault)
+def _find_doubts_on_host(situation: Situation, host: HostFacts, former: FormerManifestChoice) -> Iterator[str]:
+    faults = (problem for problem in find_manifest_faults(situation, host) if problem.is_fault)
     if any(not blames_manifest(fault) and not was_edited(fault, host) for fault in faults):
         yield f"the manifest on {host.name} has not changed in the last day, so the cause may be elsewhere"
     for manifest in former.chosen:
@@ -143,7 +143,7 @@ def _find_doubts_on_host(situation: Situation, host: HostFacts, former: Former) 
             situation.facts.kubeadm_version,
             *_versions_in_use(situation, manifest.component),
         )
-        if manifest.version not in in_use and manifest.saved_ago > RECENT:
+        if manifest.version not in in_use and manifest.saved_ago > RECENT_SECONDS:
             yield f"{manifest.path} may be from before an upgrade that has succeeded"
 
 
@@ -165,7 +165,7 @@ def blames_manifest(problem: Problem) -> bool:
 
 def may_blame_manifest(problem: Problem, host: HostFacts) -> bool:
     """Return True for a problem of a static pod that another manifest may not have."""
-    service = host.services.of(problem.service) if host.services else None
+    service = host.services.named(problem.service) if host.services else None
     if not service or service.is_unit or problem.cause in _NOT_CURED_BY_REVERT or Cure.REPLACE in problem.cured_by:
         return False
     if blames_manifest(problem):
@@ -176,5 +176,5 @@ def may_blame_manifest(problem: Problem, host: HostFacts) -> bool:
 
 def was_edited(problem: Problem, host: HostFacts) -> bool:
     """Return True if the manifest of the problem's pod has changed recently."""
-    service = host.services.of(problem.service) if host.services else None
-    return bool(service and service.changed_ago is not None and service.changed_ago < RECENT)
+    service = host.services.named(problem.service) if host.services else None
+    return bool(service and service.changed_ago is not None and service.changed_ago < RECENT_SECONDS)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data
+from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, said
-from runbook.triage.ways.restoring import Restore, blockers, with_option
+from runbook.triage.way import Rank, Way, join_evidence
+from runbook.triage.ways.restoring import RestoreRule, find_restore_blockers, with_option
 
 
-class SalvageDisk(Restore):
+class SalvageDisk(RestoreRule):
     """Restore what can still be read of a damaged disk."""
 
     id = Cure.SALVAGE
@@ -17,27 +17,32 @@ class SalvageDisk(Restore):
     open_if = "no member's data is intact, and a damaged database or log is left; it is never recommended"
     lost = "[what cannot be read](../other-clusters.md#salvage-a-damaged-disk), which is only partly known"
 
-    def choose(self, situation: Situation) -> Way:
+    def judge_source(self, situation: Situation) -> Way:
         cluster = situation.cluster
-        if cluster.viable or any(member.data is Data.INTACT for member in cluster.members):
-            return self.closed("a member's data is intact, or may be")
-        damaged = [member for member in cluster.members if member.data is Data.DAMAGED and not member.bare]
+        if cluster.is_viable or any(member.data is MemberDataState.INTACT for member in cluster.members):
+            return self.rule_out("a member's data is intact, or may be")
+        damaged = [member for member in cluster.members if member.data is MemberDataState.DAMAGED and not member.bare]
         # With this fault the database is verified, and `survivor` restores all that there is.
         damaged = [member for member in damaged if member.fault != "old-log-damaged"]
         if not damaged or (cluster.survivor and cluster.complete):
-            return self.closed("no damaged disk has more to give")
-        if faults := blockers(situation):
-            return self.closed(f"a restored member would fail too: {said(faults)}")
+            return self.rule_out("no damaged disk has more to give")
+        if faults := find_restore_blockers(situation):
+            return self.rule_out(f"a restored member would fail too: {join_evidence(faults)}")
         best = max(damaged, key=lambda member: (member.revision, member.has_database, member.name))
         source = f"member://{best.name}?salvage=true"
-        if best.answers or any(member.data in (Data.FOREIGN, Data.REMOVED, Data.CORRUPT) for member in cluster.members):
+        if best.answers or any(
+            member.data in (MemberDataState.FOREIGN, MemberDataState.REMOVED, MemberDataState.CORRUPT)
+            for member in cluster.members
+        ):
             source = with_option(source, "force=true")
         why = f"the data of {best.name} is damaged, but parts of it may be readable"
         loses = "what cannot be read; the preview lists what is missing or may be stale, and what cannot be known"
-        return self.restoring(cluster, Rank.OFFER, why, source, loses, (), "only a person can accept an unknown loss")
+        return self.offer_restore(
+            cluster, Rank.OFFER, why, source, loses, (), "only a person can accept an unknown loss"
+        )
 
 
-def is_all_that_is_left(situation: Situation) -> bool:
+def is_salvage_the_only_option(situation: Situation) -> bool:
     """Return True if a salvage is possible, and no other source is known."""
     cluster = situation.cluster
     if any(map(cluster.failed_login, cluster.members)):

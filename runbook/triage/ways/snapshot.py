@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from runbook.members.recovery.moment import rfc3339
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Data, names
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, list_names
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way
-from runbook.triage.ways.restoring import Restore, after
-from runbook.triage.ways.salvage import is_all_that_is_left
+from runbook.triage.ways.restoring import RestoreRule, losses_after
+from runbook.triage.ways.salvage import is_salvage_the_only_option
 
 
-class FromSnapshot(Restore):
+class FromSnapshot(RestoreRule):
     """Restore a backup."""
 
     id = Cure.SNAPSHOT
@@ -22,13 +22,13 @@ class FromSnapshot(Restore):
     open_if = "there is a snapshot, or no usable database was found; a log that continues the snapshot is applied to it"
     lost = "all changes since the snapshot, or since the end of that log"
 
-    def choose(self, situation: Situation) -> Way:
+    def judge_source(self, situation: Situation) -> Way:
         cluster = situation.cluster
         if _has_data(cluster) and not cluster.snapshot.url:
-            return self.closed("no usable --snapshot was given, and a member still has data")
+            return self.rule_out("no usable --snapshot was given, and a member still has data")
         rank, why_not = _rank(situation)
         if cluster.replay:
-            way = self.restoring(
+            way = self.offer_restore(
                 cluster,
                 rank,
                 f"{_why(cluster)}; {cluster.replay.what}",
@@ -38,19 +38,19 @@ class FromSnapshot(Restore):
                 why_not,
             )
         else:
-            way = self.restoring(
+            way = self.offer_restore(
                 cluster,
                 rank,
                 _why(cluster),
                 cluster.snapshot.url,
                 _describe_loss(cluster),
-                after(cluster.snapshot.revision or 0),
+                losses_after(cluster.snapshot.revision or 0),
                 why_not,
             )
         return replace(way, remark="; ".join(_list_remarks(cluster)))
 
 
-def _has_data(cluster: Cluster) -> bool:
+def _has_data(cluster: ClusterFacts) -> bool:
     return bool(cluster.survivor or cluster.other_source or cluster.serves_its_data)
 
 
@@ -59,25 +59,25 @@ def _rank(situation: Situation) -> tuple[Rank, str]:
     cluster = situation.cluster
     is_newer = _is_newer_than_the_disks(cluster)
     why_not = "it is the last resort"
-    if unread := [member for member in cluster.members if member.data is Data.UNKNOWN]:
-        why_not = f"the data of {names(unread)} was not verified, and may be newer than any snapshot"
-    if (cluster.viable and not cluster.needs_restore) or (unread and not (is_newer and cluster.survivor)):
+    if unread := [member for member in cluster.members if member.data is MemberDataState.UNKNOWN]:
+        why_not = f"the data of {list_names(unread)} was not verified, and may be newer than any snapshot"
+    if (cluster.is_viable and not cluster.needs_restore) or (unread and not (is_newer and cluster.survivor)):
         return (Rank.BEST_OFFER if is_newer else Rank.OFFER), why_not
-    if is_all_that_is_left(situation):
+    if is_salvage_the_only_option(situation):
         return Rank.OFFER, "no snapshot is known"
     return (Rank.BEST_RESTORE if is_newer else Rank.RESTORE), why_not
 
 
-def _describe_found_source(cluster: Cluster) -> str:
+def _describe_found_source(cluster: ClusterFacts) -> str:
     """Describe a source that nobody has named; "" for any other."""
     if not (cluster.snapshot.searched and cluster.snapshot.url):
         return ""
-    if cluster.newer_than(cluster.snapshot.url):
+    if cluster.copies_newer_than(cluster.snapshot.url):
         return "the best backup that triage may choose by itself"
     return "the newest good backup on the hosts"
 
 
-def _why(cluster: Cluster) -> str:
+def _why(cluster: ClusterFacts) -> str:
     reasons = [] if _has_data(cluster) else ["no disk that was read has a database that can be trusted"]
     if description := _describe_found_source(cluster):
         reasons.append(f"{description} is {cluster.snapshot.url}")
@@ -85,7 +85,7 @@ def _why(cluster: Cluster) -> str:
     return "; ".join(reasons) or given
 
 
-def _list_remarks(cluster: Cluster) -> Iterator[str]:
+def _list_remarks(cluster: ClusterFacts) -> Iterator[str]:
     if description := _describe_found_source(cluster):
         yield f"the source is {description}"
     if _is_newer_than_the_disks(cluster):
@@ -94,19 +94,19 @@ def _list_remarks(cluster: Cluster) -> Iterator[str]:
         yield cluster.replay.what
 
 
-def _describe_loss(cluster: Cluster) -> str:
+def _describe_loss(cluster: ClusterFacts) -> str:
     loses = "every change since the snapshot"
     if (copy := cluster.copy_of(cluster.snapshot.url)) and copy.last_write:
         loses += f", whose last write was at {rfc3339(copy.last_write)}"
     snapshot_revision = cluster.snapshot.revision or 0
-    newest = max((member.revision for member in cluster.members if member.data is Data.INTACT), default=0)
+    newest = max((member.revision for member in cluster.members if member.data is MemberDataState.INTACT), default=0)
     newest = max(newest, cluster.other_source.revision if cluster.other_source else 0)
     if newest >= snapshot_revision > 0 and not cluster.copies:
         loses += f": it has revision {snapshot_revision}, and the members have {newest}"
     return loses
 
 
-def _is_newer_than_the_disks(cluster: Cluster) -> bool:
+def _is_newer_than_the_disks(cluster: ClusterFacts) -> bool:
     """The saved facts of an older release have no ranking, but only revisions."""
     source = cluster.replay or cluster.snapshot
     if copy := cluster.copy_of(source.url):

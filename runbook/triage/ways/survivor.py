@@ -6,14 +6,20 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Data, Member, names
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
-from runbook.triage.way import Loss, Rank, Way, said
-from runbook.triage.ways.restoring import Restore, after, blockers, passed_over, with_option
+from runbook.triage.way import LostWrites, Rank, Way, join_evidence
+from runbook.triage.ways.restoring import (
+    RestoreRule,
+    describe_unverified_data,
+    find_restore_blockers,
+    losses_after,
+    with_option,
+)
 from runbook.triage.young_log import LACKS_WRITES
 
 
-class Survivor(Restore):
+class FromSurvivor(RestoreRule):
     """Restore the best data that is left on the members' disks."""
 
     id = Cure.SURVIVOR
@@ -21,16 +27,16 @@ class Survivor(Restore):
     open_if = "quorum or most members' data is lost, and a database is left, also without its log or set aside"
     lost = "[at most the last writes](../incident.md#recover-from-lost-quorum), or those since it was set aside"
 
-    def choose(self, situation: Situation) -> Way:
+    def judge_source(self, situation: Situation) -> Way:
         cluster = situation.cluster
         if cluster.serves_its_data and not cluster.log_lacks_writes:
-            return self.closed("the cluster has quorum, and serves this data already")
+            return self.rule_out("the cluster has quorum, and serves this data already")
         if not (cluster.survivor or cluster.other_source):
-            return self.closed("no usable database was found on the members' disks")
-        if cluster.disputed:
-            return self.closed("the members have different data, and no majority shows which is right")
-        if faults := blockers(situation):
-            return self.closed(f"a restored member would fail too: {said(faults)}")
+            return self.rule_out("no usable database was found on the members' disks")
+        if cluster.hashes_disagree:
+            return self.rule_out("the members have different data, and no majority shows which is right")
+        if faults := find_restore_blockers(situation):
+            return self.rule_out(f"a restored member would fail too: {join_evidence(faults)}")
         return self._open_with_best_disk(situation)
 
     def _open_with_best_disk(self, situation: Situation) -> Way:
@@ -39,21 +45,21 @@ class Survivor(Restore):
             source = cluster.other_source.url
             what = cluster.other_source.what
             loses = cluster.other_source.loses
-            losses = after(cluster.other_source.revision)
-            why_not = passed_over(cluster)
+            losses = losses_after(cluster.other_source.revision)
+            why_not = describe_unverified_data(cluster)
         else:
             source = cluster.survivor
             what = "the freshest disk that is left"
             loses, losses = _describe_loss(cluster)
             why_not = ""
-        if cluster.quorum and source.startswith("member://"):
+        if cluster.has_quorum and source.startswith("member://"):
             source = with_option(source, "force=true")
         need, why_needless = self._describe_need(situation)
         why_not = why_needless or why_not
         why = f"{need}; {what} can restore the cluster"
-        way = self.restoring(cluster, Rank.OFFER if why_not else Rank.RESTORE, why, source, loses, losses, why_not)
+        way = self.offer_restore(cluster, Rank.OFFER if why_not else Rank.RESTORE, why, source, loses, losses, why_not)
         remarks = [need] if situation.is_deadlocked or cluster.serves_its_data or cluster.needs_restore else []
-        if cluster.viable and situation.needs_new_member_list:
+        if cluster.is_viable and situation.needs_new_member_list:
             remarks.append("without a quorum, only a restore can correct the member list")
         if cluster.other_source:
             remarks.append(f"the source is {what.removesuffix(',')}")
@@ -63,41 +69,44 @@ class Survivor(Restore):
     def _describe_need(self, situation: Situation) -> tuple[str, str]:
         """Return what the restore cures, and why it may not be needed yet; "" if it is needed."""
         cluster = situation.cluster
-        evidence = said(fault for fault in situation.faults if self.id in fault.cured_by)
+        evidence = join_evidence(fault for fault in situation.faults if self.id in fault.cured_by)
         if situation.is_deadlocked:
-            return f"{evidence}, and keeps {names(situation.held_back)} from starting", ""
-        if cluster.serves_its_data and not cluster.cannot_grow:
+            return f"{evidence}, and keeps {list_names(situation.held_back)} from starting", ""
+        if cluster.serves_its_data and not cluster.cannot_replace_member:
             return LACKS_WRITES, "it is needed only before a host joins"
         if cluster.needs_restore:
             return cluster.needs_restore, ""
         if cluster.serves_its_data:
-            return f"{names(cluster.broken)} cannot join: {LACKS_WRITES}", ""
-        if cluster.viable and not situation.needs_new_member_list:
+            return f"{list_names(cluster.broken_members)} cannot join: {LACKS_WRITES}", ""
+        if cluster.is_viable and not situation.needs_new_member_list:
             return "the cluster has no quorum", "it is needed only if no majority can come back"
         return evidence, ""
 
 
-def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
+def with_last_writes(way: Way, sources: Sequence[MemberFacts]) -> Way:
     """Add what is lost if one of the members whose data is restored still takes writes."""
     serving = [member for member in sources if member.serves]
     if not serving:
         return way
-    late_writes = f"etcd still serves on {names(serving)}, so you also lose new writes that arrive during the run"
+    late_writes = f"etcd still serves on {list_names(serving)}, so you also lose new writes that arrive during the run"
     revision = min(member.revision for member in serving)
-    return replace(way, loses=f"{way.loses}; {late_writes}", losses=(*way.losses, *after(revision)))
+    return replace(way, loses=f"{way.loses}; {late_writes}", losses=(*way.losses, *losses_after(revision)))
 
 
-def _describe_loss(cluster: Cluster) -> tuple[str, tuple[Loss, ...]]:
-    if cluster.newer_than(cluster.survivor):
+def _describe_loss(cluster: ClusterFacts) -> tuple[str, tuple[LostWrites, ...]]:
+    if cluster.copies_newer_than(cluster.survivor):
         return "writes that the members' disks lack", ()
-    started = [member for member in cluster.voting if member.started]
+    started = [member for member in cluster.voting_members if member.started]
     if cluster.complete and cluster.passed_over.names:
         return "no write that a majority has acknowledged", ()
     if cluster.complete:
         return "no acknowledged write: a majority of the logs is intact", ()
-    if len(started) < len(cluster.voting) and all(member.data is Data.INTACT for member in started):
+    if len(started) < len(cluster.voting_members) and all(member.data is MemberDataState.INTACT for member in started):
         return "no acknowledged write: the log of every member that has ever run is intact", ()
     if with_damaged_log := [member for member in cluster.members if member.fault == "log-damaged"]:
-        loses = f"writes after the damage in the log of {names(with_damaged_log)}, unless another member's log has them"
-        return loses, (Loss("after-log-damage", tuple(member.name for member in with_damaged_log)),)
+        loses = (
+            f"writes after the damage in the log of {list_names(with_damaged_log)}, "
+            "unless another member's log has them"
+        )
+        return loses, (LostWrites("after-log-damage", tuple(member.name for member in with_damaged_log)),)
     return "writes that only the lost members had; none if the survivor was up to date", ()

@@ -6,15 +6,15 @@ from runbook.base.text import listed
 from runbook.model.repairs import Undelete
 from runbook.planfile.repair import MAX_REPAIRS
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Deletion
-from runbook.triage.deletions import described, to_undo
+from runbook.survey.facts.etcd import ClusterFacts, NamespaceDeletion
+from runbook.triage.deletions import describe_deletions, select_deletions_to_undo
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work
-from runbook.triage.ways.point_in_time import base_of
+from runbook.triage.way import Rank, Way, WayRule, Work
+from runbook.triage.ways.point_in_time import find_source_before
 from runbook.triage.ways.restoring import with_option
 
 
-class UndeleteObjects(WayOut):
+class UndeleteObjects(WayRule):
     """Create the deleted objects again, through the API."""
 
     id = Cure.UNDELETE
@@ -23,35 +23,35 @@ class UndeleteObjects(WayOut):
 
     def judge(self, situation: Situation) -> Way:
         cluster = situation.cluster
-        burst = to_undo(situation.cluster.deletions)
+        burst = select_deletions_to_undo(situation.cluster.deletions)
         if not burst:
-            return self.closed("no recent deletion of a namespace was found; `runbook undelete` takes any object")
-        why = described(burst)
+            return self.rule_out("no recent deletion of a namespace was found; `runbook undelete` takes any object")
+        why = describe_deletions(burst)
         gone = [deletion.target for deletion in burst if not _make_undelete(cluster, deletion, "")]
         if cluster.alarms or not cluster.serves_its_data or not _find_working_host(situation):
-            return self.closed(f"{why}, but an API server must take writes first")
+            return self.rule_out(f"{why}, but an API server must take writes first")
         if any(deletion.in_wide_range for deletion in burst):
-            return self.closed(f"{why} with a whole range of etcd's keys, so any other object may be gone too")
+            return self.rule_out(f"{why} with a whole range of etcd's keys, so any other object may be gone too")
         if len(burst) > MAX_REPAIRS:
-            return self.closed(f"{why}, but one `runbook undelete` takes at most {MAX_REPAIRS}")
+            return self.rule_out(f"{why}, but one `runbook undelete` takes at most {MAX_REPAIRS}")
         if burst[-1].target in gone:
-            return self.closed(f"{why}, but etcd has compacted: name an older snapshot with --snapshot")
+            return self.rule_out(f"{why}, but etcd has compacted: name an older snapshot with --snapshot")
         if gone:
             why += f"; {listed(gone)} can only come back from an older snapshot"
         loses = "no other write; deleted volumes and old tokens do not come back"
-        if any(not base_of(cluster, deletion) for deletion in burst if deletion.target not in gone):
+        if any(not find_source_before(cluster, deletion) for deletion in burst if deletion.target not in gone):
             loses = f"the changes to these objects since the snapshot, but {loses}"
-        if cluster.lacks_object:
+        if cluster.lacks_needed_object:
             remark = why if gone else ""
             why += "; the control plane needs that"
-            return self.opened(Rank.REPAIR, why, outage="none", loses=loses, remark=remark)
+            return self.offer(Rank.REPAIR, why, outage="none", loses=loses, remark=remark)
         why_not = "only you know whether the deletion was intended"
-        return self.opened(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)
+        return self.offer(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)
 
-    def work(self, situation: Situation) -> Work:
+    def plan_work(self, situation: Situation) -> Work:
         entries = (
             _make_undelete(situation.cluster, deletion, _find_working_host(situation))
-            for deletion in to_undo(situation.cluster.deletions)
+            for deletion in select_deletions_to_undo(situation.cluster.deletions)
         )
         return Work([repair for repair in entries if repair])
 
@@ -60,18 +60,23 @@ def _find_working_host(situation: Situation) -> str:
     """Return a host whose API server is ready, and reads the cluster's own data; "" if there is none."""
     ready = {host.name for host in situation.facts.hosts if host.api and host.api.ready and not host.api.admin_error}
     return next(
-        (member.name for member in (*situation.cluster.sound, *situation.cluster.clients) if member.name in ready), ""
+        (
+            member.name
+            for member in (*situation.cluster.healthy_voters, *situation.cluster.clients)
+            if member.name in ready
+        ),
+        "",
     )
 
 
-def _make_undelete(cluster: Cluster, deletion: Deletion, via: str) -> Undelete | None:
+def _make_undelete(cluster: ClusterFacts, deletion: NamespaceDeletion, via: str) -> Undelete | None:
     """Other ConfigMaps may have gone with kubeadm's. Those that exist are not touched."""
     target = f"configmaps -n {deletion.namespace}" if deletion.key else deletion.target
-    base = base_of(cluster, deletion)
+    base = find_source_before(cluster, deletion)
     if base.startswith("member://") and not deletion.key:
         return Undelete(target, via=via)
     if base:
         return Undelete(target, source=with_option(base, f"until=before-delete:{deletion.target}"), via=via)
-    if 0 < (cluster.undoing.revision or 0) < deletion.revision:
-        return Undelete(target, source=cluster.undoing.url, via=via)
+    if 0 < (cluster.undo_snapshot.revision or 0) < deletion.revision:
+        return Undelete(target, source=cluster.undo_snapshot.url, via=via)
     return None

@@ -27,7 +27,7 @@ OUTAGE = "outage"
 PAUSED = "paused"
 PAUSE_ENDED = "pause-ended"
 """No plan lists this event. It only resolves PagerDuty's alert for a pause."""
-BY_STATE = {
+EVENT_BY_STATUS = {
     RunStatus.HALTED: "halted",
     RunStatus.STUCK: "halted",
     RunStatus.COMPLETE: "complete",
@@ -35,7 +35,7 @@ BY_STATE = {
     RunStatus.ROLLED_BACK: "rolled-back",
 }
 """The event for each state of the run that has one."""
-MEANS = {
+MESSAGES = {
     OUTAGE: "the outage begins: the control plane is being stopped for a restore",
     PAUSED: "the run has paused as planned, until somebody resumes it",
     PAUSE_ENDED: "the pause is over",
@@ -45,7 +45,7 @@ MEANS = {
     "rolled-back": "the run was rolled back: the cluster uses its old data",
 }
 """The message for each event."""
-OF_REPAIR = {
+REPAIR_MESSAGES = {
     "complete": "the cluster is repaired and verified",
     "unverified": "the steps of the repair are done, but a check failed",
     "rolled-back": "the repair was taken back, as far as its steps have an undo",
@@ -93,7 +93,7 @@ class Notification:
         }
 
 
-class Events:
+class EventDetector:
     """Follows a run's journal. ``earlier_lines`` has the lines of earlier engines, which have posted their events."""
 
     def __init__(self, plan: str, run: str, effects: Mapping[Effect, str], earlier_lines: Iterable[Line]) -> None:
@@ -124,7 +124,7 @@ class Events:
     def _find_event(self, entry: Entry) -> str:
         history = self._history
         if isinstance(entry, StateChange):  # a run that a check refused has changed nothing
-            return "" if history.was_refused else BY_STATE.get(history.status, "")
+            return "" if history.was_refused else EVENT_BY_STATUS.get(history.status, "")
         return OUTAGE if history.in_outage else ""
 
     def _make_notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
@@ -149,9 +149,9 @@ class Events:
 
 
 def _describe_event(event: str, history: RunHistory) -> str:
-    messages = dict(MEANS)
+    messages = dict(MESSAGES)
     if history.repairs:
-        messages |= OF_REPAIR
+        messages |= REPAIR_MESSAGES
     if history.is_on_fresh_hosts:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:

@@ -20,8 +20,8 @@ from runbook.base.waits import WAITS
 from runbook.model.events import Event
 from runbook.model.webhook import Fault
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets
-from runbook.view.notify.events import Events, Notification
-from runbook.view.notify.posting import Answer, post
+from runbook.view.notify.events import EventDetector, Notification
+from runbook.view.notify.posting import PostResult, post
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -29,33 +29,33 @@ if TYPE_CHECKING:
     from runbook.model.webhook import Webhook
     from runbook.runs.journal import Journal, Line
 
-TRIES = 3
+MAX_TRIES = 3
 """Maximum number of posts of one event to one webhook."""
 LONGEST_PAUSE = 60.0
 """A webhook that asks for a longer pause gets no more tries, because later events wait behind this one."""
 
 
-UNANSWERED = Answer(Fault.SILENT)
+UNANSWERED = PostResult(Fault.SILENT)
 
 
 @dataclass
-class Delivery:
+class WebhookDelivery:
     """One notification for one webhook. Its answer is that of the last try, silence before the first."""
 
     notification: Notification
-    answer: Answer = UNANSWERED
+    answer: PostResult = UNANSWERED
     tries: int = 0
-    settled: bool = False
+    is_settled: bool = False
 
 
 class Mailbox:
-    """One webhook, ``place`` is its key in the plan."""
+    """One webhook, ``plan_key`` is its key in the plan."""
 
     def __init__(self, plan_key: str, webhook: Webhook) -> None:
-        self.place = plan_key
+        self.plan_key = plan_key
         self.webhook = webhook
-        self.deliveries: list[Delivery] = []
-        self._waiting: SimpleQueue[Delivery | None] = SimpleQueue()
+        self.deliveries: list[WebhookDelivery] = []
+        self._waiting: SimpleQueue[WebhookDelivery | None] = SimpleQueue()
         self._thread: threading.Thread | None = None
         self._closed = False
 
@@ -64,11 +64,11 @@ class Mailbox:
         adapted = notification.adapt_to(self.webhook)
         if adapted is None:
             return
-        delivery = Delivery(adapted)
+        delivery = WebhookDelivery(adapted)
         self.deliveries.append(delivery)
         self._waiting.put(delivery)
         if self._thread is None:
-            thread = threading.Thread(target=self._work, name=self.place, daemon=True)
+            thread = threading.Thread(target=self._work, name=self.plan_key, daemon=True)
             with contextlib.suppress(RuntimeError):  # no more threads: the event counts as undelivered
                 thread.start()
                 self._thread = thread
@@ -85,19 +85,19 @@ class Mailbox:
                 return
             with contextlib.suppress(Exception):
                 self._deliver(delivery)
-            delivery.settled = True
+            delivery.is_settled = True
 
-    def _deliver(self, delivery: Delivery) -> None:
+    def _deliver(self, delivery: WebhookDelivery) -> None:
         try:
             secrets = read_webhook_secrets(self.webhook)
         except UnusableSecret as error:
-            delivery.answer = Answer(error.fault)
+            delivery.answer = PostResult(error.fault)
             return
         body = json.dumps(delivery.notification.document(self.webhook.form, secrets.routing_key)).encode()
-        while delivery.tries < TRIES and not self._closed:
+        while delivery.tries < MAX_TRIES and not self._closed:
             delivery.tries += 1
             delivery.answer = post(secrets.url, body, secrets.headers)
-            if delivery.answer.final or delivery.answer.retry_after > LONGEST_PAUSE or delivery.tries == TRIES:
+            if delivery.answer.is_final or delivery.answer.retry_after > LONGEST_PAUSE or delivery.tries == MAX_TRIES:
                 return
             time.sleep(max(WAITS.post_pause, delivery.answer.retry_after))
 
@@ -107,9 +107,9 @@ class Notifier:
 
     def __init__(self, plan: Plan, procedure: Procedure, run: str, earlier_lines: Sequence[Line]) -> None:
         self._mailboxes = [Mailbox(f"spec.notify[{index}]", webhook) for index, webhook in enumerate(plan.notify)]
-        self._events: Events | None = None
+        self._events: EventDetector | None = None
         with contextlib.suppress(Exception):
-            self._events = Events(plan.name, run, procedure.effects, earlier_lines) if self._mailboxes else None
+            self._events = EventDetector(plan.name, run, procedure.effects, earlier_lines) if self._mailboxes else None
 
     def __call__(self, line: Line) -> None:
         """Take one line of the journal, in microseconds."""
@@ -132,7 +132,7 @@ class Notifier:
 
     def _wait_for_deliveries(self) -> None:
         until = time.monotonic() + WAITS.last_posts
-        while time.monotonic() < until and any(not delivery.settled for _, delivery in self._deliveries()):
+        while time.monotonic() < until and any(not delivery.is_settled for _, delivery in self._deliveries()):
             time.sleep(0.01)
 
     def _record_failures(self, journal: Journal) -> None:
@@ -144,5 +144,5 @@ class Notifier:
                 fields = {"webhook": plan_key, "about": delivery.notification.event, "reason": str(fault)}
                 journal.append(Event.UNDELIVERED, {**fields, "status": status, "tries": delivery.tries})
 
-    def _deliveries(self) -> list[tuple[str, Delivery]]:
-        return [(mailbox.place, delivery) for mailbox in self._mailboxes for delivery in mailbox.deliveries]
+    def _deliveries(self) -> list[tuple[str, WebhookDelivery]]:
+        return [(mailbox.plan_key, delivery) for mailbox in self._mailboxes for delivery in mailbox.deliveries]

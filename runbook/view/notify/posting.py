@@ -28,12 +28,12 @@ from urllib.request import (
 )
 
 from runbook import __version__
-from runbook.base.untrusted import whole
+from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
 from runbook.model.webhook import Fault
 
 
-class Answer(NamedTuple):
+class PostResult(NamedTuple):
     """The result of a post: its fault, None if the webhook accepted it, and the HTTP status if that was the reason."""
 
     fault: Fault | None
@@ -42,24 +42,24 @@ class Answer(NamedTuple):
     """Seconds after which the server wants the next try."""
 
     @property
-    def final(self) -> bool:
+    def is_final(self) -> bool:
         """True if another try would get the same answer."""
         refused = 300 <= self.status < 500 and self.status not in (408, 425, 429)
         return refused or self.fault in (None, Fault.UNTRUSTED)
 
 
-def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Answer:
+def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> PostResult:
     """Post the body; ``headers`` replace ours. Return after ``WAITS.post`` at the latest."""
     all_headers = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
     return _answer_in_time(lambda: _send_request(url, body, all_headers))
 
 
-def try_connection(url: str) -> Answer:
+def try_connection(url: str) -> PostResult:
     """Connect to the webhook's port, or to its proxy's, and hang up without sending a byte."""
     return _answer_in_time(lambda: _connect(url))
 
 
-def _connect(url: str) -> Answer:
+def _connect(url: str) -> PostResult:
     try:
         address = urlsplit(url)
         proxy = getproxies().get("https") if address.scheme == "https" else None
@@ -67,47 +67,47 @@ def _connect(url: str) -> Answer:
         if proxy and not proxy_bypass(address.netloc):
             address = urlsplit(proxy if "://" in proxy else f"//{proxy}")
         with socket.create_connection((address.hostname, address.port or default_port), WAITS.post):
-            return Answer(None)
+            return PostResult(None)
     except TimeoutError:
-        return Answer(Fault.SILENT)
+        return PostResult(Fault.SILENT)
     except (OSError, ValueError):
-        return Answer(Fault.UNREACHABLE)
+        return PostResult(Fault.UNREACHABLE)
 
 
-def _answer_in_time(ask: Callable[[], Answer]) -> Answer:
+def _answer_in_time(ask: Callable[[], PostResult]) -> PostResult:
     """Return the answer, or silence after ``WAITS.post``.
 
     A timeout of the socket alone is not enough: it does not cover name resolution, and begins again with each byte. So
     the request has its own thread, which is left behind if it takes too long.
     """
-    answers: SimpleQueue[Answer] = SimpleQueue()
+    answers: SimpleQueue[PostResult] = SimpleQueue()
     threading.Thread(target=lambda: answers.put(ask()), name="webhook post", daemon=True).start()
     try:
         return answers.get(timeout=WAITS.post)
     except Empty:
-        return Answer(Fault.SILENT)
+        return PostResult(Fault.SILENT)
 
 
-def _send_request(url: str, body: bytes, headers: dict[str, str]) -> Answer:
+def _send_request(url: str, body: bytes, headers: dict[str, str]) -> PostResult:
     try:
         request = Request(url, body, headers)  # noqa: S310 - https, or http to this machine (planfile.webhooks)
         with _make_opener(request.type == "https").open(
             request, timeout=WAITS.post
         ):  # the body of the answer is not read
-            return Answer(None)
+            return PostResult(None)
     except HTTPError as error:
         error.close()
-        return Answer(Fault.REFUSED, error.code, _parse_retry_after(error.headers.get("Retry-After", "")))
+        return PostResult(Fault.REFUSED, error.code, _parse_retry_after(error.headers.get("Retry-After", "")))
     except Exception as error:
         reason = error.reason if isinstance(error, URLError) else error
         if isinstance(reason, ssl.SSLCertVerificationError):
-            return Answer(Fault.UNTRUSTED)
-        return Answer(Fault.SILENT if isinstance(reason, TimeoutError) else Fault.UNREACHABLE)
+            return PostResult(Fault.UNTRUSTED)
+        return PostResult(Fault.SILENT if isinstance(reason, TimeoutError) else Fault.UNREACHABLE)
 
 
 def _parse_retry_after(retry_after: str) -> float:
     """Parse the header Retry-After: seconds, or a date."""
-    seconds = whole(retry_after.strip())
+    seconds = parse_digits(retry_after.strip())
     if seconds is not None:
         return seconds
     try:

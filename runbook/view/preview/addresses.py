@@ -8,7 +8,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 
 
-def rows(plan: Plan) -> list[tuple[str, str]]:
+def describe_moves(plan: Plan) -> list[tuple[str, str]]:
     """Return the moves and the endpoint, each with its label."""
     moves = (
         f"{move.node} from {move.old_address or 'the one in its settings'} to {plan.node(move.node).address}"
@@ -17,10 +17,10 @@ def rows(plan: Plan) -> list[tuple[str, str]]:
     return [(label, text) for label, text in (("address", listed(moves)), ("endpoint", plan.endpoint)) if text]
 
 
-def files(plan: Plan) -> list[tuple[str, str]]:
+def describe_edited_files(plan: Plan) -> list[tuple[str, str]]:
     """Return the row of the files that may change, apart from the manifests."""
-    nodes = [Target(plan, RunInputs(), node) for node in plan.api_hosts] if rows(plan) else []
+    nodes = [Target(plan, RunInputs(), node) for node in plan.api_hosts] if describe_moves(plan) else []
     paths = dict.fromkeys(
-        path for target in nodes for path in (*addresses.new_names(target), *addresses.settings(target))
+        path for target in nodes for path in (*addresses.new_names(target), *addresses.edits_by_file(target))
     )
     return [("may edit", listed(paths))] if paths else []

@@ -13,29 +13,29 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, collect, fresh_hosts
 from runbook.view.preview.collect import RunOutline
-from runbook.view.preview.stakes import Row, labelled
-from runbook.view.preview.summary import where
-from runbook.view.preview.text import Checked, checksum, title
+from runbook.view.preview.stakes import SummaryRow, format_rows
+from runbook.view.preview.summary import describe_hosts
+from runbook.view.preview.text import PreviewChecks, describe_checksum, format_title
 
-PAGE = 46
+PAGE_ROWS = 46
 """Rows beyond which the lost objects are summed up in fewer rows. No warning gives way."""
 
 
-def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Checked, estimate: str = "") -> str:
+def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: PreviewChecks, estimate: str = "") -> str:
     """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
-    outline = collect.gather(plan, inputs, procedure)
+    outline = collect.outline_run(plan, inputs, procedure)
     screen = Screen.current()
     start = [
         *checked.opening_lines(include_passed=False),
-        *screen.wrapped(title(outline, checked)),
+        *screen.wrap(format_title(outline, checked)),
         *_format_steps(outline),
-        *([] if plan.repair else labelled(screen, _list_extra_rows(outline, checked, estimate))),
-        *screen.wrapped("To see the checks that passed, use `preview --check --explain`."),
+        *([] if plan.repair else format_rows(screen, _list_extra_rows(outline, checked, estimate))),
+        *screen.wrap("To see the checks that passed, use `preview --check --explain`."),
         "",
     ]
     digest = f"digest: {collect.digest(outline)}"
     lines = [*start, *checked.closing_lines(), digest]
-    if screen.rows(lines) > PAGE:
+    if screen.count_rows(lines) > PAGE_ROWS:
         lines = [*start, *checked.closing_lines(max_kinds=1), digest]
     return visible("\n".join(lines))
 
@@ -46,24 +46,24 @@ def _format_steps(outline: RunOutline) -> list[str]:
     for number, part in enumerate(outline.steps, start=1):
         step = part.step
         phase = "" if step.phase is previous_phase else step.phase.name
-        hosts = where(outline, part) + (", NO UNDO" if step.remains_after_rollback else "")
+        hosts = describe_hosts(outline, part) + (", NO UNDO" if step.remains_after_rollback else "")
         rows.append((phase, f"{number:2}", step.name(), hosts))
         previous_phase = step.phase
     return [line for row in Screen.current().table(rows, "  ") for line in row]
 
 
-def _list_extra_rows(outline: RunOutline, checked: Checked, estimate: str) -> Iterator[Row]:
+def _list_extra_rows(outline: RunOutline, checked: PreviewChecks, estimate: str) -> Iterator[SummaryRow]:
     """Yield what only some restores have."""
     plan = outline.plan
-    rows = addresses.rows(plan)
+    rows = addresses.describe_moves(plan)
     if plan.fresh_hosts:
-        rows += fresh_hosts.rows(plan)
+        rows += fresh_hosts.describe_changes(plan)
     for label, text in rows:
-        yield Row(label.capitalize(), text)
+        yield SummaryRow(label.capitalize(), text)
     if checked.snapshot_sha256:
-        yield Row("sha256", checksum(outline, checked))
-    yield Row("Time", estimate)
-    yield from (Row("Disks", finding.saw) for finding in checked.findings if _is_doubt(finding))
+        yield SummaryRow("sha256", describe_checksum(outline, checked))
+    yield SummaryRow("Time", estimate)
+    yield from (SummaryRow("Disks", finding.saw) for finding in checked.findings if _is_doubt(finding))
 
 
 def _is_doubt(finding: Finding) -> bool:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Part:
+class HostOutline:
     """One step on one host."""
 
     ready: Probe
@@ -35,20 +35,20 @@ class Part:
 
 
 @dataclass(frozen=True)
-class CheckPart:
+class CheckOutline:
     """One read-only check, with its commands for each host and ("") for the responder's machine."""
 
     check: Check
-    asks: dict[str, tuple[Command, ...]]
+    commands: dict[str, tuple[Command, ...]]
 
 
 @dataclass(frozen=True)
-class StepPart:
+class StepOutline:
     """One step on all its hosts. If there are ``checks``, they decide the step."""
 
     step: Step
-    hosts: dict[str, Part]
-    checks: tuple[CheckPart, ...]
+    hosts: dict[str, HostOutline]
+    checks: tuple[CheckOutline, ...]
 
 
 @dataclass(frozen=True)
@@ -58,13 +58,13 @@ class RunOutline:
     plan: Plan
     inputs: RunInputs
     effects: Mapping[Effect, str]
-    steps: tuple[StepPart, ...]
+    steps: tuple[StepOutline, ...]
     unlock: dict[str, tuple[Action, ...]]
     may_roll_back: dict[str, Probe]
     sweep: dict[str, tuple[Command, ...]]
 
 
-def placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
+def with_placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
     """Return the binding as known before the run: the same for every run of this plan.
 
     The SHA-256 of a snapshot on a node or in a store is not known yet, unless the plan has it.
@@ -73,12 +73,12 @@ def placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
     sha256 = inputs.sha256
     if source and (source.node or source.needs_supply):
         sha256 = source.sha256 or "$SHA256"
-    return replace(inputs, run="$RUN", holder="$HOLDER", sha256=sha256)
+    return replace(inputs, run="$RUN", user_at_machine="$HOLDER", sha256=sha256)
 
 
-def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
+def outline_run(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
     """Collect all steps for every host except the binding's absent nodes."""
-    inputs = placeholders(plan, inputs)
+    inputs = with_placeholders(plan, inputs)
     plan = plan.as_written()
     nodes = [Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent]
     workers = [Target(plan, inputs, worker) for worker in plan.workers]
@@ -88,7 +88,7 @@ def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
             continue  # --pause-at changes no command, so it changes no digest
         targets = step.select_targets(nodes, workers)
         checks = _outline_checks(step.checks, plan, inputs, targets) if isinstance(step, CheckStep) else ()
-        steps.append(StepPart(step, {target.name: _outline_host(step, target) for target in targets}, checks))
+        steps.append(StepOutline(step, {target.name: _outline_host(step, target) for target in targets}, checks))
     lock = procedure.lock_step
     return RunOutline(
         plan,
@@ -101,8 +101,8 @@ def gather(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
     )
 
 
-def _outline_host(step: Step, target: Target) -> Part:
-    return Part(
+def _outline_host(step: Step, target: Target) -> HostOutline:
+    return HostOutline(
         step.ready(target),
         tuple(step.do(target)),
         step.done(target),
@@ -115,7 +115,7 @@ def _outline_host(step: Step, target: Target) -> Part:
 
 def _outline_checks(
     checks: CheckList, plan: Plan, inputs: RunInputs, targets: Sequence[Target]
-) -> tuple[CheckPart, ...]:
+) -> tuple[CheckOutline, ...]:
     outlines = []
     for check in checks:
         if not check.applies(plan):
@@ -127,11 +127,11 @@ def _outline_checks(
             if final_check:
                 on_hosts[target.name] += tuple(final_check.all_host_commands(target))
         by_host = {"": tuple(check.local_commands(plan, inputs)), **on_hosts}
-        outlines.append(CheckPart(check, {host: commands for host, commands in by_host.items() if commands}))
+        outlines.append(CheckOutline(check, {host: commands for host, commands in by_host.items() if commands}))
     return tuple(outlines)
 
 
-def questions(outline: RunOutline) -> list[tuple[str, str, Command]]:
+def list_questions(outline: RunOutline) -> list[tuple[str, str, Command]]:
     """Return every question of every probe as (text, host, command)."""
     probes = []
     for step in outline.steps:
@@ -184,7 +184,7 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
 
     It is the same on every responder's machine, so it leaves out the paths of files there.
     """
-    outline = gather(plan, RunInputs(), procedure)
+    outline = outline_run(plan, RunInputs(), procedure)
     plain = _plain_steps(outline)
     for step in plain["steps"]:
         for check in step["checks"]:
@@ -213,7 +213,7 @@ def _by_host(hosts: dict[str, Any], to_plain: Callable[[Any], object]) -> dict[s
     return {host: to_plain(value) for host, value in hosts.items()}
 
 
-def _plain_step(step_outline: StepPart, plan: Plan) -> dict[str, Any]:
+def _plain_step(step_outline: StepOutline, plan: Plan) -> dict[str, Any]:
     return {
         "id": step_outline.step.id(),
         "phase": step_outline.step.phase,
@@ -232,15 +232,15 @@ def _plain_step(step_outline: StepPart, plan: Plan) -> dict[str, Any]:
     }
 
 
-def _plain_check_commands(part: CheckPart, plan: Plan) -> dict[str, Any]:
-    asks: dict[str, Any] = _by_host(part.asks, lambda commands: [_plain_command(command) for command in commands])
+def _plain_check_commands(part: CheckOutline, plan: Plan) -> dict[str, Any]:
+    asks: dict[str, Any] = _by_host(part.commands, lambda commands: [_plain_command(command) for command in commands])
     for command in asks.get("", ()):
         if plan.tools.upload:  # the uploads' checksums stand for these programs
             command["argv"][0] = command["argv"][0].removeprefix(f"{plan.tools.upload}/")
     return asks
 
 
-def _plain_part(part: Part, plan: Plan) -> dict[str, Any]:
+def _plain_part(part: HostOutline, plan: Plan) -> dict[str, Any]:
     return {
         "ready": _plain_probe(part.ready),
         "do": [_plain_action(action, plan) for action in part.do],

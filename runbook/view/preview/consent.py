@@ -12,7 +12,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, estimate, fresh_hosts, restore
-from runbook.view.preview.stakes import Row, labelled
+from runbook.view.preview.stakes import SummaryRow, format_rows
 
 
 def render(
@@ -28,24 +28,24 @@ def render(
     ``rate``: bytes per second to the slowest node, as just measured.
     """
     screen = screen or Screen.current()
-    stakes = restore.stakes(plan, inputs, findings, screen)
+    stakes = restore.summarize_stakes(plan, inputs, findings, screen)
     lines = [
-        *labelled(
-            screen, (Row(label, text) for label, text in _list_circumstances(plan, inputs, note, findings, rate))
+        *format_rows(
+            screen, (SummaryRow(label, text) for label, text in _list_circumstances(plan, inputs, note, findings, rate))
         ),
         "",
         *stakes.lines(screen),
-        *screen.wrapped(f"Restore this cluster? {stakes.reminder(screen)}"),
+        *screen.wrap(f"Restore this cluster? {stakes.reminder(screen)}"),
     ]
     return visible("\n".join(lines))
 
 
-def to_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
+def render_for_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
     """Return the text for a run that has waited before its outage."""
     screen = Screen.current()
-    stakes = restore.stakes(plan, inputs, findings, screen)
+    stakes = restore.summarize_stakes(plan, inputs, findings, screen)
     question = f"Go on with the restore, and stop this cluster? {stakes.reminder(screen)}"
-    return visible("\n".join([*stakes.lines(screen), *screen.wrapped(question)]))
+    return visible("\n".join([*stakes.lines(screen), *screen.wrap(question)]))
 
 
 def _list_circumstances(
@@ -58,13 +58,16 @@ def _list_circumstances(
     notes = [finding for finding in findings if finding.severity == "ok"]
     room = group_hosts_by_message((finding.host, finding.saw) for finding in notes if finding.check == DiskSpace.id())
     built = [finding.saw for finding in notes if finding.check == WhatIsLost.id() and "note" in finding.data]
-    rate = estimate.packed_rate(plan, findings, rate)
+    rate = estimate.estimate_snapshot_rate(plan, findings, rate)
     outage = "begins once all hosts are prepared, and lasts until the API servers are ready again"
-    times = [("Time", estimate.words(estimate.measured(plan), snapshot_size, rate)), ("API outage", outage)]
+    times = [
+        ("Time", estimate.describe_estimate(estimate.find_earlier_timings(plan), snapshot_size, rate)),
+        ("API outage", outage),
+    ]
     return [
         *(("Snapshot", text) for text in (note, *built) if text),
         ("Hosts", absent),
-        *((label.capitalize(), text) for label, text in addresses.rows(plan)),
+        *((label.capitalize(), text) for label, text in addresses.describe_moves(plan)),
         ("Checks", f"{passed} passed"),
         *(("Disk space", text) for text in room or ["not measured"]),
         ("To copy", f"{size(snapshot_size)} to each host, before the outage" if snapshot_size else "not measured"),
@@ -73,4 +76,4 @@ def _list_circumstances(
 
 
 def _fresh_hosts_rows(plan: Plan) -> list[tuple[str, str]]:
-    return [(label[0].upper() + label[1:], text) for label, text in fresh_hosts.rows(plan)]
+    return [(label[0].upper() + label[1:], text) for label, text in fresh_hosts.describe_changes(plan)]

@@ -15,14 +15,14 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Upload
-from runbook.supervisors.systemd.unit import fence_of, hold_of
+from runbook.supervisors.systemd.unit import fence_path, hold_path
 from runbook.view.preview import collect, fresh_hosts, repair
-from runbook.view.preview.collect import Part, RunOutline, StepPart
-from runbook.view.preview.follow_up import follow_up
+from runbook.view.preview.collect import HostOutline, RunOutline, StepOutline
+from runbook.view.preview.follow_up import list_follow_up_tasks
 from runbook.view.preview.never_restored import never_restored
-from runbook.view.preview.quoting import Scripts
+from runbook.view.preview.quoting import ScriptNames
 
-OUTAGE_COVERS = (
+OUTAGE_EFFECTS = (
     "the Kubernetes API is down on every host: kubectl, controllers, operators and webhooks do not work",
     "nothing is scheduled or repaired: no pod is created, moved or scaled",
     "running containers continue, with the network that kube-proxy and the CNI have set up",
@@ -35,32 +35,32 @@ def digest(plan: Plan, inputs: RunInputs, procedure: Procedure) -> str:
 
     It is the same before and during a run, because the run ID and its holder are placeholders.
     """
-    return collect.digest(collect.gather(plan, inputs, procedure))
+    return collect.digest(collect.outline_run(plan, inputs, procedure))
 
 
-def holding(plan: Plan) -> list[str]:
+def list_drop_ins(plan: Plan) -> list[str]:
     """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd, unless it fences a host."""
     services = (ETCD,) if plan.repair else COMPONENTS
-    drop_ins = [hold_of(unit) for name in services if (unit := plan.runs_as.unit_of(name))]
+    drop_ins = [hold_path(unit) for name in services if (unit := plan.runs_as.unit_of(name))]
     if any(repair.fences_host for repair in plan.repair):
-        drop_ins += [fence_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
+        drop_ins += [fence_path(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
     return drop_ins
 
 
 def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, Any]:
     """Return the preview for programs. Long scripts appear as ``<NAME>``, with their texts in ``scripts``."""
-    outline = collect.gather(plan, inputs, procedure)
-    scripts = Scripts()
+    outline = collect.outline_run(plan, inputs, procedure)
+    scripts = ScriptNames()
     steps = [_step_document(step_outline, scripts) for step_outline in outline.steps]
     unlock = {host: _actions_document(actions, scripts) for host, actions in outline.unlock.items()}
     rollback = {host: _probe_document(probe, scripts) for host, probe in outline.may_roll_back.items()}
     finish = {host: _actions_document(commands, scripts) for host, commands in outline.sweep.items()}
     if plan.repair:
-        covers = repair.service(plan)
+        covers = repair.describe_impact(plan)
     elif plan.fresh_hosts:
         covers = []
     else:
-        covers = list(OUTAGE_COVERS)
+        covers = list(OUTAGE_EFFECTS)
     return {
         "program": f"runbook {__version__}",
         "plan": _plan_document(outline),
@@ -75,7 +75,7 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         "unlock": unlock,
         "before_rollback": rollback,
         "finish": finish,
-        "follow_up": follow_up(plan, outline.inputs),
+        "follow_up": list_follow_up_tasks(plan, outline.inputs),
         "scripts": scripts.used,
         "never_restored": [] if plan.repair else list(never_restored(fresh=bool(plan.fresh_hosts))),
         "digest": collect.digest(outline),
@@ -122,7 +122,7 @@ def _plan_document(outline: RunOutline) -> dict[str, Any]:
     }
     if plan.api_only_hosts:
         described["api_hosts"] = [{"name": node.name, "host": node.host} for node in plan.api_only_hosts]
-    if drop_ins := holding(plan):
+    if drop_ins := list_drop_ins(plan):
         described["drop_ins"] = drop_ins
     if plan.fresh_hosts:
         described["fresh_hosts"] = fresh_hosts.document(plan)
@@ -132,7 +132,7 @@ def _plan_document(outline: RunOutline) -> dict[str, Any]:
     return described
 
 
-def _step_document(step_outline: StepPart, scripts: Scripts) -> dict[str, Any]:
+def _step_document(step_outline: StepOutline, scripts: ScriptNames) -> dict[str, Any]:
     step = step_outline.step
     return {
         "id": step.id(),
@@ -148,7 +148,7 @@ def _step_document(step_outline: StepPart, scripts: Scripts) -> dict[str, Any]:
                 "title": check_outline.check.title(),
                 "asks": {
                     host or "local": [scripts.argv(command) for command in asks]
-                    for host, asks in check_outline.asks.items()
+                    for host, asks in check_outline.commands.items()
                 },
             }
             for check_outline in step_outline.checks
@@ -157,7 +157,7 @@ def _step_document(step_outline: StepPart, scripts: Scripts) -> dict[str, Any]:
     }
 
 
-def _host_document(part: Part, scripts: Scripts) -> dict[str, Any]:
+def _host_document(part: HostOutline, scripts: ScriptNames) -> dict[str, Any]:
     do = _actions_document(part.do, scripts)
     return {
         "ready": _probe_document(part.ready, scripts),
@@ -171,7 +171,7 @@ def _host_document(part: Part, scripts: Scripts) -> dict[str, Any]:
     }
 
 
-def _actions_document(actions: tuple[Action, ...] | tuple[Command, ...], scripts: Scripts) -> dict[str, list[Any]]:
+def _actions_document(actions: tuple[Action, ...] | tuple[Command, ...], scripts: ScriptNames) -> dict[str, list[Any]]:
     """Return the commands in order, and the uploads, each with the number of commands before it."""
     commands: list[list[str]] = []
     uploads: list[dict[str, Any]] = []
@@ -195,7 +195,7 @@ def _upload_document(upload: Upload, commands_before: int) -> dict[str, Any]:
     }
 
 
-def _probe_document(probe: Probe, scripts: Scripts) -> dict[str, Any]:
+def _probe_document(probe: Probe, scripts: ScriptNames) -> dict[str, Any]:
     return {
         "says": probe.claims,
         "wait": probe.wait,

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.errors import RunbookError
 from runbook.base.state_directory import state_path
 from runbook.base.text import duration, size
@@ -26,15 +26,15 @@ from runbook.runs.run_history import RunHistory
 from runbook.sources.opening import held_copy
 from runbook.stores.copying import progress
 
-RUNS = 10
+MAX_JOURNALS = 10
 """Maximum number of journals to read."""
-SIMILAR = 4
+MAX_SIZE_FACTOR = 4
 """A rate is used for snapshots up to this factor larger or smaller. Fixed costs dominate the time of a small one."""
 UNKNOWN = "unknown, because this machine has no timings of this plan"
 
 
 @dataclass(frozen=True)
-class Measured:
+class RunTimings:
     """The figures of an earlier run. ``prepare_seconds``: to copy the snapshot and restore it, before the outage."""
 
     run: str
@@ -46,7 +46,7 @@ class Measured:
     def seconds_for(self, size_in_bytes: int | None) -> float | None:
         """Return the time to prepare a snapshot of this size; None if the size is unknown or too different."""
         factor = (size_in_bytes or 0) / self.snapshot_bytes
-        return self.prepare_seconds * factor if 1 / SIMILAR <= factor <= SIMILAR else None
+        return self.prepare_seconds * factor if 1 / MAX_SIZE_FACTOR <= factor <= MAX_SIZE_FACTOR else None
 
 
 def snapshot_bytes(findings: Sequence[Finding]) -> int | None:
@@ -58,13 +58,13 @@ def snapshot_bytes(findings: Sequence[Finding]) -> int | None:
     return None
 
 
-def measured(plan: Plan) -> Measured | None:
+def find_earlier_timings(plan: Plan) -> RunTimings | None:
     """Return the figures of the newest run with this plan's name and nodes that got through its outage in one go."""
     name_and_nodes = (plan.name, [node.name for node in plan.nodes])
     with suppress(RunbookError, OSError):
         known = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
         runs_of_plan = [run for run in known if run.id.startswith(f"{plan.name}-")]
-        for run in runs_of_plan[:RUNS]:
+        for run in runs_of_plan[:MAX_JOURNALS]:
             with suppress(RunbookError, OSError):
                 history = replay_run(run)
                 is_same_cluster = (history.header.get("plan"), history.header.get("nodes")) == name_and_nodes
@@ -73,13 +73,13 @@ def measured(plan: Plan) -> Measured | None:
     return None
 
 
-def _read_timings(history: RunHistory) -> Measured | None:
+def _read_timings(history: RunHistory) -> RunTimings | None:
     """Only the first engine's lines count: the time of a halt is no measurement."""
     first_epoch = next((engine.epoch for engine in history.entries(EngineStart)), None)
     times = {
         (change.step, change.to): change.time
         for change in history.entries(StepChange)
-        if change.epoch == first_epoch and not change.joining
+        if change.epoch == first_epoch and not change.returning_node
     }
     size_in_bytes = snapshot_bytes(
         [result.finding for result in history.entries(CheckResult) if result.epoch == first_epoch]
@@ -93,22 +93,26 @@ def _read_timings(history: RunHistory) -> Measured | None:
     if not (isinstance(size_in_bytes, int) and 0 < size_in_bytes < 2**63):
         return None
     controllers_back = times.get((history.step_with_effect(Effect.STARTS_CONTROLLERS), StepState.DONE))
-    controllers_stopped = between(outage_start, controllers_back) if controllers_back else None
-    return Measured(
-        history.run_id, size_in_bytes, between(began, ended), between(outage_start, outage_end), controllers_stopped
+    controllers_stopped = seconds_between(outage_start, controllers_back) if controllers_back else None
+    return RunTimings(
+        history.run_id,
+        size_in_bytes,
+        seconds_between(began, ended),
+        seconds_between(outage_start, outage_end),
+        controllers_stopped,
     )
 
 
-def packed_rate(plan: Plan, findings: Sequence[Finding], link_rate: float | None) -> float | None:
+def estimate_snapshot_rate(plan: Plan, findings: Sequence[Finding], link_rate: float | None) -> float | None:
     """Return how many bytes of the snapshot reach a host each second, if the line takes so many compressed ones."""
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     path = held_copy.path_of(snapshot_sha256_from(findings)) if source.node else Path(source.upload_source)
     return link_rate / compression.estimate_ratio(path) if link_rate and path else link_rate
 
 
-def words(earlier: Measured | None, size_in_bytes: int | None, rate_now: float | None = None) -> str:
+def describe_estimate(earlier: RunTimings | None, size_in_bytes: int | None, rate_now: float | None = None) -> str:
     """Return the estimate for a snapshot of this size, or else what was measured. ``rate_now``: bytes per second."""
-    if rate_now and size_in_bytes and size_in_bytes / rate_now > progress.SLOW:
+    if rate_now and size_in_bytes and size_in_bytes / rate_now > progress.SLOW_COPY_SECONDS:
         return (
             f"{FASTER_NEARBY_HINT}: from here, the copy takes roughly {duration(math.ceil(size_in_bytes / rate_now))}"
         )

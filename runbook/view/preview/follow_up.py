@@ -16,13 +16,15 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.view.preview.quoting import quote
 
-Found = Mapping[str, Sequence[str]]
+ClusterAddOns = Mapping[str, Sequence[str]]
 """The data of the check ``WorkByHand``."""
 _Tasks = Iterator[tuple[str, str, str]]
 """Condition, reason and command."""
 
 
-def follow_up(plan: Plan, inputs: RunInputs, discovered: Found | None = None) -> list[dict[str, str]]:
+def list_follow_up_tasks(
+    plan: Plan, inputs: RunInputs, discovered: ClusterAddOns | None = None
+) -> list[dict[str, str]]:
     """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
     if plan.repair:
         return []
@@ -41,7 +43,7 @@ def follow_up(plan: Plan, inputs: RunInputs, discovered: Found | None = None) ->
     ]
 
 
-def sentence(task: Mapping[str, str]) -> str:
+def describe_task(task: Mapping[str, str]) -> str:
     """Return an item with its condition and its hosts, as every screen and page shows it above the command."""
     text = f"{task['when']}: {task['why']}" if task["when"] else task["why"]
     return f"{text} (on {task['on']})" if task["on"] else text
@@ -61,7 +63,7 @@ def _restart_command(target: Target, daemon_set: str) -> str:
     return _kubectl_command(target, "-n", namespace, "rollout", "restart", "daemonset", name)
 
 
-def _data_directory_tasks(target: Target, _: Found) -> _Tasks:
+def _data_directory_tasks(target: Target, _: ClusterAddOns) -> _Tasks:
     directory = data_directories.data_dir_after_swap(target)
     if directory == target.node.paths.data_dir:
         return
@@ -74,7 +76,7 @@ def _data_directory_tasks(target: Target, _: Found) -> _Tasks:
         yield "", why, _kubectl_command(target, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
 
 
-def _network_tasks(target: Target, discovered: Found) -> _Tasks:
+def _network_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
     stale = "restart kube-proxy, whose rules may be stale"
     if KUBE_PROXY not in discovered:
         yield "only if the cluster has kube-proxy", stale, _restart_command(target, "kube-system/kube-proxy")
@@ -91,7 +93,7 @@ def _network_tasks(target: Target, discovered: Found) -> _Tasks:
         yield "", "restart the network plugin, whose state may be stale", _restart_command(target, name)
 
 
-def _gitops_tasks(target: Target, discovered: Found) -> _Tasks:
+def _gitops_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
     danger = "applying Git again may repeat the accident; this command lists its controllers"
     controllers = ("get", "deployments,statefulsets")
     if GITOPS not in discovered:
@@ -105,7 +107,7 @@ def _gitops_tasks(target: Target, discovered: Found) -> _Tasks:
         yield "", f"check what {add_ons.GITOPS.get(tool, tool)} in the namespace {namespace} syncs: {danger}", command
 
 
-def _address_tasks(target: Target, discovered: Found) -> _Tasks:
+def _address_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
     dead = "so that the Service default/kubernetes stops pointing to a dead API server"
     if OLD_ADDRESSES not in discovered:
         why = f"delete the key of each old address with `etcdctl del KEY`, {dead}; this command lists the keys"

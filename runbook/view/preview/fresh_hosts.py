@@ -19,7 +19,7 @@ PHASES = {
 KEPT = "A file that is in the way is kept until `runbook finish`."
 
 
-def rows(plan: Plan) -> list[tuple[str, str]]:
+def describe_changes(plan: Plan) -> list[tuple[str, str]]:
     """Return what the run does to the cluster besides the restore, with labels."""
     fresh_hosts = plan.required_fresh_hosts
     endpoint = f"{fresh_hosts.endpoint} stays: it must lead to the new machines"
@@ -35,14 +35,14 @@ def rows(plan: Plan) -> list[tuple[str, str]]:
     return [("endpoint", endpoint), ("old Nodes", nodes)]
 
 
-def files(plan: Plan) -> list[str]:
+def list_written_files(plan: Plan) -> list[str]:
     """Return a line for each directory in which the run writes files, with their names."""
     names: dict[str, list[str]] = {}
-    for directory, name in map(posixpath.split, new_machine.written(plan)):
+    for directory, name in map(posixpath.split, new_machine.written_files(plan)):
         names.setdefault(directory, []).append(name)
     return [f"{directory}/: {' '.join(names[directory])}" for directory in sorted(names)]
 
 
 def document(plan: Plan) -> dict[str, Any]:
     """Return the same for programs."""
-    return asdict(plan.required_fresh_hosts) | {"files": new_machine.written(plan)}
+    return asdict(plan.required_fresh_hosts) | {"files": new_machine.written_files(plan)}

@@ -8,11 +8,11 @@ from runbook.base.text import clipped, duration, printable
 from runbook.model.own_step import list_own_steps
 from runbook.model.plan import Plan
 
-BRIEF = 80
+BRIEF_LENGTH = 80
 """Characters of a step's text in the short preview."""
 
 
-def in_brief(plan: Plan) -> list[str]:
+def format_briefly(plan: Plan) -> list[str]:
     """Return one line for each step, so that the short preview stays a page."""
     lines = []
     for step in list_own_steps(plan.steps):
@@ -25,10 +25,10 @@ def in_brief(plan: Plan) -> list[str]:
 
 
 def _shorten(text: str) -> str:
-    return clipped(printable(" / ".join(text.strip().splitlines())), BRIEF)
+    return clipped(printable(" / ".join(text.strip().splitlines())), BRIEF_LENGTH)
 
 
-def definitions(plan: Plan) -> list[str]:
+def format_definitions(plan: Plan) -> list[str]:
     """Return each step with its text, in the order of the run. No line is wrapped: they are shell text."""
     lines = []
     for step in list_own_steps(plan.steps):
@@ -47,7 +47,7 @@ def definitions(plan: Plan) -> list[str]:
     return ["", heading, *lines, "  The digest covers these texts, but not the files that they call."]
 
 
-def announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str]) -> str:
+def format_announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str]) -> str:
     """Return the lines that name the steps of this run by point, before its prompt; "" if it has none."""
     by_point: dict[str, list[str]] = {}
     for step in list_own_steps(plan.steps, pause_at):

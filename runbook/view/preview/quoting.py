@@ -25,7 +25,7 @@ def quote(word: str | Secret) -> str:
     return word if harmless else shlex.quote(word)
 
 
-class Scripts:
+class ScriptNames:
     """Names of long scripts. ``used`` has the scripts shown so far, by name, in the order of their use.
 
     A long script without a name comes from the plan, and gets a number.
@@ -33,12 +33,12 @@ class Scripts:
 
     def __init__(self) -> None:
         self.used: dict[str, str] = {}
-        self.own: dict[str, str] = {}
+        self.from_plan: dict[str, str] = {}
 
     def name(self, text: str) -> str:
         """Return the script's name, and mark the script as used."""
-        next_plan_name = f"PLAN-{len(self.own) + 1}"
-        name = text.name if isinstance(text, Script) else self.own.setdefault(text, next_plan_name)
+        next_plan_name = f"PLAN-{len(self.from_plan) + 1}"
+        name = text.name if isinstance(text, Script) else self.from_plan.setdefault(text, next_plan_name)
         self.used[name] = text
         return name
 
@@ -63,7 +63,7 @@ def upload_source(upload: Upload) -> str:
     return where + quote(upload.source)
 
 
-def action_line(action: Action, scripts: Scripts) -> str:
+def action_line(action: Action, scripts: ScriptNames) -> str:
     """Return one action as one line."""
     if isinstance(action, Upload) and action.source_command:
         host = action.source_node or "the host"
@@ -76,7 +76,7 @@ def action_line(action: Action, scripts: Scripts) -> str:
     return scripts.line(action)
 
 
-def grouped(lines: Iterable[tuple[str, str]]) -> list[tuple[tuple[str, ...], str]]:
+def group_by_line(lines: Iterable[tuple[str, str]]) -> list[tuple[tuple[str, ...], str]]:
     """Merge equal lines of several hosts into (hosts, line), in the order of their first appearance."""
     hosts_by_line: dict[str, list[str]] = {}
     for host, line in lines:
@@ -84,10 +84,10 @@ def grouped(lines: Iterable[tuple[str, str]]) -> list[tuple[tuple[str, ...], str
     return [(tuple(hosts), line) for line, hosts in hosts_by_line.items()]
 
 
-def in_order(by_host: Mapping[str, Sequence[str]]) -> list[tuple[tuple[str, ...], str]]:
+def merge_by_position(by_host: Mapping[str, Sequence[str]]) -> list[tuple[tuple[str, ...], str]]:
     """Return every host's lines in order. Equal lines at the same position are merged."""
     longest = max((len(lines) for lines in by_host.values()), default=0)
     merged = []
     for index in range(longest):
-        merged += grouped((host, lines[index]) for host, lines in by_host.items() if index < len(lines))
+        merged += group_by_line((host, lines[index]) for host, lines in by_host.items() if index < len(lines))
     return merged

@@ -15,7 +15,7 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs
 from runbook.view.preview import addresses
-from runbook.view.preview.stakes import Row, Summary, cluster, labelled, newer_data
+from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
@@ -24,12 +24,12 @@ PHASES = {
 }
 
 
-def rows(plan: Plan) -> list[tuple[str, str]]:
+def list_repairs(plan: Plan) -> list[tuple[str, str]]:
     """Return the repairs, with a label on the first."""
     return [("" if index else "repair", printable(str(repair))) for index, repair in enumerate(plan.repair)]
 
 
-def service(plan: Plan) -> list[str]:
+def describe_impact(plan: Plan) -> list[str]:
     """Return what clients notice, as far as the plan shows it. The checks know which members really serve."""
     notices = list(dict.fromkeys(notice for repair in plan.repair for notice in repair.describe_impact(plan)))
     if not any(repair.may_interrupt_api for repair in plan.repair):
@@ -47,13 +47,13 @@ def service(plan: Plan) -> list[str]:
     return notices
 
 
-def kept(plan: Plan) -> str:
+def describe_kept_files(plan: Plan) -> str:
     """Return the sentence about what stays on the hosts."""
     what = "; ".join(repair_order.describe_kept_files(plan.repair))
     return f"{what.capitalize()} are kept until `runbook finish`." if what else "No data changes."
 
 
-def without_undo(procedure: Procedure) -> list[str]:
+def list_steps_without_undo(procedure: Procedure) -> list[str]:
     """Return the titles of the steps that no rollback takes back."""
     return [step.name() for step in procedure.steps if step.remains_after_rollback]
 
@@ -73,10 +73,12 @@ def describe_nothing_to_undelete(findings: Sequence[Finding]) -> str:
     return "\n".join([*lines, "Nothing to undelete, so no run was started."])
 
 
-def stakes(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen) -> Summary:
+def summarize_stakes(
+    plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen
+) -> StakesSummary:
     """Sort the findings of a repair's first checks."""
     warnings = finding_text.problems_to_read(findings)
-    without_undo_steps = without_undo(procedure)
+    without_undo_steps = list_steps_without_undo(procedure)
     dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
     newer = [finding for finding in warnings if warns_of_other_data(finding) and finding.host in dropped]
     rest = [finding for finding in warnings if finding not in newer]
@@ -85,10 +87,10 @@ def stakes(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequen
     ]
     seen = finding_text.passed_finding_texts(finding for finding in findings if finding not in sources)
     facts = [
-        *(Row("Found", text) for text in seen),
-        *(Row(label.capitalize(), text) for label, text in addresses.rows(plan)),
-        *(Row("Impact", text) for text in service(plan)),
-        Row("No undo", "; ".join(without_undo_steps)),
+        *(SummaryRow("Found", text) for text in seen),
+        *(SummaryRow(label.capitalize(), text) for label, text in addresses.describe_moves(plan)),
+        *(SummaryRow("Impact", text) for text in describe_impact(plan)),
+        SummaryRow("No undo", "; ".join(without_undo_steps)),
     ]
     other_data_dirs = listed(
         f"{repair.other_data_dir} on {repair.target}" for repair in plan.repair if repair.other_data_dir
@@ -100,18 +102,22 @@ def stakes(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequen
         or "the cluster's current data; no backup is restored"
     )
     summary = [
-        cluster(plan, inputs),
-        Row("Repair", "; ".join(map(str, plan.repair))),
-        Row("Source", source),
-        Row("You lose", f"any write that {other_data_dirs} lacks" if other_data_dirs else _describe_loss(plan, newer)),
-        newer_data(newer, (f"perhaps on {finding.host}" for finding in newer)) if newer else Row("Newer data", ""),
-        Row("Rollback", f"possible until {until}"),
+        cluster_row(plan, inputs),
+        SummaryRow("Repair", "; ".join(map(str, plan.repair))),
+        SummaryRow("Source", source),
+        SummaryRow(
+            "You lose", f"any write that {other_data_dirs} lacks" if other_data_dirs else _describe_loss(plan, newer)
+        ),
+        newer_data_row(newer, (f"perhaps on {finding.host}" for finding in newer))
+        if newer
+        else SummaryRow("Newer data", ""),
+        SummaryRow("Rollback", f"possible until {until}"),
     ]
-    return Summary(
+    return StakesSummary(
         [finding for finding in rest if finding.has_mark(ADVICE_FOR_LATER)],
         [finding for finding in rest if not finding.has_mark(ADVICE_FOR_LATER)],
         summary,
-        [*finding_text.verbatim_lines(findings), *labelled(screen, facts)],
+        [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)],
     )
 
 
@@ -128,9 +134,9 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
     return "; ".join(lost) or "no data, because this repair replaces no member's data"
 
 
-def question(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
+def format_prompt(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
     """Return the text above the confirmation prompt. ``findings`` are those of the repair's first checks."""
     screen = Screen.current()
-    at_stake = stakes(plan, inputs, procedure, findings, screen)
-    prompt = screen.wrapped(f"Repair this cluster? {at_stake.reminder(screen)}")
-    return visible("\n".join([*screen.wrapped(kept(plan)), *at_stake.lines(screen), *prompt]))
+    at_stake = summarize_stakes(plan, inputs, procedure, findings, screen)
+    prompt = screen.wrap(f"Repair this cluster? {at_stake.reminder(screen)}")
+    return visible("\n".join([*screen.wrap(describe_kept_files(plan)), *at_stake.lines(screen), *prompt]))

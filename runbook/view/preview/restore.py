@@ -27,14 +27,14 @@ from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
 from runbook.sources import newer_copies
 from runbook.sources.copies.in_store import UNSEARCHED
-from runbook.view.preview.stakes import NONE_KNOWN, Row, Summary, cluster, labelled, newer_data
+from runbook.view.preview.stakes import NONE_KNOWN, StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
-LABEL = 17
-KINDS = 3
+LABEL_WIDTH = 17
+MAX_KINDS = 3
 """Rows for each effect."""
-NAMES = 4
+MAX_NAMES = 4
 """Names in a row about Jobs, access, namespaces or volumes."""
-NAMED = {
+NAMED_OBJECT_ROWS = {
     "namespaces-gone": ("Namespaces", "these will be gone: {}"),
     "namespaces-back": ("Namespaces", "these come back: {}"),
     "volumes-gone": ("Volumes", "Kubernetes will forget these, but their data stays: {}"),
@@ -47,7 +47,7 @@ NAMED = {
 OBJECTS_HEADING = "What the restore undoes, by kind of object:"
 UNNAMED = "any account, binding or Secret deleted since the snapshot"
 DOUBTFUL = "may be impossible once the API servers start: see the warning above"
-NEWER = {
+NEWER_DATA_PLACES = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",
     "newer-deltas": "in another tool's delta files",
@@ -62,11 +62,13 @@ NEWER = {
     "other-history": "perhaps on a member that has diverged",
 }
 """Where newer data is, by the ID of the warning or note about the choice of the source."""
-OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack, ClusterApiRestore)}
+DATA_CHECKS = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack, ClusterApiRestore)}
 """Checks whose warnings come last."""
 
 
-def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = KINDS) -> Summary:
+def summarize_stakes(
+    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = MAX_KINDS
+) -> StakesSummary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
     at_stake = stakes_of_plan(plan, inputs, findings)
@@ -74,26 +76,26 @@ def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: S
     data = figures.data if figures else {}
     shown_elsewhere = [finding for finding in loss_findings if finding is figures or "about" in finding.data]
     warnings = [finding for finding in finding_text.problems_to_read(findings) if finding not in shown_elsewhere]
-    newer_warnings = [warning for warning in warnings if _newer(warning)]
+    newer_warnings = [warning for warning in warnings if _locate_newer_data(warning)]
     other_warnings = [warning for warning in warnings if warning not in newer_warnings]
     advice = figures.do if figures else ""
     is_counted = at_stake.loss is not None
     objects = _format_objects(screen, plan, loss_findings, data, kinds, advice if newer_warnings or is_counted else "")
     if newer_warnings:
-        newer_row = newer_data(newer_warnings, map(_newer, newer_warnings))
+        newer_row = newer_data_row(newer_warnings, map(_locate_newer_data, newer_warnings))
     else:
-        newer_row = Row("Newer data", _describe_newer_in_cluster(at_stake.loss, data, advice))
+        newer_row = SummaryRow("Newer data", _describe_newer_in_cluster(at_stake.loss, data, advice))
     summary = [
-        cluster(plan, inputs),
-        Row("Source", plan.restore.snapshot.display_name),
-        Row("Age", _describe_age(data, _find_revision(loss_findings))),
-        Row("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
+        cluster_row(plan, inputs),
+        SummaryRow("Source", plan.as_restore.snapshot.display_name),
+        SummaryRow("Age", _describe_age(data, _find_revision(loss_findings))),
+        SummaryRow("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
         newer_row,
-        Row("Rollback", _describe_rollback(plan, at_stake)),
+        SummaryRow("Rollback", _describe_rollback(plan, at_stake)),
     ]
-    data_warnings = [warning for warning in other_warnings if warning.check in OF_DATA]
-    general_warnings = [warning for warning in other_warnings if warning.check not in OF_DATA]
-    return Summary(general_warnings, data_warnings, summary, objects)
+    data_warnings = [warning for warning in other_warnings if warning.check in DATA_CHECKS]
+    general_warnings = [warning for warning in other_warnings if warning.check not in DATA_CHECKS]
+    return StakesSummary(general_warnings, data_warnings, summary, objects)
 
 
 def _format_objects(
@@ -103,9 +105,11 @@ def _format_objects(
     table = list(_format_kind_table(screen, data, max_kinds)) if "kinds" in data else []
     lines = [OBJECTS_HEADING, *table] if table else []
     is_fully_counted = "kinds" in data and not data.get("at_least")
-    lines += labelled(screen, _list_named_objects(loss_findings, counted=is_fully_counted), LABEL)
-    lines += labelled(screen, [Row("Not counted", _uncounted(data))], LABEL)
-    lines += labelled(screen, [Row("Do first", text) for text in _list_urgent_advice(loss_findings, advice)], LABEL)
+    lines += format_rows(screen, _list_named_objects(loss_findings, counted=is_fully_counted), LABEL_WIDTH)
+    lines += format_rows(screen, [SummaryRow("Not counted", _describe_uncounted(data))], LABEL_WIDTH)
+    lines += format_rows(
+        screen, [SummaryRow("Do first", text) for text in _list_urgent_advice(loss_findings, advice)], LABEL_WIDTH
+    )
     if any(data.get(verb) for verb in VERBS):
         lines += _format_diff_command(screen, plan, loss_findings)
     return lines
@@ -134,23 +138,23 @@ def _describe_newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advic
     return NONE_KNOWN
 
 
-def _uncounted(data: Mapping[str, Any]) -> str:
+def _describe_uncounted(data: Mapping[str, Any]) -> str:
     """With counts, ``why`` names what they lack. Without any, it gives the reason."""
     why = str(data.get("why", ""))
     return f"runbook cannot count what you lose: {why}" if why and "created" not in data else why
 
 
-def _newer(finding: Finding) -> str:
+def _locate_newer_data(finding: Finding) -> str:
     """Return where the newer data is that a warning is about; "" for any other warning."""
     if finding.check == FollowedLogEnd.id():
         return "on the members' disks"
     if "newer_copies" in finding.data:
-        return f"in {newer_copies.places(finding.data['newer_copies'])}"
+        return f"in {newer_copies.name_copies(finding.data['newer_copies'])}"
     if "beside" in finding.data:
         return f"in the running etcd on {finding.data['beside']}"
     if finding.data.get("empty"):
         return ""
-    return NEWER.get(finding.data.get("id") or finding.data.get("note", ""), "")
+    return NEWER_DATA_PLACES.get(finding.data.get("id") or finding.data.get("note", ""), "")
 
 
 def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[str]:
@@ -224,7 +228,7 @@ def _format_kind_table(screen: Screen, data: Mapping[str, Any], max_kinds: int) 
     digits = max((len(str(kind.objects)) for _, kind in rows), default=0)
     width = min(24, max((len(kind.noun) for _, kind in rows), default=0))
     for label, kind in rows:
-        start = f"{label:{LABEL}}{kind.objects:{digits}} {kind.noun:{width}}  "
+        start = f"{label:{LABEL_WIDTH}}{kind.objects:{digits}} {kind.noun:{width}}  "
         yield (start + _fit_names(kind.sample, (screen.columns or 100) - len(start))).rstrip()
 
 
@@ -252,20 +256,20 @@ def _fit_names(sample: Mapping[str, Any], room: int) -> str:
     return f"{names[0][: room - 1]}…" if names and room > 1 else ""
 
 
-def _list_named_objects(loss_findings: Sequence[Finding], *, counted: bool) -> list[Row]:
+def _list_named_objects(loss_findings: Sequence[Finding], *, counted: bool) -> list[SummaryRow]:
     by_subject = {finding.data["about"]: finding.data for finding in loss_findings if "about" in finding.data}
     rows = []
     for subject, data in by_subject.items():
-        label, template = NAMED[subject]
-        rows.append(Row(label, template.format(changes.some(data, NAMES))))
+        label, template = NAMED_OBJECT_ROWS[subject]
+        rows.append(SummaryRow(label, template.format(changes.format_names(data, MAX_NAMES))))
     if not counted and "access-back" not in by_subject:
-        rows.append(Row("Valid again", UNNAMED))
+        rows.append(SummaryRow("Valid again", UNNAMED))
     return rows
 
 
 def _format_diff_command(screen: Screen, plan: Plan, loss_findings: Sequence[Finding]) -> list[str]:
     """Return the command that lists every object. A moment is given by its revision, because the log goes on."""
-    source = plan.restore.snapshot
+    source = plan.as_restore.snapshot
     file = str(plan.file)
     source_argument = source.display_name if source.needs_supply or source.node else str(source.path)
     if source.recovery:

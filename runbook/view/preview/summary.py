@@ -16,11 +16,11 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs, Scope, Target
 from runbook.model.workers import MAX_PARALLEL_WORKERS, workers_beyond_limit
 from runbook.view.preview import collect, fresh_hosts, own_steps, repair
-from runbook.view.preview.collect import RunOutline, StepPart
-from runbook.view.preview.document import OUTAGE_COVERS, holding
+from runbook.view.preview.collect import RunOutline, StepOutline
+from runbook.view.preview.document import OUTAGE_EFFECTS, list_drop_ins
 from runbook.view.preview.estimate import UNKNOWN
 from runbook.view.preview.never_restored import never_restored
-from runbook.view.preview.text import Checked, head, phases
+from runbook.view.preview.text import PreviewChecks, format_head, phase_headings
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
@@ -29,7 +29,7 @@ PHASES = {
 }
 BARRIER = "--- barrier: every host must be done first ---"
 NO_UNDO = "nothing to undo"
-PAGE = 60
+PAGE_ROWS = 60
 
 
 def render(
@@ -38,11 +38,11 @@ def render(
     procedure: Procedure,
     *,
     note: str = "",
-    checked: Checked | None = None,
+    checked: PreviewChecks | None = None,
     estimate: str = UNKNOWN,
 ) -> str:
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
-    outline = collect.gather(plan, inputs, procedure)
+    outline = collect.outline_run(plan, inputs, procedure)
     verdict = checked.opening_lines() if checked else []
     screen = Screen.current()
     notes = [
@@ -54,27 +54,27 @@ def render(
     ]
     lines = [
         *verdict,
-        *head(outline, note, checked),
+        *format_head(outline, note, checked),
         "",
-        *(row for line in _format_hosts(outline) for row in screen.wrapped(line)),
+        *(row for line in _format_hosts(outline) for row in screen.wrap(line)),
         *_format_steps(outline, screen),
         *_format_own_steps(plan, screen),
         "",
-        *(row for line in notes for row in screen.wrapped(line)),
+        *(row for line in notes for row in screen.wrap(line)),
         *(checked.closing_lines() if checked else []),
         f"digest: {collect.digest(outline)}",
     ]
-    if len(lines) > PAGE and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
+    if len(lines) > PAGE_ROWS and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
         lines = [line for line in lines if line]
     return visible("\n".join(lines))
 
 
 def _describe_impact(plan: Plan, estimate: str) -> list[str]:
     if plan.repair:
-        return ["During the repair:", *(f"  - {line}" for line in repair.service(plan))]
+        return ["During the repair:", *(f"  - {line}" for line in repair.describe_impact(plan))]
     lines = []
     if not plan.fresh_hosts:
-        lines += [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_COVERS)]
+        lines += [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_EFFECTS)]
     lines.append("A snapshot never restores:")
     lines += [f"  - {line}" for line in never_restored(fresh=bool(plan.fresh_hosts))]
     return lines
@@ -82,13 +82,13 @@ def _describe_impact(plan: Plan, estimate: str) -> list[str]:
 
 def _describe_kept(plan: Plan) -> str:
     if plan.repair:
-        return repair.kept(plan)
+        return repair.describe_kept_files(plan)
     return fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
 
 
 def _format_own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
-    for line in own_steps.in_brief(plan):
-        yield from screen.wrapped(line)
+    for line in own_steps.format_briefly(plan):
+        yield from screen.wrap(line)
 
 
 def _format_hosts(outline: RunOutline) -> list[str]:
@@ -113,28 +113,28 @@ def _remark_on_hosts(outline: RunOutline) -> Iterator[str]:
         directories = {data_directories.restored_data_dir(Target(plan, outline.inputs, node)) for node in plan.members}
         yield f"  the data moves to {listed(sorted(directories))}; etcd.yaml is edited; a file blocks the old path"
     when = "while a member is stopped" if plan.repair else "during the outage"
-    drop_ins = holding(plan)
+    drop_ins = list_drop_ins(plan)
     yield from (f"  {when}, this file keeps a unit stopped: {path}" for path in drop_ins)
     if drop_ins and plan.repair:
         yield "  the repair may edit the files of etcd's unit; --check names them"
     if plan.fresh_hosts:
-        yield from (f"  writes {line}" for line in fresh_hosts.files(plan))
+        yield from (f"  writes {line}" for line in fresh_hosts.list_written_files(plan))
 
 
 def _format_steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
     rows = []
     for number, part in enumerate(outline.steps, start=1):
         changes = part.step.describe_changes() if part.hosts else "nothing"
-        rows.append((f"{number:2}", part.step.name(), where(outline, part), changes, _describe_undo(part)))
+        rows.append((f"{number:2}", part.step.name(), describe_hosts(outline, part), changes, _describe_undo(part)))
     heading, *row_lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
     previous_phase: Phase | None = None
     for part, lines in zip(outline.steps, row_lines, strict=True):
         if part.step.phase is not previous_phase:
-            phase = f"  {phases(outline.plan, PHASES)[part.step.phase]}"
+            phase = f"  {phase_headings(outline.plan, PHASES)[part.step.phase]}"
             phase_with_barrier = [f"{phase}  {BARRIER}"]
             if previous_phase is None:
                 yield from ("", *heading, phase)
-            elif screen.rows(phase_with_barrier) == 1:
+            elif screen.count_rows(phase_with_barrier) == 1:
                 yield from phase_with_barrier
             else:
                 yield from (f"  {BARRIER}", phase)
@@ -142,7 +142,7 @@ def _format_steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
         previous_phase = part.step.phase
 
 
-def where(outline: RunOutline, step_outline: StepPart) -> str:
+def describe_hosts(outline: RunOutline, step_outline: StepOutline) -> str:
     """Return the hosts of a step in a few words."""
     names: Sequence[str] = tuple(step_outline.hosts)
     everyone = [node.name for node in outline.plan.nodes if node.name not in outline.inputs.absent]
@@ -151,7 +151,7 @@ def where(outline: RunOutline, step_outline: StepPart) -> str:
     return "all nodes" if list(names) == everyone and len(names) > 1 else listed(names)
 
 
-def _describe_undo(step_outline: StepPart) -> str:
+def _describe_undo(step_outline: StepOutline) -> str:
     if step_outline.step.on is Scope.PLAN and any(part.do for part in step_outline.hosts.values()):
         return "your undo command" if any(part.undo for part in step_outline.hosts.values()) else "NO UNDO"
     if step_outline.step.remains_after_rollback:

@@ -19,13 +19,13 @@ from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs, Scope
 from runbook.model.webhook import EVENTS, Webhook
 from runbook.view.preview import addresses, collect, document, fresh_hosts, own_steps, repair
-from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
-from runbook.view.preview.follow_up import follow_up, sentence
+from runbook.view.preview.collect import CheckOutline, RunOutline, StepOutline
+from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.preview.never_restored import never_restored
-from runbook.view.preview.quoting import Scripts, action_line, in_order
+from runbook.view.preview.quoting import ScriptNames, action_line, merge_by_position
 
 
-class Checked(Protocol):
+class PreviewChecks(Protocol):
     """The result of the checks on the hosts, implemented in :mod:`runbook.operate.planning.preflight`."""
 
     @property
@@ -61,11 +61,13 @@ CONSENT = (
     "! From here on, the restored cluster accepts writes. A rollback after the start of this step discards them, "
     "and `runbook rollback` needs --discard-writes."
 )
-OWN_TEXT = "shell commands from spec.verify.checks, run unchanged"
+PLAN_CHECKS_NOTE = "shell commands from spec.verify.checks, run unchanged"
 PAD = "    "
 
 
-NAMES = "In the commands, $RUN is the run's ID, $HOLDER the user and machine that run it, and <NAME> a script."
+PLACEHOLDER_LEGEND = (
+    "In the commands, $RUN is the run's ID, $HOLDER the user and machine that run it, and <NAME> a script."
+)
 
 
 def render(
@@ -74,7 +76,7 @@ def render(
     procedure: Procedure,
     *,
     note: str = "",
-    checked: Checked | None = None,
+    checked: PreviewChecks | None = None,
     appendix: bool = True,
 ) -> str:
     """Return the whole preview for people; its last line is ``digest: <64 hex>``.
@@ -82,17 +84,17 @@ def render(
     ``note`` is shown after the snapshot. ``checked`` is the result of the checks, if the hosts were asked. The
     ``appendix`` has all read-only commands and scripts.
     """
-    outline = collect.gather(plan, inputs, procedure)
-    scripts = Scripts()
+    outline = collect.outline_run(plan, inputs, procedure)
+    scripts = ScriptNames()
     lines = [
         *(checked.opening_lines() if checked else []),
-        *head(outline, note, checked),
+        *format_head(outline, note, checked),
         "",
-        f"  {NAMES}",
+        f"  {PLACEHOLDER_LEGEND}",
         *_format_hosts(outline.plan, outline.inputs.absent),
         *_format_impact(plan),
         *_format_steps(outline, scripts),
-        *own_steps.definitions(plan),
+        *own_steps.format_definitions(plan),
         *_format_ending(outline, scripts),
     ]
     if appendix:
@@ -104,28 +106,28 @@ def render(
     return visible("\n".join(lines))
 
 
-def head(outline: RunOutline, note: str, checked: Checked | None) -> list[str]:
+def format_head(outline: RunOutline, note: str, checked: PreviewChecks | None) -> list[str]:
     """Return what is restored where, and whether the hosts were asked."""
     plan = outline.plan
     rows = [
         ("plan", f"{plan.name} ({plan.file})"),
         *([("ticket", printable(plan.ticket))] if plan.ticket else []),
-        *(repair.rows(plan) or _restore_rows(outline, note, checked)),
+        *(repair.list_repairs(plan) or _restore_rows(outline, note, checked)),
         *(("webhook", _describe_webhook(webhook)) for webhook in plan.notify),
         *(("ignores", printable(str(entry))) for entry in list_ignored_checks(plan, outline.inputs)),
-        *addresses.rows(plan),
-        *addresses.files(plan),
+        *addresses.describe_moves(plan),
+        *addresses.describe_edited_files(plan),
         ("program", f"runbook {__version__}"),
     ]
     screen = Screen.current()
     return [
-        *screen.wrapped(title(outline, checked)),
+        *screen.wrap(format_title(outline, checked)),
         "",
         *(line for label, text in rows for line in screen.labelled(f"  {label}", text, 12)),
     ]
 
 
-def title(outline: RunOutline, checked: Checked | None) -> str:
+def format_title(outline: RunOutline, checked: PreviewChecks | None) -> str:
     """Return the preview's first sentences."""
     plan = outline.plan
     count = plural(len(plan.nodes), "host")
@@ -143,29 +145,29 @@ def title(outline: RunOutline, checked: Checked | None) -> str:
     return f"PREVIEW: {purpose} on {count}. No host was contacted, and nothing was changed."
 
 
-def phases(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
+def phase_headings(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
     """Return the headings of the phases; ``usual`` are those of an ordinary restore."""
     if plan.repair:
         return repair.PHASES
     return fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 
-def _restore_rows(outline: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
-    plan = outline.plan.restore
-    cluster = outline.plan.restore.cluster
+def _restore_rows(outline: RunOutline, note: str, checked: PreviewChecks | None) -> list[tuple[str, str]]:
+    plan = outline.plan.as_restore
+    cluster = outline.plan.as_restore.cluster
     checked_sha256 = checked.snapshot_sha256 if checked else ""
     bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
     if cluster.bump_may_grow:
         bump += " or more"
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
-    rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", checksum(outline, checked))]
+    rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", describe_checksum(outline, checked))]
     if note and not checked_sha256:
         rows.append(("", printable(note)))
     if plan.snapshot.node or plan.snapshot.needs_supply:
-        rows.append(("", fetches(plan)))
+        rows.append(("", describe_fetching(plan)))
     rows.append(("cluster", f"token {cluster.token}; {bump}; {marked}"))
     if plan.fresh_hosts:
-        rows += fresh_hosts.rows(plan)
+        rows += fresh_hosts.describe_changes(plan)
     return rows
 
 
@@ -177,21 +179,21 @@ def _describe_webhook(webhook: Webhook) -> str:
     return printable(f"gets {events}; its URL is in {webhook.url_from.description}{places}")
 
 
-def checksum(outline: RunOutline, checked: Checked | None) -> str:
+def describe_checksum(outline: RunOutline, checked: PreviewChecks | None) -> str:
     """Return the snapshot's SHA-256 as the checks have seen it, else the one in the digest."""
     is_sha256_known = "$" not in outline.inputs.sha256
     if checked and checked.snapshot_sha256:
         sha256 = checked.snapshot_sha256
         place = checked.snapshot_location
-        built = outline.plan.restore.snapshot.recovery
+        built = outline.plan.as_restore.snapshot.recovery
         return f"{sha256}, of the file built from the data {place}" if built else f"{sha256}, as found {place} just now"
-    if outline.inputs.stored_sha256 and not outline.plan.restore.snapshot.recovery:
+    if outline.inputs.stored_sha256 and not outline.plan.as_restore.snapshot.recovery:
         return "not known before the file is unpacked; the digest covers the file as it is stored"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"
     return outline.inputs.sha256 if is_sha256_known else unknown
 
 
-def fetches(plan: RestorePlan) -> str:
+def describe_fetching(plan: RestorePlan) -> str:
     """Describe how a snapshot on a node or in a store is fetched for the checks."""
     if plan.snapshot.is_salvaged:
         return "built on this machine from what can be read of a damaged disk; objects may be missing or stale"
@@ -226,12 +228,12 @@ def _format_hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
 
 def _format_impact(plan: Plan) -> list[str]:
     if plan.repair:
-        return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.service(plan))]
+        return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.describe_impact(plan))]
     fresh = bool(plan.fresh_hosts)
     return [
         "",
         "FILES THAT EACH NODE GETS" if fresh else "DURING THE OUTAGE",
-        *(f"  - {line}" for line in (fresh_hosts.files(plan) if fresh else document.OUTAGE_COVERS)),
+        *(f"  - {line}" for line in (fresh_hosts.list_written_files(plan) if fresh else document.OUTAGE_EFFECTS)),
         "",
         "WHAT A SNAPSHOT NEVER RESTORES",
         *(f"  - {line}" for line in never_restored(fresh=fresh)),
@@ -241,7 +243,7 @@ def _format_impact(plan: Plan) -> list[str]:
 # The steps.
 
 
-def _format_steps(outline: RunOutline, scripts: Scripts) -> list[str]:
+def _format_steps(outline: RunOutline, scripts: ScriptNames) -> list[str]:
     lines = ["", "STEPS, in this order"]
     previous_phase: Phase | None = None
     for number, step_outline in enumerate(outline.steps, start=1):
@@ -249,7 +251,7 @@ def _format_steps(outline: RunOutline, scripts: Scripts) -> list[str]:
         if previous_phase is not None and (phase is not previous_phase or phase is Phase.OUTAGE):
             lines += ["", BARRIER]
         if phase is not previous_phase:
-            lines += ["", f"── {phases(outline.plan, PHASES)[phase]} ──"]
+            lines += ["", f"── {phase_headings(outline.plan, PHASES)[phase]} ──"]
         if Effect.BEGINS_OUTAGE in step_outline.step.effects:
             parks = "removes the first manifest from a kubelet's directory"
             does = "stops the first unit" if outline.plan.runs_as.unit_of(API_SERVER) else parks
@@ -261,7 +263,7 @@ def _format_steps(outline: RunOutline, scripts: Scripts) -> list[str]:
     return lines
 
 
-def _format_step(number: int, step_outline: StepPart, scripts: Scripts) -> list[str]:
+def _format_step(number: int, step_outline: StepOutline, scripts: ScriptNames) -> list[str]:
     is_own = step_outline.step.on is Scope.PLAN
     hosts = (
         ", ".join(step_outline.hosts) or f"no host: {'its node is absent' if is_own else 'the plan names no workers'}"
@@ -276,7 +278,7 @@ def _format_step(number: int, step_outline: StepPart, scripts: Scripts) -> list[
     if Effect.EXPOSES_DATA in step_outline.step.effects:
         lines.append(f"{PAD}{CONSENT}")
     lines += _format_actions("does", {host: part.do for host, part in step_outline.hosts.items()}, scripts)
-    lines += _checks(step_outline.checks)
+    lines += _format_checks(step_outline.checks)
     lines += _format_claims("done when", [part.done for part in step_outline.hosts.values()])
     lines += _format_actions("only if needed", {host: part.mend for host, part in step_outline.hosts.items()}, scripts)
     lines += _format_claims("if not done, shows", [part.clue for part in step_outline.hosts.values()])
@@ -298,12 +300,12 @@ def _format_claims(label: str, probes: Sequence[Probe]) -> list[str]:
     return lines
 
 
-def _format_actions(label: str, actions: Mapping[str, Sequence[Action]], scripts: Scripts) -> list[str]:
+def _format_actions(label: str, actions: Mapping[str, Sequence[Action]], scripts: ScriptNames) -> list[str]:
     """Return every action once, with the hosts that share it."""
     shown = {host: [_with_remark(action, scripts) for action in host_actions] for host, host_actions in actions.items()}
     lines = []
     heading = ""
-    for hosts, line in in_order(shown):
+    for hosts, line in merge_by_position(shown):
         remark, _, command = line.partition("\0")
         hosts_heading = f"on {', '.join(hosts)}{remark}:"
         if hosts_heading != heading:
@@ -313,12 +315,12 @@ def _format_actions(label: str, actions: Mapping[str, Sequence[Action]], scripts
     return [f"{PAD}{label}:", *lines] if lines else []
 
 
-def _with_remark(action: Action, scripts: Scripts) -> str:
+def _with_remark(action: Action, scripts: ScriptNames) -> str:
     optional = isinstance(action, Command) and action.optional
     return f"{' (if this fails, the step continues)' if optional else ''}\0{action_line(action, scripts)}"
 
 
-def _checks(checks: Sequence[CheckPart]) -> list[str]:
+def _format_checks(checks: Sequence[CheckOutline]) -> list[str]:
     if not checks:
         return []
     lines = [f"{PAD}checks all hosts in parallel, read-only (--scripts shows the commands, under READ-ONLY COMMANDS):"]
@@ -328,7 +330,7 @@ def _checks(checks: Sequence[CheckPart]) -> list[str]:
 # After the steps.
 
 
-def _format_ending(outline: RunOutline, scripts: Scripts) -> list[str]:
+def _format_ending(outline: RunOutline, scripts: ScriptNames) -> list[str]:
     plan = outline.plan
     lines = ["", "AT THE END", *_format_actions("the hosts' locks are released", outline.unlock, scripts)]
     lines.append(f"{PAD}the old data, and all that a rollback needs, is kept on the hosts until `runbook finish`")
@@ -346,12 +348,12 @@ def _format_ending(outline: RunOutline, scripts: Scripts) -> list[str]:
     ]
     if not plan.repair:
         lines += ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
-    for task in follow_up(plan, outline.inputs):
-        lines += [f"{PAD}{without_backticks(sentence(task))}:", f"{PAD}  {task['command']}"]
+    for task in list_follow_up_tasks(plan, outline.inputs):
+        lines += [f"{PAD}{without_backticks(describe_task(task))}:", f"{PAD}  {task['command']}"]
     return lines
 
 
-def _format_read_only(outline: RunOutline, scripts: Scripts) -> list[str]:
+def _format_read_only(outline: RunOutline, scripts: ScriptNames) -> list[str]:
     """Return every read-only command, grouped by question."""
     plan_scripts = {check.run for check in outline.plan.verify.checks}
     built_in: list[tuple[str, str, Command]] = []
@@ -360,11 +362,11 @@ def _format_read_only(outline: RunOutline, scripts: Scripts) -> list[str]:
         questions = from_plan if _is_from_plan(command, plan_scripts) else built_in
         questions.append((check_title, host, command))
     lines = ["", "READ-ONLY COMMANDS: they change nothing on the hosts"]
-    lines += _format_by_title(built_in + collect.questions(outline), scripts)
+    lines += _format_by_title(built_in + collect.list_questions(outline), scripts)
     if from_plan:
         lines += [
             "",
-            f"THE PLAN'S OWN CHECKS: {OWN_TEXT}",
+            f"THE PLAN'S OWN CHECKS: {PLAN_CHECKS_NOTE}",
             *_format_plan_checks(outline.plan),
             *_format_by_title(from_plan, scripts),
         ]
@@ -375,7 +377,7 @@ def _list_check_commands(outline: RunOutline) -> Iterator[tuple[str, str, Comman
     """Yield each command of a check, after the check's title and the host."""
     for step in outline.steps:
         for part in step.checks:
-            for host, commands in part.asks.items():
+            for host, commands in part.commands.items():
                 for command in commands:
                     yield part.check.title(), host or "this machine", command
 
@@ -391,7 +393,7 @@ def _format_plan_checks(plan: Plan) -> list[str]:
     return columns(rows, "  ")
 
 
-def _format_by_title(questions: Sequence[tuple[str, str, Command]], scripts: Scripts) -> list[str]:
+def _format_by_title(questions: Sequence[tuple[str, str, Command]], scripts: ScriptNames) -> list[str]:
     by_title: dict[str, dict[str, dict[str, None]]] = {}
     for title, host, command in questions:
         by_title.setdefault(title, {}).setdefault(scripts.line(command), {})[host] = None
@@ -408,10 +410,10 @@ def _format_by_title(questions: Sequence[tuple[str, str, Command]], scripts: Scr
     return lines
 
 
-def _format_scripts(scripts: Scripts) -> list[str]:
+def _format_scripts(scripts: ScriptNames) -> list[str]:
     lines = ["", "SCRIPTS: part of runbook; values from the plan are only passed as arguments"]
-    for name in sorted(scripts.used, key=lambda name: (name in scripts.own, "." in name, name)):
-        what = " (from the plan's spec.verify.checks)" if name in scripts.own else ""
+    for name in sorted(scripts.used, key=lambda name: (name in scripts.from_plan, "." in name, name)):
+        what = " (from the plan's spec.verify.checks)" if name in scripts.from_plan else ""
         body = scripts.used[name].strip("\n").split("\n")
         lines += ["", f"  <{name}>{what}", *(f"{PAD}  {line}" if line else "" for line in body)]
     return lines

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.layout import UNLIMITED, Screen
-from runbook.base.text import duration, size, so_far
+from runbook.base.text import duration, format_progress, size
 from runbook.guidance import explanation, run_commands
 from runbook.guidance.measured_outage import FASTER_NEARBY_HINT
 from runbook.hosts.traffic import (
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from runbook.view.progress.tracker import Tracker
 
 SAFE = "Ctrl-C is safe"
-LEAST = 1 << 20
+MIN_SHOWN_UPLOAD = 1 << 20
 """Size in bytes from which on the progress of an upload is shown."""
-TRAILER = 32
+CHECKSUM_BYTES = 32
 """Bytes of the checksum that etcdutl cuts off its copy of a snapshot."""
 PHASES = {
     RunStatus.PLANNED: "starting",
@@ -47,12 +47,12 @@ PHASES = {
 """What a command does while the run is in this state, if that is not the state's own name."""
 
 
-def phase(tracker: Tracker) -> str:
+def describe_phase(tracker: Tracker) -> str:
     """Return what the command is doing, in a word or two. The run's state only describes its past."""
     history = tracker.history
     is_over = tracker.history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
-    if tracker.joining:
-        return f"{tracker.joining} catches up"
+    if tracker.returning_node:
+        return f"{tracker.returning_node} catches up"
     if history.finishing:
         return "finishing"
     if is_over and history.absent:
@@ -64,7 +64,7 @@ def phase(tracker: Tracker) -> str:
     return PHASES.get(history.status, history.status)
 
 
-def away(tracker: Tracker, now: datetime) -> dict[str, float]:
+def find_silent_hosts(tracker: Tracker, now: datetime) -> dict[str, float]:
     """Return the hosts that do not answer, with the seconds since they last did. Absent nodes are left out.
 
     The connections know it, and else the journal's last word on the host counts. The further workers of a large plan
@@ -72,42 +72,44 @@ def away(tracker: Tracker, now: datetime) -> dict[str, float]:
     """
     known = {host: seconds for host, seconds in silence_by_host().items() if host in tracker.hosts or not tracker.plan}
     silent = {host: seconds for host, seconds in known.items() if seconds >= SILENCE_THRESHOLD}
-    silent |= {host: between(since, now) for host, since in tracker.lost.items() if host not in known}
+    silent |= {host: seconds_between(since, now) for host, since in tracker.lost_hosts.items() if host not in known}
     return {
         host: seconds
         for host, seconds in silent.items()
-        if host not in tracker.history.absent or host == tracker.joining
+        if host not in tracker.history.absent or host == tracker.returning_node
     }
 
 
-def answering(hosts: Iterable[str]) -> list[str]:
+def find_answering_hosts(hosts: Iterable[str]) -> list[str]:
     """Return those of the hosts that are known to answer."""
     known = silence_by_host()
     return sorted(host for host in hosts if known.get(host, SILENCE_THRESHOLD) < SILENCE_THRESHOLD)
 
 
-def unanswered(tracker: Tracker, hosts: Mapping[str, float]) -> str:
+def describe_silent_hosts(tracker: Tracker, hosts: Mapping[str, float]) -> str:
     """Say that these hosts do not answer, and what happens next; "" if there are none."""
     are_workers = set(hosts) <= set(tracker.history.header.get("workers", ()))
     pronoun = "it" if len(hosts) == 1 else "them"
     then = f"this run continues without {pronoun}" if are_workers else sentences.STOPS
-    text = sentences.silence(hosts, acting=any(host in tracker.open for host in hosts), then=then)
+    text = sentences.describe_silence(hosts, acting=any(host in tracker.running_commands for host in hosts), then=then)
     return f"{text}. {SAFE}" if text else ""
 
 
-def activity(tracker: Tracker, now: datetime) -> str:
+def describe_activity(tracker: Tracker, now: datetime) -> str:
     """Return the current work, or the reason for a wait; "" if there is nothing to say."""
     done, total = worker_batch_progress()
     if done:
         return f"visiting the workers: {done} of {total}"
-    if text := unanswered(tracker, away(tracker, now)):
+    if text := describe_silent_hosts(tracker, find_silent_hosts(tracker, now)):
         return text
     uploads = {
-        host: upload for host, upload in active_uploads().items() if upload.counts_objects or upload.size >= LEAST
+        host: upload
+        for host, upload in active_uploads().items()
+        if upload.counts_objects or upload.size >= MIN_SHOWN_UPLOAD
     }
-    if text := sending(uploads):
+    if text := describe_uploads(uploads):
         return text
-    if text := progress.current():
+    if text := progress.describe_current():
         is_slow_preparation = progress.advice() and tracker.history.status == RunStatus.PREPARING
         return f"{text}; {FASTER_NEARBY_HINT}" if is_slow_preparation else text
     is_rollback = tracker.command == "rollback" or tracker.history.generation.is_rollback
@@ -117,7 +119,7 @@ def activity(tracker: Tracker, now: datetime) -> str:
     return f"waiting for {waiting}" if waiting else ""
 
 
-def sending(uploads: Mapping[str, UploadProgress]) -> str:
+def describe_uploads(uploads: Mapping[str, UploadProgress]) -> str:
     """Return the progress of the slowest of some uploads: the step ends with it. "" if there are none, or all is sent.
 
     The hosts then verify the checksum, which takes a while for a large file.
@@ -127,30 +129,30 @@ def sending(uploads: Mapping[str, UploadProgress]) -> str:
     under_way = {
         host: upload
         for host, upload in uploads.items()
-        if upload.sent + (TRAILER if upload.is_on_host else 1) < upload.size
+        if upload.sent + (CHECKSUM_BYTES if upload.is_on_host else 1) < upload.size
     }
     if not under_way:
         return ""
     slowest = min(under_way, key=lambda host: under_way[host].sent / under_way[host].size)
     upload = under_way[slowest]
     doing = "restoring: copied" if upload.is_on_host else "uploading"
-    text = f"{doing} {so_far(upload.sent, upload.size)} ({100 * upload.sent // upload.size} %)"
+    text = f"{doing} {format_progress(upload.sent, upload.size)} ({100 * upload.sent // upload.size} %)"
     if upload.rate:
         text += f", {size(round(upload.rate))}/s, {duration(round((upload.size - upload.sent) / upload.rate))} left"
     preposition = "on" if upload.is_on_host else "to"
     text += f"; slowest: {slowest}" if len(uploads) > 1 else f", {preposition} {slowest}"
-    takes_minutes = upload.rate and not upload.is_on_host and (upload.size - upload.sent) / upload.rate > progress.SLOW
+    takes_minutes = (
+        upload.rate and not upload.is_on_host and (upload.size - upload.sent) / upload.rate > progress.SLOW_COPY_SECONDS
+    )
     return f"{text}; {FASTER_NEARBY_HINT}" if takes_minutes else text
 
 
-def if_interrupted(history: RunHistory, run: str, screen: Screen = UNLIMITED) -> list[str]:
+def explain_interruption(history: RunHistory, run: str, screen: Screen = UNLIMITED) -> list[str]:
     """Return what Ctrl-C would do now: its effect, then the next commands, each with a note."""
     if history.status in UNDER_WAY:  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": history.known_until.isoformat()}
         halted = {**now, "event": Event.STATE, "from": history.status, "to": RunStatus.HALTED, "why": "interrupted"}
         history = replay_with_effects(history.effects, [*history.lines, halted])
     effect = ["Ctrl-C stops this command now; commands already started on the hosts keep running"]
-    lines = [
-        line for text in (*effect, *explanation.list_statements(history)) for line in screen.wrapped(text, rest="  ")
-    ]
+    lines = [line for text in (*effect, *explanation.list_statements(history)) for line in screen.wrap(text, rest="  ")]
     return [*lines, *screen.commands(run_commands.advice_for_run(history, run)[:2])]

@@ -15,25 +15,25 @@ from runbook.model.step import Command, Result
 from runbook.runs.journal import Line, now
 from runbook.runs.run_history import RunHistory
 from runbook.runs.signing import INTEGRITY_FIELDS
-from runbook.view.progress.listener import Start, dropped
-from runbook.view.progress.relay import Outlet, drain
+from runbook.view.progress.listener import RunStart, make_dropped_event
+from runbook.view.progress.relay import NonBlockingStream, drain
 from runbook.view.progress.tracker import Tracker
 
-Summary = Callable[[RunHistory, "Plan | None"], dict[str, Any]]
+ResultFields = Callable[[RunHistory, "Plan | None"], dict[str, Any]]
 """Returns further fields of the ``result``."""
 
 
-class Json:
+class JsonView:
     """Print each event of the journal as one JSON line, with a message for people; the last line is the ``result``."""
 
-    def __init__(self, stream: TextIO | Outlet, summary: Summary | None = None) -> None:
+    def __init__(self, stream: TextIO | NonBlockingStream, summary: ResultFields | None = None) -> None:
         self.stream = stream
         self.summary = summary
         self.run = ""
         self._mutex = threading.Lock()
         self._tracker: Tracker | None = None
 
-    def start(self, start: Start) -> None:
+    def start(self, start: RunStart) -> None:
         """Print the plan, the hosts and the steps."""
         self.run = start.run
         self._tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs)
@@ -85,11 +85,11 @@ class Json:
 
     def missed(self, count: int) -> None:
         """Print an event for the dropped lines."""
-        self._write(dropped(count))
+        self._write(make_dropped_event(count))
 
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """Return when the reader last took an event."""
-        return self.stream.moved if isinstance(self.stream, Outlet) else 0.0
+        return self.stream.last_read_at if isinstance(self.stream, NonBlockingStream) else 0.0
 
     def _write(self, line: dict[str, Any]) -> None:
         self._print({**line, "run": self.run})

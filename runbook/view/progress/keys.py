@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from runbook.base import process
 from runbook.base.terminal import ASKING
 
-LOOK = 0.2
+POLL_SECONDS = 0.2
 """Seconds between two looks at the terminal's settings. A shell may change them when it suspends this program."""
 _SUPPRESSED_MODES = termios.ECHO | termios.ICANON
 _LOCAL_MODES = 3
@@ -21,7 +21,7 @@ _CONTROL_CHARACTERS = 6
 """Positions in the list that ``termios.tcgetattr`` returns."""
 
 
-class Keys:
+class KeyReader:
     """Reads the keys of a terminal in a thread, and gives each character to ``pressed``. Ctrl-C still interrupts.
 
     The terminal's settings are restored by :meth:`stop`, or else when the process ends. A program in the background
@@ -31,7 +31,7 @@ class Keys:
     def __init__(self, pressed: Callable[[str], object], terminal: int = 0) -> None:
         self._pressed = pressed
         self._terminal = terminal
-        self._over = threading.Event()
+        self._stopped = threading.Event()
         self._original_modes: int | None = None
         """The terminal's local modes before the first change."""
         self._thread: threading.Thread | None = None
@@ -47,19 +47,19 @@ class Keys:
 
     def stop(self) -> None:
         """Stop reading, and restore the terminal's settings."""
-        self._over.set()
+        self._stopped.set()
         if self._thread:
-            self._thread.join(2 * LOOK)
+            self._thread.join(2 * POLL_SECONDS)
             self._restore()
 
     def _read(self) -> None:
         with _ignoring_job_control(), contextlib.suppress(OSError, termios.error):
-            while not self._over.is_set():
+            while not self._stopped.is_set():
                 if ASKING.is_set() or not self._is_in_foreground():
-                    self._over.wait(LOOK)
+                    self._stopped.wait(POLL_SECONDS)
                     continue
                 self._turn_off_echo()
-                readable, _, _ = select.select([self._terminal], [], [], LOOK)
+                readable, _, _ = select.select([self._terminal], [], [], POLL_SECONDS)
                 if readable and self._is_in_foreground() and not ASKING.is_set():
                     typed = os.read(self._terminal, 64)
                     if not typed:  # the terminal is gone

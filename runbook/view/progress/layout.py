@@ -12,7 +12,7 @@ from rich.text import Text
 from runbook.base.text import printable
 from runbook.model.own_step import LOCAL
 from runbook.model.states import FINISHED, StepState
-from runbook.view.progress.rows import Mark, Row
+from runbook.view.progress.rows import Mark, StepRow
 
 STYLES = {
     Mark.NONE: "",
@@ -24,25 +24,25 @@ STYLES = {
     Mark.UNDONE: "cyan",
     Mark.ABSENT: "dim",
 }
-TITLE = 38
+TITLE_WIDTH = 38
 """Width of the longest title, in characters."""
-BESIDE = 2 + 10 + 2 * 2
+FIXED_WIDTH = 2 + 10 + 2 * 2
 """Width of the number, the time and the gaps, in characters."""
-SINGLE = 7
+MAX_MARKED_HOSTS = 7
 """Maximum number of hosts that have a mark each, if there is no room for a column per host. More are counted."""
 
 
 @dataclass(frozen=True)
-class Fold:
+class FoldedSteps:
     """Steps that share one line, and what they have in common."""
 
-    rows: tuple[Row, ...]
-    said: str
+    rows: tuple[StepRow, ...]
+    state_text: str
 
     @property
     def title(self) -> str:
         """The first and the last step, by number."""
-        return f"steps {self.rows[0].number}–{self.rows[-1].number} {self.said}"
+        return f"steps {self.rows[0].number}–{self.rows[-1].number} {self.state_text}"
 
     def mark(self, host: str) -> Mark:
         """Return the host's mark, if it is the same for all steps."""
@@ -50,7 +50,7 @@ class Fold:
         return marks.pop() if len(marks) == 1 else Mark.NONE
 
 
-def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fold]:
+def fold_steps(rows: Sequence[StepRow], room: int, *, over: bool = False) -> list[StepRow | FoldedSteps]:
     """Return at most ``room`` lines, if possible: steps that are over share one, then those that come later.
 
     The current step always has its own line. Once the run is ``over``, the steps that never started share one too.
@@ -78,7 +78,7 @@ def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fo
     ]
 
 
-def _find_current_index(rows: Sequence[Row]) -> int:
+def _find_current_index(rows: Sequence[StepRow]) -> int:
     """Return the index of the step under way, or else of the first that is not over; the length if all are."""
     for index, row in enumerate(rows):
         if row.state in (StepState.ACTING, StepState.UNDOING):
@@ -89,7 +89,7 @@ def _find_current_index(rows: Sequence[Row]) -> int:
     return len(rows)
 
 
-def _fold_into_one(rows: Sequence[Row]) -> list[Row | Fold]:
+def _fold_into_one(rows: Sequence[StepRow]) -> list[StepRow | FoldedSteps]:
     """Return one line for these steps; a single one keeps its own."""
     if len(rows) < 2:
         return list(rows)
@@ -100,16 +100,18 @@ def _fold_into_one(rows: Sequence[Row]) -> list[Row | Fold]:
         state_text = "undone" if states == {StepState.UNDONE} else "undone or never started"
     else:
         state_text = "not started"
-    return [Fold(tuple(rows), state_text)]
+    return [FoldedSteps(tuple(rows), state_text)]
 
 
-def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: int, time: Callable[[Row], str]) -> Table:
+def build_table(
+    lines: Sequence[StepRow | FoldedSteps], run: str, hosts: Sequence[str], width: int, time: Callable[[StepRow], str]
+) -> Table:
     """Return the steps with a mark for each host. ``time`` returns how long a step has taken."""
     if LOCAL not in hosts and any(map(_runs_here, lines)):
         hosts = [*hosts, LOCAL]
     names_width = sum(max(len(host), 1) + 2 for host in hosts)
-    has_column_per_host = width - names_width - BESIDE >= TITLE
-    has_mark_per_host = not has_column_per_host and len(hosts) <= SINGLE
+    has_column_per_host = width - names_width - FIXED_WIDTH >= TITLE_WIDTH
+    has_mark_per_host = not has_column_per_host and len(hosts) <= MAX_MARKED_HOSTS
     if has_column_per_host:
         hosts_width = names_width
         headings = hosts
@@ -119,17 +121,19 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
     else:
         hosts_width = 20
         headings = ["hosts"]
-    title_width = max(10, width - BESIDE - hosts_width)
+    title_width = max(10, width - FIXED_WIDTH - hosts_width)
 
     grid = Table(box=None, pad_edge=False, header_style="bold", expand=False)
     grid.add_column("", justify="right", no_wrap=True, min_width=2)
-    min_width = min(title_width, TITLE)
+    min_width = min(title_width, TITLE_WIDTH)
     grid.add_column(Text(printable(run)), no_wrap=True, overflow="ellipsis", min_width=min_width, max_width=title_width)
     for heading in headings:
         grid.add_column(Text(printable(heading)), justify="center" if has_column_per_host else "left", no_wrap=True)
     grid.add_column("time", justify="right", no_wrap=True, min_width=8)
     for line in lines:
-        marks = [line.mark(host) if isinstance(line, Fold) else line.marks.get(host, Mark.NONE) for host in hosts]
+        marks = [
+            line.mark(host) if isinstance(line, FoldedSteps) else line.marks.get(host, Mark.NONE) for host in hosts
+        ]
         cells = [Text(str(mark), style=STYLES[mark]) for mark in marks]
         if not has_column_per_host:
             cells = [Text.assemble(*cells) if has_mark_per_host else _count_marks(marks)]
@@ -137,8 +141,10 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
     return grid
 
 
-def _add_row(grid: Table, line: Row | Fold, host_cells: Sequence[Text], time: Callable[[Row], str]) -> None:
-    if isinstance(line, Fold):
+def _add_row(
+    grid: Table, line: StepRow | FoldedSteps, host_cells: Sequence[Text], time: Callable[[StepRow], str]
+) -> None:
+    if isinstance(line, FoldedSteps):
         grid.add_row("", Text(line.title, style="dim"), *host_cells, "")
         return
     style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
@@ -146,8 +152,8 @@ def _add_row(grid: Table, line: Row | Fold, host_cells: Sequence[Text], time: Ca
     grid.add_row(str(line.number), Text(line.title, style=style), *host_cells, Text(took))
 
 
-def _runs_here(line: Row | Fold) -> bool:
-    rows = line.rows if isinstance(line, Fold) else (line,)
+def _runs_here(line: StepRow | FoldedSteps) -> bool:
+    rows = line.rows if isinstance(line, FoldedSteps) else (line,)
     return any(LOCAL in row.marks for row in rows)
 
 

@@ -21,11 +21,11 @@ if TYPE_CHECKING:
 
 
 LONG_SILENCE = 10.0
-"""Seconds of silence after which ``Plain`` prints the reason for the wait."""
+"""Seconds of silence after which ``PlainView`` prints the reason for the wait."""
 
 
 @dataclass(frozen=True)
-class Start:
+class RunStart:
     """The run that a listener shows. ``earlier_lines`` are those of the run's earlier engines."""
 
     plan: Plan
@@ -35,10 +35,10 @@ class Start:
     inputs: RunInputs | None = None
 
 
-class Progress(Protocol):
+class ProgressView(Protocol):
     """A listener. It never raises: a broken view must not stop a run."""
 
-    def start(self, start: Start) -> None:
+    def start(self, start: RunStart) -> None:
         """Called before the first line."""
 
     def __call__(self, line: Line) -> None:
@@ -50,24 +50,24 @@ class Progress(Protocol):
     def missed(self, count: int) -> None:
         """Called before the next line if this view was too slow and ``count`` lines were dropped."""
 
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """Return when this view's reader last took something (``time.monotonic``); 0 if unknown."""
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
         """Called after the last line. The caller prints the error's text, not this view."""
 
 
-def dropped(count: int) -> dict[str, Any]:
+def make_dropped_event(count: int) -> dict[str, Any]:
     """Return the event that replaces dropped lines."""
-    return {"at": now(), "event": "dropped", "lines": count, "message": not_shown(count)}
+    return {"at": now(), "event": "dropped", "lines": count, "message": describe_dropped(count)}
 
 
-def not_shown(count: int) -> str:
+def describe_dropped(count: int) -> str:
     """Return the message about dropped lines."""
     return f"dropped {plural(count, 'line')} here, because nothing read this output in time; the journal has all events"
 
 
-def ending(error: RunbookError | None, history: RunHistory, seconds: float) -> str:
+def describe_ending(error: RunbookError | None, history: RunHistory, seconds: float) -> str:
     """Return the outcome of the run in one line. The result that follows a success has the outage."""
     if error and history.outages:
         remark = f"; {describe_outage(history)}"
@@ -79,19 +79,19 @@ def ending(error: RunbookError | None, history: RunHistory, seconds: float) -> s
     return f"{history.display_status}{failed} after {duration(seconds)}{remark}"
 
 
-class Watched:
+class WatchedHosts:
     """Hosts that also pass their answers to a view, which can then show the reason for a wait."""
 
     def __init__(self, hosts: RunHosts, hear: Callable[[str, Command, Result], None]) -> None:
         self.hosts = hosts
-        self.hear = hear
+        self.on_answer = hear
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         """See :meth:`runbook.model.transport.Hosts.ask`."""
         answers = self.hosts.ask(asks)
         for host, results in answers.items():
             for command, result in zip(asks[host], results, strict=False):
-                self.hear(host, command, result)
+                self.on_answer(host, command, result)
         return answers
 
     def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
@@ -115,7 +115,7 @@ class Watched:
         self.hosts.close()
 
 
-def timer(seconds: float) -> str:
+def format_timer(seconds: float) -> str:
     """Format the time since the start, as in front of each message: ``00:42``, ``1:02:03``."""
     whole_seconds = max(0, int(seconds))
     hours = f"{whole_seconds // 3600}:" if whole_seconds >= 3600 else ""

@@ -15,7 +15,7 @@ from rich.console import Console, Group, RenderableType
 from rich.live import Live as RichLive
 from rich.text import Text
 
-from runbook.base.clock import SteadyTime, between
+from runbook.base.clock import SteadyTime, seconds_between
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.terminal import ASKING, VIEW_PAUSERS, WARNERS
@@ -24,55 +24,55 @@ from runbook.guidance.outage import describe_controller_stop
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.activity import activity, if_interrupted, phase
-from runbook.view.progress.keys import Keys
-from runbook.view.progress.layout import fold, table
-from runbook.view.progress.listener import Start, ending, not_shown, timer
-from runbook.view.progress.rows import Row
+from runbook.view.progress.activity import describe_activity, describe_phase, explain_interruption
+from runbook.view.progress.keys import KeyReader
+from runbook.view.progress.layout import build_table, fold_steps
+from runbook.view.progress.listener import RunStart, describe_dropped, describe_ending, format_timer
+from runbook.view.progress.rows import StepRow
 from runbook.view.progress.tracker import Tracker
 
 PER_SECOND = 8
-CLOCK = 3
+MAX_CLOCK_LINES = 3
 """Maximum number of lines for the clock and the reason for a wait."""
-LOG = 4
+MESSAGE_LINES = 4
 """Number of lines above the drawing that are left for the messages, if the steps can be folded that far."""
-LEAST = 4
+MIN_STEP_LINES = 4
 """Minimum number of lines for the steps, with the heading."""
 HINT = "?: what Ctrl-C would do now"
-SIGNS = {"✗": "bold red", "?": "bold magenta", "!": "yellow", "▼": "bold red", "▲": "bold green"}
+MESSAGE_STYLES = {"✗": "bold red", "?": "bold magenta", "!": "yellow", "▼": "bold red", "▲": "bold green"}
 """Styles of messages, by their first character."""
 
 
-class Live:
+class LiveView:
     """The live listener. Text from hosts is shown as plain text, without control characters or markup."""
 
     def __init__(self, stream: TextIO, console: Console | None = None, terminal: int | None = None) -> None:
         """``terminal``: the number of the file from which keys are read; None for none."""
         self.console = console or Console(file=stream)
-        self.board: Tracker | None = None
+        self.tracker: Tracker | None = None
         self.run = ""
-        self.end = ""
+        self.ending_text = ""
         self.time = SteadyTime()
         self.began = self.time.now()
-        self.keys = None if terminal is None else Keys(self.pressed, terminal)
-        self.listens = False
+        self.keys = None if terminal is None else KeyReader(self.pressed, terminal)
+        self.reads_keys = False
         """True if keys are read."""
-        self.helps = False
+        self.shows_help = False
         """True while the effect of Ctrl-C is shown."""
         self._mutex = threading.RLock()
         """For the board."""
         self._drawing = threading.RLock()
         """For the terminal: rich loses lines if two threads print at once. Never taken while ``_mutex`` is held."""
-        self._over = threading.Event()
+        self._stopped = threading.Event()
         self._live: RichLive | None = None
 
-    def start(self, start: Start) -> None:
+    def start(self, start: RunStart) -> None:
         """Start drawing, at most eight times a second."""
-        self.board = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        self.tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
         self.run = start.run
         self.began = self.time.now()
         with contextlib.suppress(Exception):
-            self.listens = bool(self.keys and self.keys.start())
+            self.reads_keys = bool(self.keys and self.keys.start())
         with contextlib.suppress(Exception):
             self._start_drawing()
             WARNERS.append(self._say)
@@ -107,39 +107,39 @@ class Live:
         """Add the line to the board, and print its messages above the drawing."""
         with contextlib.suppress(Exception):
             with self._mutex:
-                messages = self.board.take(line) if self.board else []
+                messages = self.tracker.take(line) if self.tracker else []
             for sentence in messages:
                 self._say(sentence)
 
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Add the answer to the board, as the reason for a wait."""
         with self._mutex, contextlib.suppress(Exception):
-            if self.board:
-                self.board.answered(host, command, result)
+            if self.tracker:
+                self.tracker.answered(host, command, result)
 
     def missed(self, count: int) -> None:
         """Print the number of dropped lines."""
-        self._say(not_shown(count))
+        self._say(describe_dropped(count))
 
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """Return 0, for unknown: the drawing has a separate thread."""
         return 0.0
 
     def pressed(self, key: str) -> None:
         """Show what Ctrl-C would do now, or hide it again."""
         with self._mutex:
-            self.helps = key == "?" and not self.helps
+            self.shows_help = key == "?" and not self.shows_help
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
         """Stop drawing. The last view stays on the screen."""
         with self._mutex:
-            self.end = ending(error, history, between(self.began, self.time.now()))
-            self.helps = False
-            self.listens = False
+            self.ending_text = describe_ending(error, history, seconds_between(self.began, self.time.now()))
+            self.shows_help = False
+            self.reads_keys = False
         with contextlib.suppress(Exception):
             if self.keys:
                 self.keys.stop()
-        self._over.set()
+        self._stopped.set()
         with self._drawing, contextlib.suppress(Exception):
             if self._live:
                 self._live.stop()
@@ -149,11 +149,11 @@ class Live:
     def redraw(self) -> None:
         """Draw the current view at once."""
         with self._drawing, contextlib.suppress(Exception):
-            if self._live and not self._over.is_set():
+            if self._live and not self._stopped.is_set():
                 self._live.refresh()
 
     def _refresh(self) -> None:
-        while not self._over.wait(1 / PER_SECOND):
+        while not self._stopped.wait(1 / PER_SECOND):
             if not ASKING.is_set():
                 self.redraw()
 
@@ -161,35 +161,35 @@ class Live:
         """Return the current view. Never raises."""
         try:
             with self._mutex:
-                return self._view(self.board) if self.board else Text("")
+                return self._view(self.tracker) if self.tracker else Text("")
         except Exception as error:
             return Text(f"this display failed ({type(error).__name__}); the run continues")
 
     def _view(self, tracker: Tracker) -> RenderableType:
         width, height = self.console.size
-        is_api_down = not self.end and tracker.history.in_outage and not tracker.history.is_outdated
-        clock = _wrap(self._clock(tracker), width, CLOCK, style="bold red" if is_api_down else "bold")
-        below = self._below(tracker, width, height - len(clock) - LEAST - 1)
+        is_api_down = not self.ending_text and tracker.history.in_outage and not tracker.history.is_outdated
+        clock = _wrap(self._format_clock(tracker), width, MAX_CLOCK_LINES, style="bold red" if is_api_down else "bold")
+        below = self._below(tracker, width, height - len(clock) - MIN_STEP_LINES - 1)
         if tracker.command == "finish" or tracker.is_starting:  # the steps would be those of an earlier command
             return Group(*clock, *below)
         room = height - len(clock) - len(below) - 1  # one line for the heading
-        room_for_steps = max(LEAST - 1, room - min(LOG, room // 3))
-        rows = fold(list(tracker.rows.values()), room_for_steps, over=bool(self.end))
-        return Group(*clock, table(rows, self.run, tracker.hosts, width, self._format_step_time), *below)
+        room_for_steps = max(MIN_STEP_LINES - 1, room - min(MESSAGE_LINES, room // 3))
+        rows = fold_steps(list(tracker.rows.values()), room_for_steps, over=bool(self.ending_text))
+        return Group(*clock, build_table(rows, self.run, tracker.hosts, width, self._format_step_time), *below)
 
-    def _clock(self, tracker: Tracker) -> str:
+    def _format_clock(self, tracker: Tracker) -> str:
         """Return the first line: the outage, or what the command does, and the reason for a wait."""
-        if self.end:
-            return f"ended: {self.end}"
+        if self.ending_text:
+            return f"ended: {self.ending_text}"
         history = tracker.history
         now = self.time.now()
-        elapsed = duration(round(between(self.began, now)))
-        parts = [f"{phase(tracker)}, {elapsed}"]
+        elapsed = duration(round(seconds_between(self.began, now)))
+        parts = [f"{describe_phase(tracker)}, {elapsed}"]
         if history.in_outage:
             known = ", as far as this machine knows" if history.is_outdated else ""
-            what = phase(tracker)
+            what = describe_phase(tracker)
             until = history.known_until if history.superseded_at else now
-            parts = [f"OUTAGE {duration(round(between(history.outages[-1].start, until)))}{known}"]
+            parts = [f"OUTAGE {duration(round(seconds_between(history.outages[-1].start, until)))}{known}"]
             if what != "restoring":
                 parts.append(what)
             if history.controller_stops[-1].start < history.outages[-1].start:  # else one clock counts for both
@@ -198,29 +198,29 @@ class Live:
             in_all = " in all" if len(history.outages) > 1 else ""
             parts.append(f"the API was down for {duration(history.outage_seconds(now))}{in_all}")
             parts.append(describe_controller_stop(history, now))
-        if doing := printable(activity(tracker, now)):
+        if doing := printable(describe_activity(tracker, now)):
             parts.append(doing)
         return " · ".join(parts)
 
     def _below(self, tracker: Tracker, width: int, room: int) -> list[Text]:
         """Return the effect of Ctrl-C, or a hint at the key that shows it."""
-        if not self.helps:
-            return [Text(HINT, style="dim", no_wrap=True, overflow="ellipsis")] if self.listens and room > 8 else []
+        if not self.shows_help:
+            return [Text(HINT, style="dim", no_wrap=True, overflow="ellipsis")] if self.reads_keys and room > 8 else []
         screen = Screen(width)
-        lines = if_interrupted(tracker.history, self.run, screen)
-        return [Text(visible(line), style="cyan", overflow="fold") for line in screen.shortened(lines, room, "…")]
+        lines = explain_interruption(tracker.history, self.run, screen)
+        return [Text(visible(line), style="cyan", overflow="fold") for line in screen.shorten(lines, room, "…")]
 
-    def _format_step_time(self, row: Row) -> str:
+    def _format_step_time(self, row: StepRow) -> str:
         if row.began is None:
             return ""
-        return duration(between(row.began, row.ended or self.time.now()))
+        return duration(seconds_between(row.began, row.ended or self.time.now()))
 
     def _say(self, text: str) -> None:
         """Print a message above the drawing."""
-        prefix = f"+{timer(between(self.began, self.time.now()))} "
-        style = next((style for sign, style in SIGNS.items() if text.lstrip().startswith(sign)), "")
+        prefix = f"+{format_timer(seconds_between(self.began, self.time.now()))} "
+        style = next((style for sign, style in MESSAGE_STYLES.items() if text.lstrip().startswith(sign)), "")
         with self._drawing, contextlib.suppress(Exception):
-            for line in Screen(self.console.size.width).wrapped(prefix + text, rest=" " * (len(prefix) + 2)):
+            for line in Screen(self.console.size.width).wrap(prefix + text, rest=" " * (len(prefix) + 2)):
                 self.console.print(Text(line, style=style), soft_wrap=True)
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from runbook.base.clock import between
-from runbook.base.text import clipped, duration, printable, some
+from runbook.base.clock import seconds_between
+from runbook.base.text import clipped, duration, list_first_few, printable
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan
 from runbook.model.states import StepState
@@ -32,8 +32,8 @@ def describe_own_command(history: RunHistory, plan: Plan, now: datetime, *, is_r
             continue
         timeout = record.step.find_definition(plan.steps).timeout or plan.timeouts.command
         last_begin = max(map(line_time, begin_lines.values()))
-        seconds_left = max(0, timeout - between(last_begin, now))
-        phrase = f"waiting for {some(list(begin_lines), 3)}, {duration(round(seconds_left))} left"
+        seconds_left = max(0, timeout - seconds_between(last_begin, now))
+        phrase = f"waiting for {list_first_few(list(begin_lines), 3)}, {duration(round(seconds_left))} left"
         for host, line in begin_lines.items():
             if output := latest_line(host, line.get("key", "")):
                 source = f"; {host}" if len(begin_lines) > 1 else ""

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import TextIO
 
-from runbook.base.clock import SteadyTime, between
+from runbook.base.clock import SteadyTime, seconds_between
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.terminal import VIEW_PAUSERS
@@ -20,26 +20,31 @@ from runbook.model.step import Command, Result
 from runbook.runs.entries import CheckResult, EngineStart, StepChange, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.activity import activity, answering, away, unanswered
-from runbook.view.progress.listener import LONG_SILENCE, Start, ending, not_shown, timer
-from runbook.view.progress.relay import Outlet, drain
-from runbook.view.progress.sentences import of_findings
+from runbook.view.progress.activity import (
+    describe_activity,
+    describe_silent_hosts,
+    find_answering_hosts,
+    find_silent_hosts,
+)
+from runbook.view.progress.listener import LONG_SILENCE, RunStart, describe_dropped, describe_ending, format_timer
+from runbook.view.progress.relay import NonBlockingStream, drain
+from runbook.view.progress.sentences import describe_findings
 from runbook.view.progress.tracker import Tracker
 
-LOOK = 0.2
+POLL_SECONDS = 0.2
 """Seconds between two looks at the connections."""
 
 
-class Plain:
+class PlainView:
     """One line for each notable event: the time since the start, the outage clock, step, host, message."""
 
-    def __init__(self, stream: TextIO | Outlet, patience: float = LONG_SILENCE) -> None:
+    def __init__(self, stream: TextIO | NonBlockingStream, patience: float = LONG_SILENCE) -> None:
         self.stream = stream
         self.patience = patience
-        self.board: Tracker | None = None
+        self.tracker: Tracker | None = None
         self.time = SteadyTime()
         self.began = self.time.now()
-        self.spoke = self.began
+        self.last_printed_at = self.began
         self._is_accepted_by_hosts = True
         """True once the hosts have accepted this engine; until then, another machine may have taken the run over."""
         self._silent_hosts: frozenset[str] = frozenset()
@@ -48,16 +53,16 @@ class Plain:
         """The lines about a new run's first checks, until their result: a refusal prints only the warnings."""
         self._warnings: list[Finding] = []
         self._mutex = threading.RLock()
-        self._over = threading.Event()
+        self._stopped = threading.Event()
 
-    def start(self, start: Start) -> None:
+    def start(self, start: RunStart) -> None:
         """Print the heading. From now on, print a message during long waits."""
-        self.board = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        self.tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
         self._is_accepted_by_hosts = not start.earlier_lines
         self.began = self.time.now()
-        self.spoke = self.began
+        self.last_printed_at = self.began
         began = f"{'this command started' if start.earlier_lines else 'started'} {utc(self.began)}"
-        self._say(f"{start.run}: {len(start.procedure.steps)} steps, hosts {', '.join(self.board.hosts)}; {began}")
+        self._say(f"{start.run}: {len(start.procedure.steps)} steps, hosts {', '.join(self.tracker.hosts)}; {began}")
         VIEW_PAUSERS.append(self._paused)
         if self.patience:
             threading.Thread(target=self._watch, name="progress", daemon=True).start()
@@ -77,9 +82,9 @@ class Plain:
                 self._held_lines = []
             elif isinstance(entry, StepChange) and entry.to in FINISHED:
                 self._print_held_lines()
-            if self.board and not isinstance(entry, CheckResult) and self._held_lines is not None:
-                self._warnings += [finding for finding in self.board.found if finding.severity == "warns"]
-            sentences = self.board.take(line) if self.board else []
+            if self.tracker and not isinstance(entry, CheckResult) and self._held_lines is not None:
+                self._warnings += [finding for finding in self.tracker.pending_findings if finding.severity == "warns"]
+            sentences = self.tracker.take(line) if self.tracker else []
             for sentence in sentences:
                 if self._held_lines is None:
                     self._say(sentence)
@@ -95,72 +100,76 @@ class Plain:
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Keep the answer for the next message about a long wait."""
         with self._mutex, contextlib.suppress(Exception):
-            if self.board:
-                self.board.answered(host, command, result)
+            if self.tracker:
+                self.tracker.answered(host, command, result)
 
     def missed(self, count: int) -> None:
         """Print the number of dropped lines."""
         with self._mutex:
             self._print_held_lines()
-            self._say(not_shown(count))
+            self._say(describe_dropped(count))
 
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """When the reader last took a line."""
-        return self.stream.moved if isinstance(self.stream, Outlet) else 0.0
+        return self.stream.last_read_at if isinstance(self.stream, NonBlockingStream) else 0.0
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
         """Print the last line. Return when all lines are written, or the reader has stopped reading."""
-        self._over.set()
+        self._stopped.set()
         with contextlib.suppress(ValueError):  # it may never have started
             VIEW_PAUSERS.remove(self._paused)
         with self._mutex:
             if self._held_lines is None or not (error and history.was_refused):
                 self._print_held_lines()
-                self._say(f"ended: {ending(error, history, between(self.began, self.time.now()))}")
+                self._say(f"ended: {describe_ending(error, history, seconds_between(self.began, self.time.now()))}")
             elif self._warnings:
-                self._say(printable(" ".join(of_findings(self._warnings, brief=True))))
+                self._say(printable(" ".join(describe_findings(self._warnings, brief=True))))
         drain(self.stream)
 
     def tick(self, now: datetime) -> None:
         """Print the reason for the wait after a long silence."""
         with self._mutex, contextlib.suppress(Exception):
-            if self.board is None or between(self.spoke, now) < self.patience:
+            if self.tracker is None or seconds_between(self.last_printed_at, now) < self.patience:
                 return
-            row = self.board.current() or self.board.upcoming()
-            doing = printable(activity(self.board, now))
+            row = self.tracker.current() or self.tracker.upcoming()
+            doing = printable(describe_activity(self.tracker, now))
             if row is None or not doing:
                 return
-            since = duration(round(between(row.began, now))) if row.began else "not started"
-            self._say(f"{self.board.label(row)} … {since}, {doing}")
+            since = duration(round(seconds_between(row.began, now))) if row.began else "not started"
+            self._say(f"{self.tracker.label(row)} … {since}, {doing}")
 
-    def look(self, now: datetime) -> None:
+    def report_connections(self, now: datetime) -> None:
         """Print which hosts have just stopped answering, and which of them answer again."""
         with self._mutex, contextlib.suppress(Exception):
-            if self.board is None:
+            if self.tracker is None:
                 return
-            hosts = away(self.board, now)
+            hosts = find_silent_hosts(self.tracker, now)
             if new := {host: seconds for host, seconds in hosts.items() if host not in self._silent_hosts}:
-                self._say(f"  ? {printable(unanswered(self.board, new))}")
-            if reconnected := answering(self._silent_hosts):
+                self._say(f"  ? {printable(describe_silent_hosts(self.tracker, new))}")
+            if reconnected := find_answering_hosts(self._silent_hosts):
                 self._say(f"  {printable(listed(reconnected))}: the connection works again")
             self._silent_hosts = frozenset(hosts)
 
     def _watch(self) -> None:
-        while not self._over.wait(min(self.patience, LOOK)):
-            self.look(self.time.now())
+        while not self._stopped.wait(min(self.patience, POLL_SECONDS)):
+            self.report_connections(self.time.now())
             self.tick(self.time.now())
 
     def _say(self, text: str) -> None:
         now = self.time.now()
-        history = self.board.history if self.board else None
+        history = self.tracker.history if self.tracker else None
         outage_clock = ""
         if history and self._is_accepted_by_hosts and not history.is_outdated:
             if history.in_outage:
-                outage_clock = f" [API down {timer(between(history.outages[-1].start, now))}]"
+                outage_clock = f" [API down {format_timer(seconds_between(history.outages[-1].start, now))}]"
             elif history.are_controllers_stopped:
-                outage_clock = f" [no controllers {timer(between(history.controller_stops[-1].start, now))}]"
-        self.spoke = now
+                outage_clock = (
+                    f" [no controllers {format_timer(seconds_between(history.controller_stops[-1].start, now))}]"
+                )
+        self.last_printed_at = now
         with contextlib.suppress(OSError, ValueError):
-            lines = Screen.current().wrapped(text, f"+{timer(between(self.began, now))}{outage_clock} ", " " * 9)
+            lines = Screen.current().wrap(
+                text, f"+{format_timer(seconds_between(self.began, now))}{outage_clock} ", " " * 9
+            )
             self.stream.write("".join(f"{line}\n" for line in lines))
             self.stream.flush()

@@ -23,16 +23,16 @@ from runbook.base.waits import WAITS
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.listener import Progress, Start
+from runbook.view.progress.listener import ProgressView, RunStart
 
 T = TypeVar("T")
-ENTRIES = 4096
+MAX_ENTRIES = 4096
 """Maximum number of waiting entries."""
-OCTETS = 4 * 1024 * 1024
+MAX_BYTES = 4 * 1024 * 1024
 """Maximum number of waiting bytes; a single entry may be larger."""
-LEAST = 0.2
+MIN_DRAIN_SECONDS = 0.2
 """Minimum wait at the end in seconds, even if nothing has moved for long."""
-LONGEST = 30.0
+MAX_DRAIN_SECONDS = 30.0
 """Maximum wait at the end in seconds, even if the reader is only slow."""
 
 
@@ -45,7 +45,7 @@ class DropQueue(Generic[T]):
     """
 
     def __init__(
-        self, name: str, take: Callable[[T], object], missed: Callable[[int], object], entries: int = ENTRIES
+        self, name: str, take: Callable[[T], object], missed: Callable[[int], object], entries: int = MAX_ENTRIES
     ) -> None:
         self._name = name
         self._take = take
@@ -60,17 +60,19 @@ class DropQueue(Generic[T]):
         self._thread: threading.Thread | None = None
         self.dropped = 0
         """Total number of dropped entries."""
-        self.moved = time.monotonic()
+        self.last_read_at = time.monotonic()
         """When an entry was last completed, or put into the empty queue (``time.monotonic``)."""
 
     def put(self, entry: T, entry_bytes: int = 0, *, counts: bool = True) -> None:
         """Add an entry. ``counts``: count it if it is dropped, because the reader misses something."""
         with self._lock:
             if not self._waiting and not self._busy:
-                self.moved = time.monotonic()
+                self.last_read_at = time.monotonic()
             self._waiting.append((entry, entry_bytes, counts))
             self._waiting_bytes += entry_bytes
-            while len(self._waiting) > self._max_entries or (self._waiting_bytes > OCTETS and len(self._waiting) > 1):
+            while len(self._waiting) > self._max_entries or (
+                self._waiting_bytes > MAX_BYTES and len(self._waiting) > 1
+            ):
                 _, size, counted = self._waiting.popleft()
                 self._waiting_bytes -= size
                 self.dropped += counted
@@ -89,10 +91,10 @@ class DropQueue(Generic[T]):
         began = time.monotonic()
         while self._busy or self._waiting:
             now = time.monotonic()
-            idle = now - max(self.moved, moved())
+            idle = now - max(self.last_read_at, moved())
             waited = now - began
-            has_reader_stopped = idle > WAITS.idle_reader and waited > LEAST
-            if has_reader_stopped or waited > LONGEST:
+            has_reader_stopped = idle > WAITS.idle_reader and waited > MIN_DRAIN_SECONDS
+            if has_reader_stopped or waited > MAX_DRAIN_SECONDS:
                 return False
             time.sleep(0.003)
         return True
@@ -118,11 +120,11 @@ class DropQueue(Generic[T]):
                 self._missed(unreported)
         with contextlib.suppress(Exception):
             self._take(entry)
-        self.moved = time.monotonic()
+        self.last_read_at = time.monotonic()
         return True
 
 
-class Outlet(io.TextIOBase):
+class NonBlockingStream(io.TextIOBase):
     """A text stream with a ``write`` that never blocks and never fails; each ``write`` is one entry of the queue.
 
     ``missing`` returns the text for a number of dropped entries.
@@ -134,9 +136,9 @@ class Outlet(io.TextIOBase):
         self._queue: DropQueue[str] = DropQueue("output", self._put, self._report_dropped)
 
     @property
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """When the reader last took something."""
-        return self._queue.moved
+        return self._queue.last_read_at
 
     def write(self, text: str) -> int:
         """Queue the text."""
@@ -165,12 +167,12 @@ class Outlet(io.TextIOBase):
 class Relay:
     """A view that gets its calls through a queue, from a separate thread. Implements ``progress.Progress``."""
 
-    def __init__(self, view: Progress) -> None:
+    def __init__(self, view: ProgressView) -> None:
         self._view = view
         self._queue: DropQueue[Callable[[], None]] = DropQueue("view", lambda call: call(), view.missed)
 
-    def start(self, start: Start) -> None:
-        """See :meth:`runbook.view.progress.listener.Progress.start`.
+    def start(self, start: RunStart) -> None:
+        """See :meth:`runbook.view.progress.listener.ProgressView.start`.
 
         ``earlier_lines`` is copied, since the journal grows meanwhile.
         """
@@ -187,12 +189,12 @@ class Relay:
         self._queue.put(lambda: self._view.answered(host, command, result), size, counts=False)
 
     def missed(self, count: int) -> None:
-        """See :meth:`runbook.view.progress.listener.Progress.missed`."""
+        """See :meth:`runbook.view.progress.listener.ProgressView.missed`."""
         self._queue.put(lambda: self._view.missed(count))
 
-    def moved(self) -> float:
+    def last_read_at(self) -> float:
         """Return when the view last took something."""
-        return max(self._queue.moved, self._view.moved())
+        return max(self._queue.last_read_at, self._view.last_read_at())
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
         """Queue the end, and wait until the view has shown everything, as long as its reader reads.
@@ -201,10 +203,10 @@ class Relay:
         """
         self._queue.put(lambda: self._view.stop(error, history))
         with contextlib.suppress(KeyboardInterrupt):
-            self._queue.drain(self._view.moved)
+            self._queue.drain(self._view.last_read_at)
 
 
-def drain(stream: TextIO | Outlet) -> None:
+def drain(stream: TextIO | NonBlockingStream) -> None:
     """Wait until everything is written."""
-    if isinstance(stream, Outlet):
+    if isinstance(stream, NonBlockingStream):
         stream.drain()

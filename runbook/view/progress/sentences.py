@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.text import duration, group_hosts_by_message
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import MAX_NAMED_HOSTS, format_passed_findings, group_problems, problems_to_read
@@ -17,7 +17,7 @@ from runbook.model.step import Effect, Phase
 from runbook.runs.entries import StepChange
 from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory
-from runbook.view.progress.rows import Row, objections
+from runbook.view.progress.rows import StepRow, describe_objections
 
 STOPS = "this run stops"
 _PAUSE_WORDS = {StepState.BLOCKED: "paused", StepState.DONE: "the pause is over"}
@@ -34,7 +34,7 @@ _COMMAND_WORDS = {
 }
 
 
-def silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> str:
+def describe_silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> str:
     """Say which hosts do not answer, for how many seconds, and what happens next; "" if there are none.
 
     ``acting``: a command runs there, so the connection is tried again for a limited time. ``then``: what follows.
@@ -43,21 +43,21 @@ def silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> s
         return ""
     does, stays = ("does", "it stays") if len(hosts) == 1 else ("do", "they stay")
     longest = max(hosts.values())
-    later = patience(then, longest) if acting else f"if {stays} away, {then}"
+    later = describe_wait_limit(then, longest) if acting else f"if {stays} away, {then}"
     return f"{', '.join(hosts)} {does} not answer ({duration(round(longest))}); {later}"
 
 
-def patience(then: str = STOPS, seconds: float = 0.0) -> str:
+def describe_wait_limit(then: str = STOPS, seconds: float = 0.0) -> str:
     """Say how long a host is waited for during a command, after so many seconds of silence, and what follows."""
     if seconds <= WAITS.lost_host:
         return f"waiting up to {WAITS.lost_host:.0f} s, then {then}"
     return f"{then} after this step"
 
 
-def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent: bool) -> list[str]:
+def describe_step(row: StepRow, entry: StepChange, label: str, title: str, *, with_absent: bool) -> list[str]:
     """Return the messages about a step's new state. ``label`` is its number; ``with_absent``: some nodes are absent."""
-    if entry.joining:  # a single node catches up on the step
-        label = f"{label} on {entry.joining} alone:"
+    if entry.returning_node:  # a single node catches up on the step
+        label = f"{label} on {entry.returning_node} alone:"
         title = row.step.name()
     if row.state in FINISHED:
         state = _describe_finished_step(row, entry, title, with_absent=with_absent)
@@ -67,24 +67,24 @@ def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent:
         state = _describe_open_step(row, entry, title)
     messages = [f"{label} {state}"] if state else []
     if not isinstance(row.step, CheckStep):
-        messages += objections(row, entry.saw)
+        messages += describe_objections(row, entry.saw)
     return messages
 
 
-def _describe_finished_step(row: Row, entry: StepChange, title: str, *, with_absent: bool) -> str:
+def _describe_finished_step(row: StepRow, entry: StepChange, title: str, *, with_absent: bool) -> str:
     workers = [target.name for target in row.targets if isinstance(target.host, Worker)]
     left_out = [name for name in workers if name not in entry.saw]
     if not entry.saw:
         if row.state == StepState.SKIPPED:
             return f"skipped, because the plan has no host for it: {title}"
         return "left as work by hand" if left_out else "nothing to do: the plan has no host for this step"
-    where = "" if entry.joining else _describe_hosts(row, entry, left_out, with_absent=with_absent)
+    where = "" if entry.returning_node else _describe_hosts(row, entry, left_out, with_absent=with_absent)
     if row.state == StepState.SKIPPED:
         return f"already done{where}: {title}"
-    return f"done{where}{_format_time(row, 'in')}{row.late()}"
+    return f"done{where}{_format_time(row, 'in')}{row.describe_last_host()}"
 
 
-def _describe_hosts(row: Row, entry: StepChange, left_out: Sequence[str], *, with_absent: bool) -> str:
+def _describe_hosts(row: StepRow, entry: StepChange, left_out: Sequence[str], *, with_absent: bool) -> str:
     names_hosts = with_absent or row.step.phase is Phase.REPAIR
     where = f" on {', '.join(entry.saw)}" if names_hosts else " on every host"
     if not left_out or with_absent:
@@ -94,17 +94,17 @@ def _describe_hosts(row: Row, entry: StepChange, left_out: Sequence[str], *, wit
     return f"{where} except {', '.join(left_out)}"
 
 
-def _describe_undo(row: Row, entry: StepChange, *, with_absent: bool) -> str:
-    if not row.changes():
+def _describe_undo(row: StepRow, entry: StepChange, *, with_absent: bool) -> str:
+    if not row.has_undo():
         return ""
     if row.state == StepState.UNDOING:
         return f"{row.title} ({row.step.name()})"
     if with_absent and row.step.phase is Phase.REPAIR and not entry.saw:
         return "left as it is, because its host is absent"
-    return f"undone{_format_time(row, 'in')}{row.late()}"
+    return f"undone{_format_time(row, 'in')}{row.describe_last_host()}"
 
 
-def _describe_open_step(row: Row, entry: StepChange, title: str) -> str:
+def _describe_open_step(row: StepRow, entry: StepChange, title: str) -> str:
     if row.state == StepState.ACTING:
         again = "again: " if entry.trigger == "resume" else ""
         done = [host for host, answer in entry.saw.items() if answer == "yes"]
@@ -123,12 +123,12 @@ def _describe_open_step(row: Row, entry: StepChange, title: str) -> str:
     return f"{words.get(row.state, row.state)}: {title}"
 
 
-def _format_time(row: Row, preposition: str) -> str:
-    seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
+def _format_time(row: StepRow, preposition: str) -> str:
+    seconds = seconds_between(row.began, row.ended) if row.began and row.ended else 0.0
     return f" {preposition} {duration(seconds)}" if seconds >= 0.05 else ""
 
 
-def of_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[str]:
+def describe_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[str]:
     """Return the messages about the new state of one of the plan's own steps."""
     words = (_PAUSE_WORDS if record.step.is_pause else _COMMAND_WORDS).get(entry.to)
     notes = {host: parse_journalled_answer(answer).reason_text for host, answer in entry.saw.items()}
@@ -152,7 +152,7 @@ def of_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[st
     return [f"{label}{words}: {record.step.name}", *warnings]
 
 
-def of_findings(findings: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:
+def describe_findings(findings: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:
     """Return the findings, with equal ones merged. ``brief``: without the blocking ones."""
     if not findings:
         return []
@@ -166,20 +166,22 @@ def of_findings(findings: Sequence[Finding], others: Sequence[Finding] = (), *, 
     return lines
 
 
-def of_controllers_back(history: RunHistory) -> str:
+def describe_controllers_back(history: RunHistory) -> str:
     """Return the message for the end of a time without controllers."""
     stop = history.controller_stops[-1]
-    return f"▲▲▲ the controllers were started again after {duration(between(stop.start, stop.end or stop.start))}"
+    return (
+        f"▲▲▲ the controllers were started again after {duration(seconds_between(stop.start, stop.end or stop.start))}"
+    )
 
 
-def of_outage(history: RunHistory, outages: int, *, down: bool) -> list[str]:
+def describe_outage_change(history: RunHistory, outages: int, *, down: bool) -> list[str]:
     """Return the messages if an outage has just begun or ended; before, there were ``outages``, one of them on."""
     if len(history.outages) > outages and history.in_outage:
         again = " AGAIN" if outages else ""
         return [f"▼▼▼ OUTAGE BEGINS{again}: the control plane is being stopped"]
     if not (down and history.outage_start and history.outage_end):
         return []
-    took = duration(between(history.outage_start, history.outage_end))
+    took = duration(seconds_between(history.outage_start, history.outage_end))
     if history.generation.is_rollback and history.has_effect_begun(Effect.EXPOSES_DATA):
         return [
             f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready, with the {history.generation.incoming_data} data"

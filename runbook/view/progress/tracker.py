@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.text import clipped, duration, group_hosts_by_message, listed, printable
 from runbook.checks.waiting import awaited
 from runbook.guidance import explanation
@@ -39,13 +39,20 @@ from runbook.runs.replay import apply_line
 from runbook.runs.run_history import RunHistory
 from runbook.runs.signing import INTEGRITY_FIELDS
 from runbook.view.notify.undelivered import describe_undelivered
-from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
-from runbook.view.progress.sentences import of_controllers_back, of_findings, of_outage, of_own_step, of_step, patience
+from runbook.view.progress.rows import MARK_BY_FINAL_STATE, MARK_BY_VERDICT, Mark, StepRow, describe_command_wait
+from runbook.view.progress.sentences import (
+    describe_controllers_back,
+    describe_findings,
+    describe_outage_change,
+    describe_own_step,
+    describe_step,
+    describe_wait_limit,
+)
 
 _SLOW_SECONDS = 10.0
 """Seconds from which on a single command gets a message."""
-PHRASE = 80
-ANSWER = 60
+MAX_PHRASE_LENGTH = 80
+MAX_ANSWER_LENGTH = 60
 """Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
 SENTENCES: Mapping[str, str] = {
     Event.RUN: "run {run}, started by {holder}",
@@ -88,21 +95,21 @@ class Tracker:
             self.hosts += [worker.name for worker in plan.workers[:MAX_PARALLEL_WORKERS]]
         self.rows = self._make_rows(FIRST_GENERATION)
         self.lines: list[Line] = []
-        self.open: dict[str, HostCommand] = {}
+        self.running_commands: dict[str, HostCommand] = {}
         """The ``begin`` lines of running commands, by host."""
-        self.lacking: dict[str, tuple[str, str]] = {}
+        self.unmet_conditions: dict[str, tuple[str, str]] = {}
         """The last unmet condition on each host, and the answer instead: the reason for a wait."""
-        self.met: set[tuple[str, str]] = set()
+        self.met_conditions: set[tuple[str, str]] = set()
         """The hosts and conditions of the current step that are met."""
-        self.lost: dict[str, datetime] = {}
+        self.lost_hosts: dict[str, datetime] = {}
         """Hosts that stopped answering during a command, and since when."""
-        self.joining = ""
+        self.returning_node = ""
         """The absent node that catches up on its pending steps."""
         self.command = ""
         """The command that works on the run, such as ``resume``."""
         self.has_moved = False
         """True once that command has changed the state of the run, or of a step."""
-        self.found: list[Finding] = []
+        self.pending_findings: list[Finding] = []
         """Findings to be reported with the next line, so that equal ones are merged."""
         self.history = RunHistory(procedure.effects, lines=self.lines)
         for line in earlier_lines:
@@ -115,7 +122,7 @@ class Tracker:
         is_rollback_pending = self.command == "rollback" and not self.has_moved
         return is_rollback_pending or 0 < len(self.lines) == self._earlier_line_count
 
-    def _make_rows(self, generation: Generation) -> dict[str, Row]:
+    def _make_rows(self, generation: Generation) -> dict[str, StepRow]:
         """Return a row for each step of a generation, with the hosts of the step."""
         run = self.inputs.run
         plan = generation.adapt_plan(self.plan, run) if self.plan else None
@@ -127,15 +134,15 @@ class Tracker:
         rows = {}
         for number, step in enumerate(self.procedure.steps_of(generation), start=1):
             targets = step.select_targets(nodes, workers)
-            rows[step.id()] = Row(number, step, targets, marks={target.name: Mark.WAITING for target in targets})
+            rows[step.id()] = StepRow(number, step, targets, marks={target.name: Mark.WAITING for target in targets})
         return rows
 
-    def _take_up(self) -> None:
+    def _rebuild_rows(self) -> None:
         """Rebuild the rows when a generation begins or is undone, with the current state of its steps."""
         self.rows = self._make_rows(self.history.generation)
         for name, row in self.rows.items():
             row.state = self.history.steps.get(name, StepState.PENDING)
-            row.marks = dict.fromkeys(row.marks, EVERYWHERE.get(row.state, Mark.WAITING))
+            row.marks = dict.fromkeys(row.marks, MARK_BY_FINAL_STATE.get(row.state, Mark.WAITING))
 
     def _refresh_targets(self) -> None:
         """Update the steps' questions, because more is known about the generation."""
@@ -150,20 +157,20 @@ class Tracker:
         apply_line(self.history, line)
         entry = entry_of(line)
         self.has_moved |= isinstance(entry, StateChange | StepChange)
-        findings = [] if isinstance(entry, CheckResult) else self._findings()
+        findings = [] if isinstance(entry, CheckResult) else self._flush_findings()
         words = getattr(self, f"_{entry.event}", self._other)(entry)
         messages = [*findings, *words]
         if not isinstance(entry, Revival):  # that outage has ended, but not by this run, and nobody knows when
-            messages += of_outage(self.history, outages, down=down)
+            messages += describe_outage_change(self.history, outages, down=down)
         if were_controllers_stopped and not self.history.are_controllers_stopped:
-            messages.append(of_controllers_back(self.history))
-        return [_indented(message) for message in messages]
+            messages.append(describe_controllers_back(self.history))
+        return [_make_printable(message) for message in messages]
 
-    def current(self) -> Row | None:
+    def current(self) -> StepRow | None:
         """Return the step that is being done or undone."""
         return next((row for row in self.rows.values() if row.state in (StepState.ACTING, StepState.UNDOING)), None)
 
-    def upcoming(self) -> Row | None:
+    def upcoming(self) -> StepRow | None:
         """Return the step that starts next, if the run is between two steps and waits for the hosts."""
         if self.history.status not in UNDER_WAY[1:]:
             return None
@@ -178,53 +185,56 @@ class Tracker:
         target = next((target for target in row.targets if target.name == host), None)
         if target is None:
             return
-        for question in row.asks(target).questions:
+        for question in row.current_probe(target).questions:
             if question.command == command:
                 answer = judge_answer(question, result)
-                self.lacking.pop(host, None)
+                self.unmet_conditions.pop(host, None)
                 if answer.verdict is ProbeVerdict.YES:
-                    self.met.add((host, question.claim))
+                    self.met_conditions.add((host, question.claim))
                 else:
-                    self.met.discard((host, question.claim))
-                    self.lacking[host] = question.claim, answer.reason_text
+                    self.met_conditions.discard((host, question.claim))
+                    self.unmet_conditions[host] = question.claim, answer.reason_text
                     return
 
     def waiting_for(self) -> str:
         """Return the reason for the wait in one short phrase: a command, a check, or the first unmet condition."""
         row = self.current()
-        if row and self.open:
+        if row and self.running_commands:
             return _describe_first_reason(
-                {host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()}
+                {
+                    host: f": {describe_command_wait(row, begin) or row.work}"
+                    for host, begin in self.running_commands.items()
+                }
             )
         if awaited() or (row and isinstance(row.step, CheckStep)):  # under the lock, checks run between two steps
-            return clipped(awaited() or "the results of the checks", PHRASE)
-        if self.lacking:
+            return clipped(awaited() or "the results of the checks", MAX_PHRASE_LENGTH)
+        if self.unmet_conditions:
             reasons = {}
-            for host, (claim, answer) in self.lacking.items():
-                reasons[host] = f": {answer}" if 0 < len(answer) <= ANSWER else f" until: {claim}"
+            for host, (claim, answer) in self.unmet_conditions.items():
+                reasons[host] = f": {answer}" if 0 < len(answer) <= MAX_ANSWER_LENGTH else f" until: {claim}"
             return _describe_first_reason(reasons)
         return self._describe_unmet_condition(row) if row else ""
 
-    def _describe_unmet_condition(self, row: Row) -> str:
+    def _describe_unmet_condition(self, row: StepRow) -> str:
         unfinished = [target for target in row.targets if row.marks.get(target.name) not in (Mark.DONE, Mark.ABSENT)]
         unmet = {}
         for target in unfinished or row.targets:
-            claims = [question.claim for question in row.asks(target).questions]
-            unmet[target.name] = [claim for claim in claims if (target.name, claim) not in self.met]
+            claims = [question.claim for question in row.current_probe(target).questions]
+            unmet[target.name] = [claim for claim in claims if (target.name, claim) not in self.met_conditions]
         return _describe_first_reason({host: f" until: {claims[0]}" for host, claims in unmet.items() if claims})
 
-    def label(self, row: Row) -> str:
+    def label(self, row: StepRow) -> str:
         """Return the step's number and the number of steps."""
         return f"[{row.number:2}/{len(self.rows)}]"
 
     # One method for each event that is not in `SENTENCES`; each returns messages.
 
     def _engine(self, entry: EngineStart) -> list[str]:
-        self.open = {}
-        self.lost = {}
+        self.running_commands = {}
+        self.lost_hosts = {}
         self.command = entry.command
         self.has_moved = False
-        who = f", started by {entry.holder}" if entry.holder else ""
+        who = f", started by {entry.user_at_machine}" if entry.user_at_machine else ""
         return [f"`runbook {entry.command}`{who}" if entry.command else f"a runbook process{who}"]
 
     def _build(self, entry: Entry) -> list[str]:
@@ -265,10 +275,10 @@ class Tracker:
 
     def _state(self, entry: StateChange) -> list[str]:
         if entry.back_to:
-            self._take_up()
+            self._rebuild_rows()
             return [f"── {entry.to}: restoring the {entry.back_to} data, above all revisions that clients have seen ──"]
         if entry.abandoned:
-            self._take_up()
+            self._rebuild_rows()
             return [f"── the rollback was cancelled; the run is {entry.to}, as before ──"]
         if self.history.was_refused:
             return [] if self.brief else ["── refused: nothing was changed ──"]
@@ -284,7 +294,7 @@ class Tracker:
         return [f"── {entry.to}: {why} ──" if why else f"── {entry.to} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:
-        self.open[entry.host] = entry
+        self.running_commands[entry.host] = entry
         row = self.rows.get(entry.step)
         if row and row.state in (StepState.ACTING, StepState.UNDOING):
             row.marks[entry.host] = Mark.ACTING
@@ -293,8 +303,8 @@ class Tracker:
     def _end(self, entry: HostCommand) -> list[str]:
         host = entry.host
         code = entry.code
-        begun = self.open.pop(host, None)
-        self.lost.pop(host, None)
+        begun = self.running_commands.pop(host, None)
+        self.lost_hosts.pop(host, None)
         row = self.rows.get(entry.step)
         if row and row.state in (StepState.ACTING, StepState.UNDOING):
             row.finished[host] = entry.time
@@ -304,30 +314,30 @@ class Tracker:
             return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
         action = _shorten(begun.action) if begun else "a command"
         if code != 0 and row:
-            row.said[host] = entry.cause or entry.said
+            row.reported_errors[host] = entry.cause or entry.said
         if failure := _describe_failed_command(entry, action):
             return [failure]
-        took = between(begun.time, entry.time) if begun else 0.0
+        took = seconds_between(begun.time, entry.time) if begun else 0.0
         return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW_SECONDS else []
 
     def _step(self, entry: StepChange) -> list[str]:
         row = self.rows.get(entry.step)
         record = self.history.own_steps.get(entry.step)
         if record and row is None:  # a generation has no rows for the undos
-            return of_own_step(record, entry, "")
+            return describe_own_step(record, entry, "")
         if row is None:
             return [f"{self.procedure.name_of_step(entry.step)}: {entry.from_} → {entry.to}"]
         row.state = entry.to
-        self.lacking = {}
-        self.met = set()
-        self.joining = entry.joining
-        self._update_marks(row, entry.saw, entry.joining)
+        self.unmet_conditions = {}
+        self.met_conditions = set()
+        self.returning_node = entry.returning_node
+        self._update_marks(row, entry.saw, entry.returning_node)
         if row.state in (StepState.ACTING, StepState.UNDOING):
             row.began = entry.time
             row.ended = None
             row.finished = {}
-            row.said = {}
-            self.open = {}
+            row.reported_errors = {}
+            self.running_commands = {}
         else:
             row.ended = entry.time
         if record:
@@ -335,41 +345,41 @@ class Tracker:
             row.was_skipped = record.was_skipped
             if record.was_skipped:
                 row.marks = dict.fromkeys(row.marks, Mark.NONE)
-            elif record.step.is_pause and row.state not in EVERYWHERE:
+            elif record.step.is_pause and row.state not in MARK_BY_FINAL_STATE:
                 row.marks = dict.fromkeys(row.marks, Mark.WAITING)
-            return of_own_step(record, entry, f"{self.label(row)} ")
+            return describe_own_step(record, entry, f"{self.label(row)} ")
         label = self.label(row)
         title = row.step.name() if self.brief else row.step.title()
-        return of_step(row, entry, label, title, with_absent=bool(self.history.absent))
+        return describe_step(row, entry, label, title, with_absent=bool(self.history.absent))
 
-    def _update_marks(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
+    def _update_marks(self, row: StepRow, saw: Mapping[str, str], returning_node: str) -> None:
         """Update the marks of the hosts that take part: all but the absent, or only the one that catches up."""
-        if row.state in (StepState.UNDOING, StepState.UNDONE) and not row.changes():
+        if row.state in (StepState.UNDOING, StepState.UNDONE) and not row.has_undo():
             return  # there is nothing to undo, so the marks still show how the step ended
         for host, mark in row.marks.items():
-            if joining not in ("", host):
+            if returning_node not in ("", host):
                 continue
-            if host in self.history.absent and not joining:
+            if host in self.history.absent and not returning_node:
                 row.marks[host] = mark if mark is Mark.DONE else Mark.ABSENT
                 continue
             if row.state == StepState.DONE and host not in saw and host in self.history.header.get("workers", ()):
                 row.marks[host] = Mark.ABSENT
                 continue
             verdict = parse_journalled_answer(saw.get(host, "")).verdict
-            row.marks[host] = EVERYWHERE.get(row.state, SAW.get(verdict, mark))
+            row.marks[host] = MARK_BY_FINAL_STATE.get(row.state, MARK_BY_VERDICT.get(verdict, mark))
 
     def _finding(self, entry: CheckResult) -> list[str]:
         if not (entry.shown and self.brief):
-            self.found.append(entry.finding)
+            self.pending_findings.append(entry.finding)
         return []
 
-    def _findings(self) -> list[str]:
+    def _flush_findings(self) -> list[str]:
         """Return the findings, with equal ones merged."""
-        if not self.found:  # for almost every line
+        if not self.pending_findings:  # for almost every line
             return []
-        findings = self.found
-        self.found = []
-        return of_findings(findings, self.history.findings, brief=self.brief)
+        findings = self.pending_findings
+        self.pending_findings = []
+        return describe_findings(findings, self.history.findings, brief=self.brief)
 
     def _finishing(self, _: Entry) -> list[str]:
         return ["removing this run's files from the hosts"] if self.history.has_effect_begun(Effect.LOCKS) else []
@@ -401,25 +411,25 @@ class Tracker:
     def _lost(self, entry: Entry) -> list[str]:
         error = str(entry.line.get("said", ""))
         host = entry.host
-        self.lost[host] = entry.time
+        self.lost_hosts[host] = entry.time
         nodes = [node.name for node in self.plan.members] if self.plan else []
         needs_all_hosts = self.history.repairs or self.history.is_on_fresh_hosts
         is_minority = len({host, *self.history.absent}) <= (len(nodes) - 1) // 2
         hint = ""
         if host in nodes and not needs_all_hosts and is_minority:
             hint = f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}"
-        later = "" if self.brief else f"; {patience()}; Ctrl-C is safe"  # the view itself says so
+        later = "" if self.brief else f"; {describe_wait_limit()}; Ctrl-C is safe"  # the view itself says so
         return [f"  ? {host}: connection lost ({error}){later}{hint}"]
 
     def _absent(self, entry: Absence) -> list[str]:
         return [f"continuing without {', '.join(entry.hosts)}; the steps there stay pending"]
 
     def _present(self, entry: Entry) -> list[str]:
-        self.joining = ""
+        self.returning_node = ""
         return [f"{entry.host} is back, and its pending steps are done"]
 
     def _revived(self, entry: Revival) -> list[str]:
-        self._take_up()
+        self._rebuild_rows()
         return [f"  ! {sign}" for sign in group_hosts_by_message(entry.saw.items())]
 
     def _stakes(self, entry: Entry) -> list[str]:
@@ -479,17 +489,17 @@ def _describe_first_reason(reasons: Mapping[str, str]) -> str:
     same = [host for host, reason in reasons.items() if reason == first]
     others = [host for host, reason in reasons.items() if reason != first]
     also = f"; also for {_abbreviate_hosts(others)}" if others else ""
-    return clipped(printable(_abbreviate_hosts(same) + first), PHRASE - len(also)) + also
+    return clipped(printable(_abbreviate_hosts(same) + first), MAX_PHRASE_LENGTH - len(also)) + also
 
 
 def _abbreviate_hosts(hosts: Sequence[str]) -> str:
     """A long host name loses its domain, so that there is room for the reason."""
-    hosts = [host.partition(".")[0] if len(host) > PHRASE // 4 else host for host in hosts]
-    many = len(hosts) > 1 and len(listed(hosts)) > PHRASE // 3
+    hosts = [host.partition(".")[0] if len(host) > MAX_PHRASE_LENGTH // 4 else host for host in hosts]
+    many = len(hosts) > 1 and len(listed(hosts)) > MAX_PHRASE_LENGTH // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
-def _indented(sentence: str) -> str:
+def _make_printable(sentence: str) -> str:
     indent = "  " if sentence.startswith("  ") else ""
     return indent + printable(sentence)
 

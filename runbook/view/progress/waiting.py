@@ -18,13 +18,13 @@ CLEAR = "\r\x1b[K"
 
 
 @contextlib.contextmanager
-def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None]:
+def printing_notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None]:
     """Print messages while the block runs. Write errors are ignored.
 
     ``says`` returns the message, "" for none. A copy from a host is shown in its place.
     """
     stopped = threading.Event()
-    thread = threading.Thread(target=_tell, args=(stream, stopped, says or str), name="waiting", daemon=True)
+    thread = threading.Thread(target=_print_notices, args=(stream, stopped, says or str), name="waiting", daemon=True)
     thread.start()
     try:
         yield
@@ -35,26 +35,26 @@ def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[N
             say(stream, warning)
 
 
-def busy(stream: TextIO, doing: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
-    """Like :func:`notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
+def showing_activity(stream: TextIO, doing: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
+    """Like :func:`printing_notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
 
     def describe_wait() -> str:
         activity = doing if isinstance(doing, str) else doing()
         return f"{activity}, {time.monotonic() - began:.0f} s"
 
-    return notices(stream, describe_wait)
+    return printing_notices(stream, describe_wait)
 
 
 def say(stream: TextIO, text: str) -> None:
     """Print one line that stays, even during such messages. Write errors are ignored."""
     with contextlib.suppress(OSError, ValueError):
-        lines = Screen.current().wrapped(printable(text), rest="  ")
+        lines = Screen.current().wrap(printable(text), rest="  ")
         stream.write((CLEAR if is_terminal(stream) else "") + "".join(f"{line}\n" for line in lines))
         stream.flush()
 
 
-def _tell(stream: TextIO, stopped: threading.Event, says: Callable[[], str]) -> None:
+def _print_notices(stream: TextIO, stopped: threading.Event, says: Callable[[], str]) -> None:
     last_printed_at = -WAITS.next_notice
     has_advised = False
     with contextlib.suppress(OSError, ValueError):
@@ -69,7 +69,7 @@ def _tell(stream: TextIO, stopped: threading.Event, says: Callable[[], str]) -> 
                 say(stream, advice)
                 last_printed_at = -WAITS.next_notice
                 has_advised = True
-            text = printable(progress.current() or says())
+            text = printable(progress.describe_current() or says())
             if ASKING.is_set():
                 pass
             elif can_redraw:

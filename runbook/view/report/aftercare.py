@@ -8,13 +8,13 @@ from shlex import quote
 from typing import Any
 
 from runbook.base import invocation
-from runbook.base.errors import NextStep, closing
+from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.state_directory import state_path
-from runbook.base.text import listed, plural, printable, some, stamp
+from runbook.base.text import format_timestamp, list_first_few, listed, plural, printable
 from runbook.cluster import cluster_api, tools
-from runbook.cluster.cluster_api import clusters_in
+from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
@@ -44,43 +44,57 @@ from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
-from runbook.undelete.note_ids import MEANWHILE, OTHER_CLUSTER, TWICE
-from runbook.view.preview.follow_up import Found, follow_up, sentence
+from runbook.undelete.note_ids import DELETED_TWICE, MEANWHILE, OTHER_CLUSTER
+from runbook.view.preview.follow_up import ClusterAddOns, describe_task, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, other_ca
-from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, Lost, writes_in
+from runbook.view.report.data_loss import (
+    NOTHING,
+    OPEN,
+    REPAIR,
+    SINCE_RESTORE,
+    SINCE_SNAPSHOT,
+    RunLoss,
+    describe_writes_in,
+)
 
-LASTING = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
+LASTING_CHECKS = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
-OVER = {check_ids.RESTORE_NEEDED, check_ids.KUBELET_OBEYS, check_ids.RUNTIME, check_ids.ETCD_TOOLS, check_ids.REACHABLE}
+CHECKS_SETTLED_BY_RESTORE = {
+    check_ids.RESTORE_NEEDED,
+    check_ids.KUBELET_OBEYS,
+    check_ids.RUNTIME,
+    check_ids.ETCD_TOOLS,
+    check_ids.REACHABLE,
+}
 """Checks whose warnings only concern the way to the restore. A worker that has stayed away is in the work by hand."""
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 UNDELETE_ENDED = (RunStatus.COMPLETE, RunStatus.UNVERIFIED)
-_DOUBTS = (OTHER_CLUSTER, TWICE, MEANWHILE)
+_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE)
 
 
-def to_do(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:
+def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:
     """Return the work by hand: ``why``, ``on`` (hosts), ``command`` ("" if there is none) and ``when`` (a condition).
 
     First the commands for what the cluster has, then the advice of checks that was for after the restore.
     """
-    if not restored(history):
+    if not has_restored(history):
         tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _repair_tasks(history, plan)]
         return [
             *own_steps.manual_tasks(history, plan),
             *tasks,
-            *_after_an_undelete(history),
+            *_undelete_tasks(history),
             *_cluster_api_tasks(history),
         ]
     inputs = tools.as_journalled(
         RunInputs(history.run_id, absent=tuple(history.absent), generation=history.generation), history.header
     )
-    always = follow_up(plan, inputs, _find_add_ons(history)) if plan else []
+    always = list_follow_up_tasks(plan, inputs, _find_add_ons(history)) if plan else []
     return [
         *own_steps.manual_tasks(history, plan),
         *_salvage_tasks(history),
         *_revocation_tasks(history),
-        *other_ca.tasks(history, plan),
+        *other_ca.list_tasks(history, plan),
         *always,
         *_growth_tasks(history),
         *_tasks_from_checks(history),
@@ -93,12 +107,12 @@ def _cluster_api_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     closed_itself = history.status == RunStatus.ROLLED_BACK and not history.has_effect_begun(Effect.BEGINS_OUTAGE)
     has_ended = history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK)
     if closed_itself or (has_ended and not history.closed):
-        for cluster in clusters_in(history.findings):
+        for cluster in clusters_in_findings(history.findings):
             yield {
                 "id": "resume-cluster-api",
                 "why": "resume Cluster API",
-                "on": cluster_api.WHERE,
-                "command": cluster.command(paused=False),
+                "on": cluster_api.MANAGEMENT_CLUSTER,
+                "command": cluster.pause_command(paused=False),
                 "when": "once all Nodes are Ready, and each control plane has its Machine",
             }
 
@@ -114,14 +128,16 @@ def _format_lost_history(history: RunHistory) -> list[str]:
     hosts = _hosts_given_up(history)
     if not hosts:
         return []
-    return _wrapped("You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`")
+    return _format_labelled(
+        "You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`"
+    )
 
 
 def _format_undelete_problems(history: RunHistory) -> list[str]:
     lines: list[str] = []
     for label, findings in (("Source:", undelete_doubts(history)), ("Not as before:", undelete_shortfalls(history))):
         for number, finding in enumerate(findings):
-            lines += _wrapped("" if number else label, printable(finding.saw))
+            lines += _format_labelled("" if number else label, printable(finding.saw))
     return lines
 
 
@@ -134,7 +150,7 @@ def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
         yield advise_client_restart(hosts)
 
 
-def _after_an_undelete(history: RunHistory) -> list[dict[str, str]]:
+def _undelete_tasks(history: RunHistory) -> list[dict[str, str]]:
     """The checks may have run twice. The objects come back before Helm is told of them, so the last note is first."""
     if history.status not in UNDELETE_ENDED or history.closed:
         return []
@@ -155,7 +171,7 @@ def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     for note in _salvage_notes(history, "kubeadm", "placeholder"):
         for task in note["data"].get("tasks") or [{"why": f"{note['saw']}; {note['do']}", "command": ""}]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
-    lost = data_loss.lost(history)
+    lost = data_loss.find_run_loss(history)
     if lost.salvaged:
         why = "review the objects that the salvage could not read, is unsure of, or has changed"
         command = listing_command(lost.count) or f"runbook report {history.run_id}"
@@ -164,14 +180,14 @@ def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
 
 def _revocation_tasks(history: RunHistory) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
-    lost = data_loss.lost(history)
+    lost = data_loss.find_run_loss(history)
     access = lost.count.restored_access
     is_unknown = lost.count.why_incomplete and lost.count.loss is None
     if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
         return []
     why = "if you had revoked accounts, bindings or Secrets since the snapshot, delete or rotate them again"
     if access.count:
-        names = some(access.names, 8, total=access.count)
+        names = list_first_few(access.names, 8, total=access.count)
         why = f"if you had revoked any of these, delete or rotate them again with kubectl: {names}"
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
@@ -184,7 +200,7 @@ def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
 
-def _find_add_ons(history: RunHistory) -> Found:
+def _find_add_ons(history: RunHistory) -> ClusterAddOns:
     """Return the add-ons that the newest check found; nothing if the run has not looked."""
     data = next((result.data for result in history.check_results if result.check == check_ids.WORK_BY_HAND), {})
     return {key: list(map(str, names)) for key, names in data.items() if isinstance(names, list)}
@@ -200,7 +216,7 @@ def _tasks_from_checks(history: RunHistory) -> Iterator[dict[str, str]]:
         yield {"why": advice, "on": listed(host for host in on if host), "command": "", "when": ""}
 
 
-def restored(history: RunHistory) -> bool:
+def has_restored(history: RunHistory) -> bool:
     """Return True if the run has put data in place by a restore, and is not closed."""
     returned = history.status == RunStatus.ROLLED_BACK and history.generation.is_rollback
     if history.closed or history.repairs:
@@ -208,18 +224,18 @@ def restored(history: RunHistory) -> bool:
     return history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED) or returned
 
 
-def warnings(history: RunHistory) -> list[dict[str, Any]]:
+def list_open_warnings(history: RunHistory) -> list[dict[str, Any]]:
     """Return the open warnings: ``reference``, ``on`` (hosts), ``saw``, ``do``, ``seen`` (before or after the restore).
 
     The loss and the work by hand have their own lists. What the run has settled is left out.
     """
-    if not restored(history):
+    if not has_restored(history):
         return _ignored_warnings(history)
     return [*_ignored_warnings(history), *own_steps.failure_warnings(history), *_check_warnings(history)]
 
 
 def _check_warnings(history: RunHistory) -> list[dict[str, Any]]:
-    left_out = {check_ids.WHAT_IS_LOST, *OVER}
+    left_out = {check_ids.WHAT_IS_LOST, *CHECKS_SETTLED_BY_RESTORE}
     if had_no_data(history) or was_salvaged(history):
         left_out.update(ROLLBACK_CHECK_IDS)
     groups: dict[tuple[str, str, str], list[Finding]] = {}
@@ -266,13 +282,13 @@ def _ignored_warnings(history: RunHistory) -> list[dict[str, Any]]:
     ]
 
 
-def warning(open_warning: Mapping[str, str]) -> str:
-    """Return one of :func:`warnings` as text, without advice that was for before the restore."""
+def describe_warning(open_warning: Mapping[str, str]) -> str:
+    """Return one of :func:`list_open_warnings` as text, without advice that was for before the restore."""
     description = f"{open_warning['on']}: {open_warning['saw']}" if open_warning["on"] else open_warning["saw"]
     if open_warning.get("ignored"):
         return description
     if open_warning["seen"] == "before":
-        lasts = f"; do: {open_warning['do']}" if open_warning["reference"] in LASTING else ""
+        lasts = f"; do: {open_warning['do']}" if open_warning["reference"] in LASTING_CHECKS else ""
         return f"{description} (seen before the data was replaced){lasts}"
     return f"{description}; do: {open_warning['do']}" if open_warning["do"] else description
 
@@ -280,10 +296,10 @@ def warning(open_warning: Mapping[str, str]) -> str:
 def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
     return {
-        "lost": data_loss.lost(history).document(),
+        "lost": data_loss.find_run_loss(history).document(),
         "stakes": stakes.latest_stakes(history).to_stored(),
-        "follow_up": to_do(history, plan),
-        "open_warnings": warnings(history),
+        "follow_up": list_manual_tasks(history, plan),
+        "open_warnings": list_open_warnings(history),
         "kept_snapshot": _kept_snapshot(history),
     }
 
@@ -295,18 +311,18 @@ def _kept_snapshot(history: RunHistory) -> dict[str, str] | None:
     return {"host": kept.host, "path": kept.path, "remove": f"runbook finish {history.run_id}"}
 
 
-def text(history: RunHistory, plan: Plan | None) -> list[str]:
+def format_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the work by hand and the open warnings, for the end of a command."""
     lines = _format_tasks(history, plan)
     for number, open_warning in enumerate(_warnings_to_read(history)):
-        lines += _wrapped("" if number else "Warnings:", f"! {warning(open_warning)}")
+        lines += _format_labelled("" if number else "Warnings:", f"! {describe_warning(open_warning)}")
     return lines
 
 
-def above(history: RunHistory, plan: Plan | None) -> str:
-    """Count what :func:`text` has, for a screen from which it has scrolled away."""
+def count_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> str:
+    """Count what :func:`format_tasks_and_warnings` has, for a screen from which it has scrolled away."""
     counts = []
-    if tasks := to_do(history, plan):
+    if tasks := list_manual_tasks(history, plan):
         counts.append(f"{plural(len(tasks), 'task')} to do by hand")
     if still_open := _warnings_to_read(history):
         counts.append(plural(len(still_open), "warning"))
@@ -318,39 +334,41 @@ def _warnings_to_read(history: RunHistory) -> list[dict[str, str]]:
     moot: set[str] = set()
     if history.status == RunStatus.COMPLETE and has_no_way_back(history):
         moot = set(map(reference_of_check, ROLLBACK_CHECK_IDS))
-    return [open_warning for open_warning in warnings(history) if open_warning["reference"] not in moot]
+    return [open_warning for open_warning in list_open_warnings(history) if open_warning["reference"] not in moot]
 
 
-def summary(history: RunHistory) -> list[str]:
+def format_summary(history: RunHistory) -> list[str]:
     """Return what the verification saw working, and what neither the loss nor the next commands say."""
-    has_ended_well = restored(history) or history.status == RunStatus.COMPLETE
-    works = verified(history) if has_ended_well and not leaves_cluster_down(history) else []
+    has_ended_well = has_restored(history) or history.status == RunStatus.COMPLETE
+    works = list_verified(history) if has_ended_well and not leaves_cluster_down(history) else []
     told = [
         explanation.describe_discarded_data(history),
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),
     ]
-    means = "; ".join(said for said in explanation.list_statements(history) if said not in told)
-    return [*_wrapped("Verified:", "; ".join(works)), *closing("", means, ())]
+    meaning = "; ".join(said for said in explanation.list_statements(history) if said not in told)
+    return [*_format_labelled("Verified:", "; ".join(works)), *format_closing("", meaning, ())]
 
 
 def _format_tasks(history: RunHistory, plan: Plan | None) -> list[str]:
     lines: list[str] = []
-    for number, task in enumerate(to_do(history, plan), 1):
-        rows = _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(task)}")
+    for number, task in enumerate(list_manual_tasks(history, plan), 1):
+        rows = _format_labelled("Do by hand:" if number == 1 else "", f"{number}. {describe_task(task)}")
         lines += map(without_backticks, rows)
         if task["command"]:
-            lines.append(f"{'':{INDENT + 3}}{invocation.typed(task['command'])}")
+            lines.append(f"{'':{INDENT + 3}}{invocation.command_to_type(task['command'])}")
     return lines
 
 
-def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
+def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
-    if not restored(history):
+    if not has_restored(history):
         return [*_format_lost_history(history), *_format_undelete_problems(history)]
-    lost = data_loss.lost(history)
-    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(lost), _describe_kept_data(history, plan)))))
+    lost = data_loss.find_run_loss(history)
+    lines = _format_labelled(
+        "You lost:", "; ".join(filter(None, (describe_loss(lost), _describe_kept_data(history, plan))))
+    )
     for missing in _salvage_notes(history, "kubeadm", "placeholder"):
-        lines += _wrapped("", printable(missing["saw"]))
+        lines += _format_labelled("", printable(missing["saw"]))
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = "names the objects that runbook could count" if counted.why_incomplete else "names every object"
@@ -358,11 +376,11 @@ def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
             lines += Screen.current().commands([NextStep(command, note)])
         else:
             path = printable(counted.listing_path)
-            lines += _wrapped("", f"the objects were listed on the machine that counted them, in {path}")
+            lines += _format_labelled("", f"the objects were listed on the machine that counted them, in {path}")
     return lines
 
 
-def _wrapped(label: str, content: str) -> list[str]:
+def _format_labelled(label: str, content: str) -> list[str]:
     return Screen.current().labelled(label, content)
 
 
@@ -383,17 +401,17 @@ def _describe_kept_data(history: RunHistory, plan: Plan | None) -> str:
 
 def _was_saved(history: RunHistory, file: str) -> bool:
     """Return True if the newest rollback has saved this snapshot. If etcd was down, its command succeeds in silence."""
-    work = attempts.read(history.lines)
+    work = attempts.read_activity(history.lines)
     for command in work.commands:
         attempt = None if command.attempt is None else work.attempts[command.attempt]
         is_newest = attempt is not None and attempt.generation == history.generation.number
-        if is_newest and file in command.action and command.code == 0 and command.said:
+        if is_newest and file in command.action and command.code == 0 and command.output:
             return True
     return False
 
 
-def headline(lost: Lost) -> str:
-    """Return the loss since the snapshot in a few words, above the sentence of :func:`loss`."""
+def loss_headline(lost: RunLoss) -> str:
+    """Return the loss since the snapshot in a few words, above the sentence of :func:`describe_loss`."""
     if lost.what == REPAIR and lost.warned_of:
         return f"At most the writes that only {listed(lost.dropped)} had"
     if lost.what == REPAIR:
@@ -402,7 +420,7 @@ def headline(lost: Lost) -> str:
         return "Only partly known"
     counts = lost.count.loss
     if counts is None:
-        return f"All changes since {stamp(lost.taken) if lost.taken else 'the snapshot'}"
+        return f"All changes since {format_timestamp(lost.taken) if lost.taken else 'the snapshot'}"
     if objects := counts.created + counts.changed:
         counted = plural(objects, "new or changed object")
         if lost.estimate:  # the final count may also be lower
@@ -417,7 +435,7 @@ def headline(lost: Lost) -> str:
     return "Unknown" if lost.count.is_lower_bound else "Nothing"
 
 
-def loss(lost: Lost) -> str:
+def describe_loss(lost: RunLoss) -> str:
     """Return the lost changes in one sentence."""
     if lost.what == REPAIR and lost.warned_of:
         return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
@@ -428,14 +446,14 @@ def loss(lost: Lost) -> str:
     if lost.what in (NOTHING, OPEN):
         return "nothing: the old data is complete"
     if lost.what == SINCE_RESTORE:
-        return f"everything written since the restore{discarded_objects(lost)}"
+        return f"everything written since the restore{describe_discarded_objects(lost)}"
     if lost.discarded:
-        also = f"also all changes while the old data was back{discarded_objects(lost)}"
+        also = f"also all changes while the old data was back{describe_discarded_objects(lost)}"
         return f"{_describe_loss_since_snapshot(lost)}; {also}"
     return _describe_loss_since_snapshot(lost)
 
 
-def discarded_objects(lost: Lost) -> str:
+def describe_discarded_objects(lost: RunLoss) -> str:
     """Return a rollback's count, to follow words about all changes; "" if there is none."""
     if lost.discarded is None:
         return ""
@@ -447,8 +465,8 @@ def discarded_objects(lost: Lost) -> str:
     return f"{objects}; not counted: {why}" if why else objects
 
 
-def _describe_loss_since_snapshot(lost: Lost) -> str:
-    copies = writes_in(lost.newer_copies)
+def _describe_loss_since_snapshot(lost: RunLoss) -> str:
+    copies = describe_writes_in(lost.newer_copies)
     if lost.salvaged:
         return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
     beside = list(map(str, lost.count.other_clusters))
@@ -471,18 +489,18 @@ def _describe_loss_since_snapshot(lost: Lost) -> str:
     return "; ".join(parts)
 
 
-def _describe_since(lost: Lost) -> str:
+def _describe_since(lost: RunLoss) -> str:
     if lost.revision is not None:
-        about = f" (about {stamp(lost.taken)})" if lost.taken else ""
+        about = f" (about {format_timestamp(lost.taken)})" if lost.taken else ""
         return f"after revision {lost.revision}{about}"
     if not lost.taken:
         return "since the snapshot"
     if lost.dated:
-        return f"since the snapshot, whose file is dated {stamp(lost.taken)}"
-    return f"since {stamp(lost.taken)}, when the snapshot was taken"
+        return f"since the snapshot, whose file is dated {format_timestamp(lost.taken)}"
+    return f"since {format_timestamp(lost.taken)}, when the snapshot was taken"
 
 
-def _describe_lost_objects(lost: Lost, objects: Loss) -> list[str]:
+def _describe_lost_objects(lost: RunLoss, objects: Loss) -> list[str]:
     parts: list[str] = []
     for count, verb in ((objects.created, "created"), (objects.changed, "changed")):
         if count:
@@ -493,7 +511,7 @@ def _describe_lost_objects(lost: Lost, objects: Loss) -> list[str]:
     return [f"{least}{gone} {_describe_since(lost)}"] if gone else []
 
 
-def _describe_no_change(lost: Lost) -> str:
+def _describe_no_change(lost: RunLoss) -> str:
     if lost.newer_copies:
         return f"changes {_describe_since(lost)}, which only a newer copy has"
     if lost.count.is_lower_bound:
@@ -501,7 +519,7 @@ def _describe_no_change(lost: Lost) -> str:
     return f"nothing: no object was created or changed {_describe_since(lost)}"
 
 
-def verified(history: RunHistory) -> list[str]:
+def list_verified(history: RunHistory) -> list[str]:
     """Return a few words for each check that has passed everywhere (``Check.proves``)."""
     findings, checks = history.findings, known_checks()
     doubted = {finding.check for finding in findings if finding.severity is not Severity.OK}

@@ -11,17 +11,17 @@ from datetime import datetime
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.model.run_status import RunStatus
 from runbook.model.states import StepState
 
-ROW = 26
+ROW_HEIGHT = 26
 """Height of a row of the list; the style sheet has the same figure."""
-PAUSE = 18
+PAUSE_HEIGHT = 18
 """Height of a pause, which is not to scale."""
-LANE = 100
+LANE_WIDTH = 100
 """Width of a host; the drawing is stretched to the width of its place."""
-ENDS = {
+NOTABLE_STATES = {
     RunStatus.COMPLETE,
     RunStatus.UNVERIFIED,
     RunStatus.ROLLED_BACK,
@@ -36,7 +36,7 @@ FAILED = {StepState.FAILED, StepState.BLOCKED, StepState.STUCK, StepState.UNKNOW
 
 
 @dataclass(frozen=True)
-class Row:
+class TimelineRow:
     """One line of the list. ``kind``: engine, state, down, up, or step; ``data``: the part of the report."""
 
     at: datetime
@@ -60,7 +60,7 @@ class Box(NamedTuple):
     kind: str
 
 
-class Link(NamedTuple):
+class TimeLink(NamedTuple):
     """Connects a time, from ``top`` to ``bottom``, with rows of the list, from ``first`` to ``last``."""
 
     top: float
@@ -75,17 +75,17 @@ class Chart:
     """The drawing, and the rows next to it with their classes."""
 
     hosts: Sequence[str]
-    rows: Sequence[tuple[Row, str]]
+    rows: Sequence[tuple[TimelineRow, str]]
     height: float
     bars: Sequence[Box]
-    links: Sequence[Link]
-    outages: Sequence[Link]
+    links: Sequence[TimeLink]
+    outages: Sequence[TimeLink]
     pauses: Sequence[Box]
 
     @property
     def width(self) -> int:
         """Width of all hosts."""
-        return LANE * max(1, len(self.hosts))
+        return LANE_WIDTH * max(1, len(self.hosts))
 
     @property
     def names(self) -> str:
@@ -96,33 +96,33 @@ class Chart:
         return "wide" if room > 5 else "short"
 
 
-def chart(report: Mapping[str, Any]) -> Chart | None:
+def build_chart(report: Mapping[str, Any]) -> Chart | None:
     """Return the drawing; None for a journal without a line."""
     if not report["began"]:
         return None
     hosts = list(report["hosts"])
     rows = sorted(_list_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
-    scale = Scale(report, len(rows) * ROW)
+    scale = Scale(report, len(rows) * ROW_HEIGHT)
     classes = [f"{row.kind}{' bad' if row.is_failure else ''}" for row in rows]
     links = [
-        Link(scale(row.at), scale(row.until or row.at), number * ROW, (number + 1) * ROW, kind)
+        TimeLink(scale(row.at), scale(row.until or row.at), number * ROW_HEIGHT, (number + 1) * ROW_HEIGHT, kind)
         for number, (row, kind) in enumerate(zip(rows, classes, strict=True))
     ]
     outages = []
     for outage in report["outages"]:
         inside = [number for number, row in enumerate(rows) if row.data is outage]
         last = inside[-1] if outage["to"] else len(rows) - 1
-        top = scale(moment(outage["from"]))
-        bottom = scale(moment(outage["to"] or report["ended"]))
-        outages.append(Link(top, bottom, inside[0] * ROW, (last + 1) * ROW, "outage"))
+        top = scale(parse_time(outage["from"]))
+        bottom = scale(parse_time(outage["to"] or report["ended"]))
+        outages.append(TimeLink(top, bottom, inside[0] * ROW_HEIGHT, (last + 1) * ROW_HEIGHT, "outage"))
         for number in range(inside[0], last + 1):
             classes[number] += " outage"
-    pauses = [Box(0, top, LANE * max(1, len(hosts)), PAUSE, "pause") for top in scale.pauses]
+    pauses = [Box(0, top, LANE_WIDTH * max(1, len(hosts)), PAUSE_HEIGHT, "pause") for top in scale.pauses]
     bars = list(_draw_bars(report, hosts, scale))
     return Chart(hosts, list(zip(rows, classes, strict=True)), scale.height, bars, links, outages, pauses)
 
 
-def moment(stamp: str) -> datetime:
+def parse_time(stamp: str) -> datetime:
     """Return a time of the report."""
     return datetime.fromisoformat(stamp)
 
@@ -131,52 +131,56 @@ class Scale:
     """From times to pixels. Time in which no command of runbook worked on the run is shortened."""
 
     def __init__(self, report: Mapping[str, Any], height: float) -> None:
-        spans = [(moment(engine["at"]), moment(engine["last"])) for engine in report["engines"]]
-        working_seconds = sum(between(*span) for span in spans)
-        began = moment(report["began"])
-        ended = moment(report["ended"])
-        gaps = [(end, start) for (_, end), (start, _) in pairwise(spans) if between(end, start) > working_seconds / 10]
-        scaled_seconds = between(began, ended) - sum(between(*gap) for gap in gaps)
+        spans = [(parse_time(engine["at"]), parse_time(engine["last"])) for engine in report["engines"]]
+        working_seconds = sum(seconds_between(*span) for span in spans)
+        began = parse_time(report["began"])
+        ended = parse_time(report["ended"])
+        gaps = [
+            (end, start)
+            for (_, end), (start, _) in pairwise(spans)
+            if seconds_between(end, start) > working_seconds / 10
+        ]
+        scaled_seconds = seconds_between(began, ended) - sum(seconds_between(*gap) for gap in gaps)
         self.height = height
-        self._unit = max(0.0, height - PAUSE * len(gaps)) / scaled_seconds if scaled_seconds else 0.0
+        self._unit = max(0.0, height - PAUSE_HEIGHT * len(gaps)) / scaled_seconds if scaled_seconds else 0.0
         self._began = began
         self._gaps = gaps
         self.pauses = [self(start) for start, _ in gaps]
 
     def __call__(self, time: datetime) -> float:
         """Return the place of a moment."""
-        seconds = between(self._began, time)
+        seconds = seconds_between(self._began, time)
         pauses = 0.0
         for start, end in self._gaps:
             if time > start:
-                inside = between(start, min(time, end))
+                inside = seconds_between(start, min(time, end))
                 seconds -= inside
-                pauses += PAUSE * inside / between(start, end)
+                pauses += PAUSE_HEIGHT * inside / seconds_between(start, end)
         return round(min(self.height, seconds * self._unit + pauses), 1)
 
 
-def _list_rows(report: Mapping[str, Any]) -> Iterator[Row]:
+def _list_rows(report: Mapping[str, Any]) -> Iterator[TimelineRow]:
     for engine in report["engines"]:
-        yield Row(moment(engine["at"]), "engine", engine)
+        yield TimelineRow(parse_time(engine["at"]), "engine", engine)
     for state in report["states"]:
-        if state["to"] in ENDS:
-            yield Row(moment(state["at"]), "state", state)
+        if state["to"] in NOTABLE_STATES:
+            yield TimelineRow(parse_time(state["at"]), "state", state)
     steps = [step for step in report["steps"] if step["result"] in FAILED or step["what"] == "do" or step["commands"]]
     for step in steps:
-        yield Row(moment(step["began"]), "step", step, moment(step["ended"] or step["began"]))
+        yield TimelineRow(parse_time(step["began"]), "step", step, parse_time(step["ended"] or step["began"]))
     for outage in report["outages"]:
-        yield Row(_place_outage_start(outage, steps), "down", outage)
+        yield TimelineRow(_place_outage_start(outage, steps), "down", outage)
         if outage["to"]:
-            yield Row(moment(outage["to"]), "up", outage)
+            yield TimelineRow(parse_time(outage["to"]), "up", outage)
 
 
 def _place_outage_start(outage: Mapping[str, Any], steps: Iterable[Mapping[str, Any]]) -> datetime:
     """Return the place of the outage's start in the list: before the step that stops the first API server."""
-    start = moment(outage["from"])
+    start = parse_time(outage["from"])
     during = []
     for step in steps:
-        began = moment(step["began"])
-        if began <= start <= moment(step["ended"] or outage["from"]):
+        began = parse_time(step["began"])
+        if began <= start <= parse_time(step["ended"] or outage["from"]):
             during.append(began)
     return max(during, default=start)
 
@@ -185,8 +189,8 @@ def _draw_bars(report: Mapping[str, Any], hosts: Sequence[str], scale: Scale) ->
     """Yield a bar for each command in the column of its host."""
     for command in report["commands"]:
         if command["host"] in hosts and command["began"]:
-            top = scale(moment(command["began"]))
-            bottom = scale(moment(command["ended"] or command["began"]))
+            top = scale(parse_time(command["began"]))
+            bottom = scale(parse_time(command["ended"] or command["began"]))
             kind = "ok" if command["code"] == 0 else "bad"
-            x = hosts.index(command["host"]) * LANE
-            yield Box(x + LANE * 0.2, top, LANE * 0.6, max(1.5, round(bottom - top, 1)), kind)
+            x = hosts.index(command["host"]) * LANE_WIDTH
+            yield Box(x + LANE_WIDTH * 0.2, top, LANE_WIDTH * 0.6, max(1.5, round(bottom - top, 1)), kind)

@@ -34,7 +34,7 @@ REPAIR = "repair"
 
 
 @dataclass(frozen=True)
-class Lost:
+class RunLoss:
     """The loss that the result, `status`, the status page and the report show. Times are RFC 3339, "" if unknown."""
 
     what: str
@@ -109,7 +109,7 @@ def _cluster_document(cluster: OtherCluster) -> dict[str, Any]:
     return document | ({"set_up": True} if cluster.was_set_up else {})
 
 
-def lost(history: RunHistory) -> Lost:
+def find_run_loss(history: RunHistory) -> RunLoss:
     """Return what the run has lost, by the best count that its journal has."""
     results = [result for result in history.check_results if result.check == check_ids.WHAT_IS_LOST]
     newest = [result for result in results if result.epoch == results[-1].epoch]
@@ -131,7 +131,7 @@ def lost(history: RunHistory) -> Lost:
     what = _classify_loss(history)
     start, end = _find_serving_period(history) if what == SINCE_RESTORE else ("", "")
     dropped = tuple(dict.fromkeys(repair.target for repair in history.repairs if repair.changes_members))
-    return Lost(
+    return RunLoss(
         what=what,
         count=replace(count, why_incomplete=why, details=tuple(dict.fromkeys((*count.details, *notes)))),
         final=final,
@@ -150,9 +150,9 @@ def lost(history: RunHistory) -> Lost:
     )
 
 
-def writes_in(copies: Sequence[NewerCopy]) -> str:
+def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
     """Return the part of the loss that only these copies have; "" without any."""
-    return newer_copies.writes_in(to_plain(copies))
+    return newer_copies.describe_writes(to_plain(copies))
 
 
 def _first_count(figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
@@ -174,7 +174,7 @@ def _describe_uncounted(count: LossCount, history: RunHistory, copies: Sequence[
     """Say what the counts lack. The first checks have named the newer copies themselves."""
     later = "" if final else "any writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(history) else ""
-    return "; ".join(filter(None, (count.why_incomplete, later, again, writes_in(copies) if final else "")))
+    return "; ".join(filter(None, (count.why_incomplete, later, again, describe_writes_in(copies) if final else "")))
 
 
 def _count_of_rollback(history: RunHistory) -> LossCount | None:

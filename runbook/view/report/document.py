@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from runbook.base import invocation
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands, stakes
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.guidance.host_facts import NOT_FOUND
@@ -30,10 +30,10 @@ from runbook.runs.run_history import Outage, RunHistory
 from runbook.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
 from runbook.view.preview.never_restored import never_restored
 from runbook.view.progress.tracker import Tracker
-from runbook.view.report.aftercare import to_do, warnings
-from runbook.view.report.attempts import Attempt, Ran, read
-from runbook.view.report.data_loss import lost
-from runbook.view.report.markdown import text
+from runbook.view.report.aftercare import list_manual_tasks, list_open_warnings
+from runbook.view.report.attempts import Attempt, CommandRecord, read_activity
+from runbook.view.report.data_loss import find_run_loss
+from runbook.view.report.markdown import render_report
 
 PROVEN = (
     "only the planned members, all with the restored cluster ID",
@@ -47,7 +47,7 @@ COMPACTED = "older revisions are compacted, so watches must start again"
 
 def document(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
     """Return the report for programs. The plan adds exact paths on the hosts, and the steps to do by hand."""
-    return for_programs(contents(lines, history, plan))
+    return for_programs(gather_contents(lines, history, plan))
 
 
 def for_programs(report: dict[str, Any]) -> dict[str, Any]:
@@ -55,9 +55,9 @@ def for_programs(report: dict[str, Any]) -> dict[str, Any]:
     return report | {"lost": report["lost"].document(), "stakes": report["stakes"].to_stored()}
 
 
-def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
-    """Return what every form of the report shows. ``lost`` is a :class:`runbook.view.report.data_loss.Lost`."""
-    work = read(lines)
+def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
+    """Return what every form of the report shows. ``lost`` is a :class:`runbook.view.report.data_loss.RunLoss`."""
+    work = read_activity(lines)
     procedure = procedure_of_run(history.header)
     return {
         "run": history.run_id,
@@ -85,33 +85,33 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),
-        "outages": [_period(outage, history) for outage in history.outages],
+        "outages": [_period_document(outage, history) for outage in history.outages],
         "controllers_stopped_seconds": history.controllers_stopped_seconds(),
-        "controller_stops": [_period(stop, history) for stop in history.controller_stops],
-        "engines": engines(history),
+        "controller_stops": [_period_document(stop, history) for stop in history.controller_stops],
+        "engines": list_engines(history),
         "other_steps": bool(history.build_with_other_steps),
-        "states": [_state_change(entry) for entry in history.entries(StateChange)],
-        "steps": [_plain(attempt, procedure, history) for attempt in work.attempts],
+        "states": [_state_change_document(entry) for entry in history.entries(StateChange)],
+        "steps": [_attempt_document(attempt, procedure, history) for attempt in work.attempts],
         "own_steps": own_steps.build_document(history),
         "step_output": own_steps.list_output_files(history),
-        "commands": [_command(c) for c in work.commands],
-        "hosts": _hosts(history, work.commands),
+        "commands": [_command_document(c) for c in work.commands],
+        "hosts": _hosts_document(history, work.commands),
         "findings": [
             _pick(entry, "at", "check", "severity", "host", "saw", "do") | entry.finding.ignoring_fields()
             for entry in history.entries(CheckResult)
         ],
-        "lost": lost(history),
+        "lost": find_run_loss(history),
         "stakes": stakes.latest_stakes(history),
-        "failures": _failures(work.commands),
+        "failures": _list_failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
-        "proof": proof(history, plan),
-        "remains": remains(history, plan),
-        "timeline": timeline(lines, history),
-        "follow_up": to_do(history, plan),
-        "open_warnings": warnings(history),
+        "proof": describe_member_comparison(history, plan),
+        "remains": list_remaining_files(history, plan),
+        "timeline": build_timeline(lines, history),
+        "follow_up": list_manual_tasks(history, plan),
+        "open_warnings": list_open_warnings(history),
         "never_restored": [] if history.repairs else list(never_restored(fresh=history.is_on_fresh_hosts)),
         "next": [
-            invocation.typed(step.command)
+            invocation.command_to_type(step.command)
             for step in run_commands.advice_for_run(history, history.run_id)
             if step.verb != "report"
         ],
@@ -119,24 +119,24 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
     }
 
 
-def _period(outage: Outage, history: RunHistory) -> dict[str, Any]:
+def _period_document(outage: Outage, history: RunHistory) -> dict[str, Any]:
     return {
         "from": outage.start.isoformat(),
         "to": outage.end.isoformat() if outage.end else None,
-        "seconds": round(between(outage.start, outage.end or history.known_until), 3),
+        "seconds": round(seconds_between(outage.start, outage.end or history.known_until), 3),
     }
 
 
-def _state_change(entry: StateChange) -> dict[str, Any]:
+def _state_change_document(entry: StateChange) -> dict[str, Any]:
     return _pick(entry, "at", "epoch", "from", "to", "why") | {"paused": entry.reason == PAUSED}
 
 
 def markdown(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> str:
     """Return the report for people."""
-    return text(contents(lines, history, plan))
+    return render_report(gather_contents(lines, history, plan))
 
 
-def engines(history: RunHistory) -> list[dict[str, Any]]:
+def list_engines(history: RunHistory) -> list[dict[str, Any]]:
     """Return every process that worked on the run: command, holder, version and build, first and last line."""
     processes: list[dict[str, Any]] = []
     for entry in map(entry_of, history.lines):
@@ -149,7 +149,7 @@ def engines(history: RunHistory) -> list[dict[str, Any]]:
     return processes
 
 
-def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
+def _list_failures(commands: Sequence[CommandRecord]) -> list[dict[str, Any]]:
     """Return every command that failed, or has an unknown result, with its last output, in the order of their ends."""
     return [
         {
@@ -157,7 +157,7 @@ def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
             "step": command.step,
             "host": command.host,
             "code": command.code,
-            "said": command.said,
+            "said": command.output,
             "action": command.action,
         }
         for command in sorted(commands, key=lambda command: command.ended)
@@ -165,7 +165,7 @@ def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
     ]
 
 
-def proof(history: RunHistory, plan: Plan | None = None) -> dict[str, Any] | None:
+def describe_member_comparison(history: RunHistory, plan: Plan | None = None) -> dict[str, Any] | None:
     """Return the cross-member check: its time, hosts and results; None if it never succeeded.
 
     A host that caught up later is included: it saw the same results then, together with the others.
@@ -174,17 +174,17 @@ def proof(history: RunHistory, plan: Plan | None = None) -> dict[str, Any] | Non
         entry for entry in history.entries(StepChange) if entry.step == history.step_with_effect(Effect.STARTS_ETCD)
     ]
     seen = [entry for entry in steps if entry.to in FINISHED]
-    on_all_hosts = [entry for entry in seen if not entry.joining]
+    on_all_hosts = [entry for entry in seen if not entry.returning_node]
     if not on_all_hosts:
         return None
     last = on_all_hosts[-1]
-    later = [entry for entry in seen if entry.joining and entry.seq > last.seq]
+    later = [entry for entry in seen if entry.returning_node and entry.seq > last.seq]
     hosts = [host for entry in (last, *later) for host, saw in entry.saw.items() if saw == "yes"]
     compacted = [COMPACTED] if not isinstance(plan, RestorePlan) or plan.cluster.mark_compacted else []
     return {"at": last.at, "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
 
 
-def remains(history: RunHistory, plan: Plan | None) -> list[str]:
+def list_remaining_files(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the files that the run left on the hosts, until ``finish``."""
     if history.closed:
         return _remains_after_closing(history)
@@ -282,7 +282,7 @@ def _remains_of_generations(history: RunHistory, data_dirs: str, run_dir: str) -
     return left
 
 
-def timeline(lines: Sequence[Line], history: RunHistory) -> list[dict[str, Any]]:
+def build_timeline(lines: Sequence[Line], history: RunHistory) -> list[dict[str, Any]]:
     """Return the messages for all lines."""
     tracker = Tracker(None, procedure_of_run(history.header))
     return [
@@ -292,20 +292,20 @@ def timeline(lines: Sequence[Line], history: RunHistory) -> list[dict[str, Any]]
     ]
 
 
-def _hosts(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
+def _hosts_document(history: RunHistory, commands: Sequence[CommandRecord]) -> dict[str, dict[str, Any]]:
     facts = host_facts.describe_hosts(history.lines, history)
     ended = Counter(command.host for command in commands if command.ended)
     failed = Counter(command.host for command in commands if command.ended and command.code != 0)
     return {host: {"true": fact, "commands": ended[host], "failed": failed[host]} for host, fact in facts.items()}
 
 
-def _plain(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
+def _attempt_document(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
     record = history.own_steps.get(attempt.step)
     return {
         "id": attempt.step,
         "name": procedure.name_of_step(attempt.step),
         "paused": bool(record and record.step.is_pause and attempt.result == StepState.BLOCKED),
-        "joining": attempt.joining,
+        "joining": attempt.returning_node,
         "generation": attempt.generation,
         "what": attempt.what,
         "epoch": attempt.epoch,
@@ -319,7 +319,7 @@ def _plain(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[
     }
 
 
-def _command(command: Ran) -> dict[str, Any]:
+def _command_document(command: CommandRecord) -> dict[str, Any]:
     return {
         "step": command.step,
         "attempt": command.attempt,
@@ -331,7 +331,7 @@ def _command(command: Ran) -> dict[str, Any]:
         "ended": command.ended or None,
         "seconds": None if command.seconds is None else round(command.seconds, 3),
         "code": command.code,
-        "said": command.said,
+        "said": command.output,
     }
 
 

@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterable, Mapping
 from importlib import resources
 from typing import TYPE_CHECKING, Any
 
-from runbook.base.text import duration, printable, stamp
+from runbook.base.text import duration, format_timestamp, printable
 from runbook.model.run_status import RunStatus
-from runbook.view.preview.follow_up import sentence
+from runbook.view.preview.follow_up import describe_task
 from runbook.view.report import aftercare
-from runbook.view.report.chart import chart
-from runbook.view.report.markdown import facts
+from runbook.view.report.chart import build_chart
+from runbook.view.report.markdown import list_details
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -47,8 +47,8 @@ REPAIR_TITLES = {
 """The same, where a repair differs."""
 QUOTED = re.compile(r"`([^`]+)`")
 """A command or a name within a sentence."""
-GOOD = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
-OPEN = (
+GOOD_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
+OPEN_STATES = (
     RunStatus.PREPARING,
     RunStatus.OUTAGE,
     RunStatus.REPAIRING,
@@ -58,7 +58,7 @@ OPEN = (
 )
 
 
-def environment(load: Callable[[str], str]) -> Environment:
+def make_environment(load: Callable[[str], str]) -> Environment:
     """Return jinja2's environment for a page: every value is escaped. ``load`` returns a template by its name."""
     from jinja2 import Environment, FunctionLoader, StrictUndefined
     from markupsafe import Markup
@@ -80,28 +80,33 @@ def environment(load: Callable[[str], str]) -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    jinja.filters |= {"sentence": sentence, "with_code": with_code}
+    jinja.filters |= {"sentence": describe_task, "with_code": with_code}
     jinja.filters |= {
-        "loss": aftercare.loss,
-        "loss_headline": aftercare.headline,
-        "discarded": aftercare.discarded_objects,
+        "loss": aftercare.describe_loss,
+        "loss_headline": aftercare.loss_headline,
+        "discarded": aftercare.describe_discarded_objects,
     }
-    jinja.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
+    jinja.filters |= {
+        "duration": duration,
+        "stamp": format_timestamp,
+        "clock": format_time_of_day,
+        "by_action": group_by_action,
+    }
     return jinja
 
 
-def page(report: Mapping[str, Any]) -> str:
+def render_page(report: Mapping[str, Any]) -> str:
     """Return the whole page, ASCII, from the report's contents."""
-    style = template("report.css")
+    style = read_template("report.css")
     text = (
-        environment(template)
+        make_environment(read_template)
         .get_template("report.html")
         .render(
             report=report,
             title=title(report),
-            mood=mood(report),
-            chart=chart(report),
-            facts=facts(report),
+            mood=result_class(report),
+            chart=build_chart(report),
+            facts=list_details(report),
             style=style,
             style_hash=digest(style),
         )
@@ -114,17 +119,17 @@ def digest(text: str) -> str:
     return base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
 
 
-def template(name: str) -> str:
+def read_template(name: str) -> str:
     """Return a file of this package's templates."""
     return resources.files(__package__).joinpath("templates", name).read_text("utf-8")
 
 
-def clock(time: str) -> str:
+def format_time_of_day(time: str) -> str:
     """Return the time of day of an RFC 3339 time, in UTC."""
-    return stamp(time)[11:19]
+    return format_timestamp(time)[11:19]
 
 
-def by_action(commands: Iterable[Mapping[str, Any]]) -> list[tuple[str, list[Mapping[str, Any]]]]:
+def group_by_action(commands: Iterable[Mapping[str, Any]]) -> list[tuple[str, list[Mapping[str, Any]]]]:
     """Merge commands that were the same on several hosts, in the order in which they began."""
     by_action_text: dict[str, list[Mapping[str, Any]]] = {}
     for command in commands:
@@ -150,9 +155,9 @@ def title(report: Mapping[str, Any]) -> str:
     return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
 
 
-def mood(report: Mapping[str, Any]) -> str:
+def result_class(report: Mapping[str, Any]) -> str:
     """Return the class for the result: good, open or bad."""
     outcome = report["outcome"]
-    if outcome["refused"] or outcome["superseded"] or outcome["paused"] or outcome["state"] in OPEN:
+    if outcome["refused"] or outcome["superseded"] or outcome["paused"] or outcome["state"] in OPEN_STATES:
         return "open"
-    return "good" if outcome["state"] in GOOD else "bad"
+    return "good" if outcome["state"] in GOOD_STATES else "bad"

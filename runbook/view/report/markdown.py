@@ -10,14 +10,14 @@ from runbook.base.pasting import Prose
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD
-from runbook.view.preview.follow_up import sentence
+from runbook.view.preview.follow_up import describe_task
 from runbook.view.report import aftercare
-from runbook.view.report.data_loss import SINCE_SNAPSHOT, Lost
+from runbook.view.report.data_loss import SINCE_SNAPSHOT, RunLoss
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
 
 
-def escaped(value: object) -> str:
+def escape(value: object) -> str:
     """Return one line of text without active markup, HTML, links or ends of table cells."""
     plain = _SPECIAL.sub(r"\\\1", printable(value))
     plain = re.sub(r"(?i)\b(https?|ftp)://", r"\1:\\//", plain)  # other schemes do not become links
@@ -37,14 +37,14 @@ def code(value: object) -> str:
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]:
     """Return a Markdown table with every cell escaped; nothing if there are no rows."""
-    body = [f"| {' | '.join(escaped(cell) for cell in row)} |" for row in rows]
+    body = [f"| {' | '.join(escape(cell) for cell in row)} |" for row in rows]
     return [f"| {' | '.join(heading)} |", f"|{'---|' * len(heading)}", *body, ""] if body else []
 
 
-def text(report: Mapping[str, Any], *, with_record: bool = True) -> str:
+def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str:
     """Return the report. The record is its long end: checksums, processes, and every message."""
     lines = [
-        f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escaped(report['run'])}",
+        f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escape(report['run'])}",
         "",
         *_format_outcome(report),
         *_format_loss_and_tasks(report),
@@ -68,7 +68,7 @@ def text(report: Mapping[str, Any], *, with_record: bool = True) -> str:
     if not stops_services(report["header"]):
         lines += _format_member_comparison(report)
     if with_record:
-        lines += _section("Details", table(("", ""), facts(report)))
+        lines += _section("Details", table(("", ""), list_details(report)))
         lines += _section(
             "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engine_rows(report))
         )
@@ -85,12 +85,12 @@ def _format_outcome(report: Mapping[str, Any]) -> list[str]:
     marks = "".join(f", {mark}" for mark in ("accepted", "closed") if outcome[mark])
     state_name = "refused" if outcome["refused"] else outcome["state"]
     where = f" {outcome['position']}" if outcome["halted_from"] and outcome["position"] else ""
-    why = f": {escaped(outcome['why'])}" if outcome["why"] else ""
+    why = f": {escape(outcome['why'])}" if outcome["why"] else ""
     if pause := outcome["paused"]:
         state_name = "paused"
         where = f" at {code(pause['step'])}"
-        why = f": {escaped(pause['message'])}"
-    state = f"**{escaped(state_name)}**{where}{marks}{why}"
+        why = f": {escape(pause['message'])}"
+    state = f"**{escape(state_name)}**{where}{marks}{why}"
     downtimes = []
     if stops_services(report["header"]):
         downtimes.append(NOT_MEASURED)
@@ -98,9 +98,9 @@ def _format_outcome(report: Mapping[str, Any]) -> list[str]:
         downtimes.append("This run never stopped the Kubernetes API.")
     for key, services in (("outages", "the API servers"), ("controller_stops", "the controllers")):
         downtimes += [_describe_downtime(services, period, superseded=outcome["superseded"]) for period in report[key]]
-    notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
-    purpose = [line for statement in outcome["purpose"] for line in (escaped(statement), "")]
-    return [state, "", *purpose, f"{escaped(outcome['means'])}.", "", *downtimes, "", *notes]
+    notes = [line for note in outcome["notes"] for line in (f"Note: {escape(note)}.", "")]
+    purpose = [line for statement in outcome["purpose"] for line in (escape(statement), "")]
+    return [state, "", *purpose, f"{escape(outcome['means'])}.", "", *downtimes, "", *notes]
 
 
 def _describe_downtime(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
@@ -113,7 +113,7 @@ def _describe_downtime(services: str, outage: Mapping[str, Any], *, superseded: 
     return f"This run stopped {services} at {_format_time(outage['from'])}, and they are still stopped: {took}."
 
 
-def facts(report: Mapping[str, Any]) -> list[tuple[str, str]]:
+def list_details(report: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Return what the run began with, and its first and last time, with a label for each."""
     header = report["header"]
     labels = {
@@ -212,35 +212,35 @@ def _format_member_comparison(report: Mapping[str, Any]) -> list[str]:
     proof = report["proof"]
     if proof is None:
         return _section("Comparison of the members", ["The members were not compared in this run.", ""])
-    hosts = escaped(", ".join(proof["hosts"]))
+    hosts = escape(", ".join(proof["hosts"]))
     seen = f"Confirmed at {_format_time(proof['at'])} by each of {hosts}, for the whole cluster:"
-    return _section("Comparison of the members", [seen, "", *(f"- {escaped(says)}" for says in proof["says"]), ""])
+    return _section("Comparison of the members", [seen, "", *(f"- {escape(says)}" for says in proof["says"]), ""])
 
 
 def _format_remains(report: Mapping[str, Any]) -> list[str]:
-    remains = [f"- {escaped(what)}" for what in report["remains"]] or ["No files of this run."]
+    remains = [f"- {escape(what)}" for what in report["remains"]] or ["No files of this run."]
     lines = _section("What remains on the hosts", [*remains, ""])
-    never = [f"- {escaped(what)}" for what in report["never_restored"]]
+    never = [f"- {escape(what)}" for what in report["never_restored"]]
     if report["proof"]:
         lines += _section("Not restored by the snapshot", [*never, ""])
-    following = [f"- {escaped(step) if isinstance(step, Prose) else code(step)}" for step in report["next"]]
+    following = [f"- {escape(step) if isinstance(step, Prose) else code(step)}" for step in report["next"]]
     return lines + _section("Next", [*following, ""] if following else [])
 
 
 def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
-    lost: Lost = report["lost"]
+    lost: RunLoss = report["lost"]
     counted = list(lost.count.details) if lost.final and lost.what == SINCE_SNAPSHOT else []
     if lost.discarded:
         counted += lost.discarded.details
     if counted and lost.accepted.loss:
         counted.append(f"the responder had agreed to lose {lost.accepted.loss}")
-    details = [*(f"- {escaped(saw)}" for saw in counted), ""] if counted else []
-    lines = _section("What was lost", [f"{escaped(aftercare.loss(lost))}.", "", *details])
+    details = [*(f"- {escape(saw)}" for saw in counted), ""] if counted else []
+    lines = _section("What was lost", [f"{escape(aftercare.describe_loss(lost))}.", "", *details])
     work = []
     for number, task in enumerate(report["follow_up"], 1):
         command = f": {code(task['command'])}" if task["command"] else ""
-        work.append(f"{number}. {escaped(sentence(task))}{command}")
+        work.append(f"{number}. {escape(describe_task(task))}{command}")
     return lines + _section("To do by hand", [*work, ""] if work else [])
 
 

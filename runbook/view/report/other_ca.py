@@ -13,7 +13,7 @@ from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
 
 
-def tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str]]:
+def list_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str]]:
     """Yield the tasks, as long as the snapshot's data is in place."""
     findings = [result.finding for result in history.entries(CheckResult) if result.finding.has_mark(OTHER_CA)]
     if not findings or not plan or history.generation.data_to_restore != RESTORED_DATA:

@@ -17,9 +17,9 @@ LONGEST_CELL = 60
 """A table with a longer cell is not wrapped in columns, because they would be too narrow to read."""
 
 
-def text(report: Mapping[str, Any], screen: Screen) -> str:
+def render_report(report: Mapping[str, Any], screen: Screen) -> str:
     """Return the report without its record, and the command that gives all of it."""
-    lines = render(markdown.text(report, with_record=False), screen)
+    lines = render(markdown.render_report(report, with_record=False), screen)
     whole_report = NextStep(f"runbook report {report['run']} > report.md", "writes Markdown, with every message")
     return "\n".join([*lines, "", *screen.commands([whole_report], "")])
 
@@ -44,7 +44,7 @@ def _render_line(line: str, screen: Screen) -> list[str]:
         if markup["code"] and markup.end() == len(line):  # a command gets a line of its own, and is never wrapped
             lead = _strip_markup(line[: markup.start()]).removesuffix("- ")
             return [*screen.labelled("", lead, 0), f"   {markup['code'].strip()}"]
-    return screen.wrapped(_strip_markup(line))
+    return screen.wrap(_strip_markup(line))
 
 
 def _strip_markup(line: str) -> str:
@@ -60,10 +60,10 @@ def _render_table(heading: Sequence[str], rows: Sequence[Sequence[str]], screen:
     """Return columns if they fit, or else a paragraph for each row."""
     table = [line for row in screen.table([heading, *rows]) for line in row]
     has_sentences = any(len(cell) > LONGEST_CELL for row in rows for cell in row)
-    if screen.rows(table) == len(table) and not has_sentences:
+    if screen.count_rows(table) == len(table) and not has_sentences:
         return table
     lines = []
     for first_cell, *cells in rows:
         fields = [f"{label}: {cell}" if label else cell for label, cell in zip(heading[1:], cells, strict=True) if cell]
-        lines += screen.wrapped(" · ".join([first_cell, *fields]), "- ")
+        lines += screen.wrap(" · ".join([first_cell, *fields]), "- ")
     return lines

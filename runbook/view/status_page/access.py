@@ -15,7 +15,7 @@ HOST = re.compile(r"(?:\[([0-9a-f:.]+)\]|([a-z0-9_.-]+))(?::[0-9]{1,5})?", re.IG
 
 
 @dataclass(frozen=True)
-class Access:
+class PageAccess:
     """The secrets of one server, and the name by which browsers reach it. ``secure``: only over TLS."""
 
     name: str = "localhost"
@@ -29,7 +29,7 @@ class Access:
         """Return the URL to open first."""
         return f"http{'s' if self.secure else ''}://{with_port(self.name, port)}/?token={self.token}"
 
-    def expects(self, host: str) -> bool:
+    def is_expected_host(self, host: str) -> bool:
         """Return True if the Host header has an address or a name of this machine.
 
         This prevents DNS rebinding, in which another site's name leads to this machine. An address cannot be rebound,
@@ -45,7 +45,7 @@ class Access:
         except ValueError:
             return False
 
-    def admits(self, query: str) -> bool:
+    def has_token(self, query: str) -> bool:
         """Return True if the query of a URL has the token."""
         token = parse_qs(query).get("token", [""])[0]
         return secrets.compare_digest(token.encode(), self.token.encode())
@@ -56,7 +56,7 @@ class Access:
         secure = "; Secure" if self.secure else ""
         return f"{self.cookie_name}={self.session}; Path=/; HttpOnly; SameSite=Lax{secure}"
 
-    def knows(self, cookies: str) -> bool:
+    def has_session(self, cookies: str) -> bool:
         """Return True if the Cookie header has the session."""
         wanted = f"{self.cookie_name}={self.session}".encode()
         return any(secrets.compare_digest(cookie.strip().encode(), wanted) for cookie in cookies.split(";"))

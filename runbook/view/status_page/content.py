@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from runbook.base.clock import between
+from runbook.base.clock import seconds_between
 from runbook.base.errors import RunbookError
 from runbook.base.pasting import Prose
-from runbook.base.text import duration, listed, printable, stamp
+from runbook.base.text import duration, format_timestamp, listed, printable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import group_problems, problems_to_read
@@ -27,15 +27,15 @@ from runbook.procedures.replay import replay_run
 from runbook.runs.directory import EngineProcess, Run
 from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory
-from runbook.view.preview.follow_up import sentence
-from runbook.view.progress.rows import Mark, Row
+from runbook.view.preview.follow_up import describe_task
+from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import aftercare, data_loss, document, html
-from runbook.view.status import silent_hosts
+from runbook.view.status import describe_silent_hosts
 
 Item = tuple[str, ...]
 """An item of a list: its class in the style sheet, then its texts."""
-SIGNS: Mapping[str, tuple[str, Mark]] = {
+CLASS_AND_MARK: Mapping[str, tuple[str, Mark]] = {
     StepState.PENDING: ("", Mark.WAITING),
     StepState.ACTING: ("now", Mark.ACTING),
     StepState.DONE: ("good", Mark.DONE),
@@ -48,7 +48,7 @@ SIGNS: Mapping[str, tuple[str, Mark]] = {
     StepState.STUCK: ("bad", Mark.NO),
 }
 """The class and the mark of a step, by its state."""
-WORDS: Mapping[Mark, str] = {
+MARK_WORDS: Mapping[Mark, str] = {
     Mark.WAITING: "waiting",
     Mark.ACTING: "in progress",
     Mark.DONE: "done",
@@ -64,7 +64,7 @@ MESSAGES = 12
 
 
 @dataclass(frozen=True)
-class Content:
+class PageContent:
     """All text of the page, by the ID of its element: one text, or the items of a list.
 
     ``over``: the run has ended, so the page stops asking for changes.
@@ -75,7 +75,7 @@ class Content:
     is_repair: bool = False
 
 
-def follow(run: Run) -> Callable[[], Content]:
+def make_content_reader(run: Run) -> Callable[[], PageContent]:
     """Return a function that reads the current content. The plan is read only now: a run never changes its steps."""
     history = replay_run(run)
     plan = None
@@ -83,27 +83,29 @@ def follow(run: Run) -> Callable[[], Content]:
     with contextlib.suppress(RunbookError):  # the journal is enough for the page
         plan, inputs = approved_plan.load_plan_and_inputs(run, history, f"runbook serve {run.id}")
 
-    def read() -> Content:
+    def read() -> PageContent:
         # Before the journal: an engine that ends in between has written its last line.
         engine = run.find_engine_process()
-        return content(replay_run(run), engine, plan, inputs)
+        return build_content(replay_run(run), engine, plan, inputs)
 
     return read
 
 
-def content(
+def build_content(
     history: RunHistory, engine: EngineProcess | None, plan: Plan | None = None, inputs: RunInputs | None = None
-) -> Content:
+) -> PageContent:
     """Return the text for the current state of a run. Without a plan, the hosts of a step are unknown."""
     tracker = Tracker(plan, procedure_of_run(history.header), inputs=inputs)
-    messages = [("", html.clock(line["at"]), text) for line in history.lines for text in tracker.take(line)]
-    report = document.contents(history.lines, history, plan)
+    messages = [
+        ("", html.format_time_of_day(line["at"]), text) for line in history.lines for text in tracker.take(line)
+    ]
+    report = document.gather_contents(history.lines, history, plan)
     over = engine is None and (history.status in ENDED_STATES or history.closed or history.is_outdated)
-    state, mood = _state(report, history, engine)
+    state, mood = _describe_state(report, history, engine)
     plan_name = str(history.header.get("plan") or history.run_id)
-    outage, outage_times = _outage(report)
-    now, now_for = _now(tracker, history, engine, over=over)
-    lost, lost_since = _lost(report["lost"], history)
+    outage, outage_times = _describe_outage(report)
+    now, now_for = _describe_current_step(tracker, history, engine, over=over)
+    lost, lost_since = _describe_loss(report["lost"], history)
     parts: dict[str, str | Sequence[Item]] = {
         "title": f"{plan_name}: {state}",
         "mood": f"{mood} down" if history.in_outage and not history.is_outdated else mood,
@@ -118,14 +120,16 @@ def content(
         "now-for": now_for,
         "lost": lost,
         "lost-since": lost_since,
-        "steps": [_step(row, history.own_steps.get(step_id)) for step_id, row in tracker.rows.items()],
+        "steps": [_step_item(row, history.own_steps.get(step_id)) for step_id, row in tracker.rows.items()],
         "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
-        "next": list(_next(history, engine, report)),
-        "findings": _findings(history),
-        "loss": [("", _prose(saw)) for saw in report["lost"].count.details] if _counts(report["lost"], history) else [],
+        "next": list(_next_items(history, engine, report)),
+        "findings": _finding_items(history),
+        "loss": [("", _prose(saw)) for saw in report["lost"].count.details]
+        if _loses_changes(report["lost"], history)
+        else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
-    return Content({name: _printable(part) for name, part in parts.items()}, over, bool(history.repairs))
+    return PageContent({name: _printable(part) for name, part in parts.items()}, over, bool(history.repairs))
 
 
 def _as_of(history: RunHistory, engine: EngineProcess | None) -> str:
@@ -133,7 +137,7 @@ def _as_of(history: RunHistory, engine: EngineProcess | None) -> str:
     now = f"{datetime.now(UTC):%H:%M:%S} UTC"
     if engine or not history.lines:
         return f"As of {now}"
-    return f"As of {stamp(last_answer_time(history))}; it is {now} now"
+    return f"As of {format_timestamp(last_answer_time(history))}; it is {now} now"
 
 
 def _printable(part: str | Sequence[Item]) -> str | Sequence[Item]:
@@ -146,14 +150,14 @@ def _prose(text: str) -> str:
     return html.QUOTED.sub(r"“\1”", text)
 
 
-def _state(report: Mapping[str, Any], history: RunHistory, engine: EngineProcess | None) -> tuple[str, str]:
+def _describe_state(report: Mapping[str, Any], history: RunHistory, engine: EngineProcess | None) -> tuple[str, str]:
     """Return the state of the run in a few words, and its class."""
-    if engine or history.is_outdated or history.never_began or history.status not in html.OPEN:
-        return html.title(report), html.mood(report)
+    if engine or history.is_outdated or history.never_began or history.status not in html.OPEN_STATES:
+        return html.title(report), html.result_class(report)
     return f"Interrupted{': the Kubernetes API is down' if history.in_outage else ''}", "bad"
 
 
-def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
+def _describe_outage(report: Mapping[str, Any]) -> tuple[str, str]:
     """Return how long the API was down, to the second while it is, and the times of each outage."""
     outages = report["outages"]
     if stops_services(report["header"]):
@@ -164,30 +168,32 @@ def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
     seconds = report["outage_seconds"]
     known = ", as far as this machine knows" if running and report["outcome"]["superseded"] else ""
     times = [
-        f"{html.clock(outage['from'])} to {html.clock(outage['to'])} UTC"
+        f"{html.format_time_of_day(outage['from'])} to {html.format_time_of_day(outage['to'])} UTC"
         if outage["to"]
-        else f"since {html.clock(outage['from'])} UTC"
+        else f"since {html.format_time_of_day(outage['from'])} UTC"
         for outage in outages
     ]
     in_all = "in all: " if len(outages) > 1 else ""
     return duration(int(seconds) if running else seconds), f"{in_all}{listed(times)}{known}"
 
 
-def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *, over: bool) -> tuple[str, str]:
+def _describe_current_step(
+    tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *, over: bool
+) -> tuple[str, str]:
     """Return the current step, and what it waits for; without a process, when the last one worked on the run."""
     if engine is None:
-        last = f"last activity at {stamp(history.lines[-1]['at'])}" if history.lines else ""
+        last = f"last activity at {format_timestamp(history.lines[-1]['at'])}" if history.lines else ""
         if over:
             return "Ended", last
         return ("Paused" if history.pause else "Stopped"), last
     row = tracker.current() or tracker.upcoming()
-    silent = silent_hosts(engine.document(), history)
+    silent = describe_silent_hosts(engine.document(), history)
     if row is None:
         return "In progress", ", ".join(silent)
     waiting = tracker.waiting_for()
     details = []
     if row.began and not row.ended:
-        details.append(duration(int(between(row.began, datetime.now(UTC)))))
+        details.append(duration(int(seconds_between(row.began, datetime.now(UTC)))))
     if silent:
         details += silent
     elif waiting:
@@ -195,34 +201,34 @@ def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *,
     return _step_title(row), ", ".join(details)
 
 
-def _step_title(row: Row) -> str:
+def _step_title(row: StepRow) -> str:
     if row.state in (StepState.UNDOING, StepState.UNDONE, StepState.STUCK):
         return f"Undo: {row.step.name()}"
     return row.step.name()
 
 
-def _step(row: Row, record: OwnStepRecord | None) -> Item:
+def _step_item(row: StepRow, record: OwnStepRecord | None) -> Item:
     """Return a step: its mark, name and duration, and its hosts if they differ or if there is trouble."""
-    css_class, mark = SIGNS[row.state]
+    css_class, mark = CLASS_AND_MARK[row.state]
     if record and (item := _describe_unusual_own_step(row, record)):
         return item
     if row.state == StepState.SKIPPED:
         return css_class, str(mark), _step_title(row), "", "skipped: nothing to do"
-    seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
+    seconds = seconds_between(row.began, row.ended) if row.began and row.ended else 0.0
     hosts_by_mark: dict[Mark, list[str]] = {}
     for host, host_mark in row.marks.items():
         if host_mark is not Mark.NONE:
             hosts_by_mark.setdefault(host_mark, []).append(host)
     note = ""
     if len(hosts_by_mark) > 1 or css_class == "bad":
-        note = "; ".join(f"{', '.join(hosts)}: {WORDS[host_mark]}" for host_mark, hosts in hosts_by_mark.items())
+        note = "; ".join(f"{', '.join(hosts)}: {MARK_WORDS[host_mark]}" for host_mark, hosts in hosts_by_mark.items())
     return css_class, str(mark), _step_title(row), duration(seconds) if seconds >= 0.05 else "", note
 
 
-def _describe_unusual_own_step(row: Row, record: OwnStepRecord) -> Item | None:
+def _describe_unusual_own_step(row: StepRow, record: OwnStepRecord) -> Item | None:
     """Return one of the plan's own steps if it was skipped, pauses, has failed, or lacked a host."""
     if row.state == StepState.SKIPPED and record.was_skipped:
-        _, mark = SIGNS[row.state]
+        _, mark = CLASS_AND_MARK[row.state]
         note = "skipped on request; it began, but did not succeed" if record.has_begun else "skipped on request"
         return "open", str(mark), _step_title(row), "", note
     if row.state == StepState.BLOCKED and record.step.is_pause:
@@ -241,7 +247,7 @@ def _describe_unusual_own_step(row: Row, record: OwnStepRecord) -> Item | None:
     return None
 
 
-def _next(history: RunHistory, engine: EngineProcess | None, report: Mapping[str, Any]) -> Iterator[Item]:
+def _next_items(history: RunHistory, engine: EngineProcess | None, report: Mapping[str, Any]) -> Iterator[Item]:
     """Yield what people do next: a command, and a note on it."""
     if engine:
         yield "", "", "None while runbook works on this run."
@@ -249,7 +255,7 @@ def _next(history: RunHistory, engine: EngineProcess | None, report: Mapping[str
     for line in history.manual_instructions:
         yield "", line, "by hand"
     for task in report["follow_up"]:
-        yield "", task["command"], _prose(sentence(task))
+        yield "", task["command"], _prose(describe_task(task))
     for step in run_commands.advice_for_run(history, history.run_id):
         if isinstance(step.command, Prose):
             yield "", "", _prose(step.command)
@@ -257,13 +263,13 @@ def _next(history: RunHistory, engine: EngineProcess | None, report: Mapping[str
             yield "", step.command, _prose(step.note)
 
 
-def _findings(history: RunHistory) -> list[Item]:
+def _finding_items(history: RunHistory) -> list[Item]:
     """Return the problems that the checks found, worst first. A check that runs again replaces its earlier findings.
 
     The findings about lost data have their own place on the page. Warnings about the cluster's state before the run
     end with that state.
     """
-    over = aftercare.OVER if history.has_effect_begun(Effect.BEGINS_OUTAGE) else set()
+    over = aftercare.CHECKS_SETTLED_BY_RESTORE if history.has_effect_begun(Effect.BEGINS_OUTAGE) else set()
     problems = problems_to_read(
         [finding for finding in history.findings if finding.check != WhatIsLost.id()], history.findings
     )
@@ -278,7 +284,7 @@ def _findings(history: RunHistory) -> list[Item]:
     return items
 
 
-def _counts(lost: data_loss.Lost, history: RunHistory) -> bool:
+def _loses_changes(lost: data_loss.RunLoss, history: RunHistory) -> bool:
     """Return True if the changes since the snapshot are lost, or will be if the run continues."""
     forward = (
         history.status not in UNFINISHED_ROLLBACK and not history.generation.is_rollback and not history.is_outdated
@@ -286,21 +292,25 @@ def _counts(lost: data_loss.Lost, history: RunHistory) -> bool:
     return lost.what == data_loss.SINCE_SNAPSHOT or (lost.what == data_loss.OPEN and forward)
 
 
-def _lost(lost: data_loss.Lost, history: RunHistory) -> tuple[str, str]:
+def _describe_loss(lost: data_loss.RunLoss, history: RunHistory) -> tuple[str, str]:
     """Return what is lost, and since when."""
     if lost.what == data_loss.REPAIR:
-        return aftercare.headline(lost), aftercare.loss(lost)
+        return aftercare.loss_headline(lost), aftercare.describe_loss(lost)
     if lost.what == data_loss.NOTHING:
         return "Nothing", "The cluster has its old data."
     if lost.what == data_loss.SINCE_RESTORE:
-        times = f" from {html.clock(lost.served_from)} to {html.clock(lost.served_to)} UTC" if lost.served_from else ""
+        times = (
+            f" from {html.format_time_of_day(lost.served_from)} to {html.format_time_of_day(lost.served_to)} UTC"
+            if lost.served_from
+            else ""
+        )
         return (
             "All changes",
-            f"made to the restored cluster{times}, before the rollback{aftercare.discarded_objects(lost)}",
+            f"made to the restored cluster{times}, before the rollback{aftercare.describe_discarded_objects(lost)}",
         )
-    if not _counts(lost, history):
+    if not _loses_changes(lost, history):
         return "Not decided", "The run is not over."
-    text = aftercare.loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
+    text = aftercare.describe_loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
     if lost.what == data_loss.OPEN:
         text = f"if the restore completes: {text}"
-    return aftercare.headline(lost), text
+    return aftercare.loss_headline(lost), text

@@ -22,17 +22,17 @@ from runbook.base.waits import WAITS
 from runbook.view.report import html
 
 if TYPE_CHECKING:
-    from runbook.view.status_page.access import Access
-    from runbook.view.status_page.content import Content
+    from runbook.view.status_page.access import PageAccess
+    from runbook.view.status_page.content import PageContent
 
 UNREADABLE = "Out of date: the journal of the run cannot be read."
-STREAMS = 32
+MAX_STREAMS = 32
 """Maximum number of pages that are updated at a time."""
-CONNECTIONS = 128
+MAX_CONNECTIONS = 128
 """Maximum number of other connections at a time; further ones are closed at once."""
 REQUEST_TIMEOUT = 10.0
 """Seconds within which a request must be complete and its answer read. A stream has this time for each change."""
-ALWAYS = {
+COMMON_HEADERS = {
     "Cache-Control": "no-store",
     "Referrer-Policy": "no-referrer",
     "X-Content-Type-Options": "nosniff",
@@ -41,20 +41,20 @@ ALWAYS = {
 """Headers of every answer, with a Content-Security-Policy."""
 
 
-class Latest:
+class ContentCache:
     """The current content of the page, read at most once a second for all readers together."""
 
-    def __init__(self, read: Callable[[], Content]) -> None:
+    def __init__(self, read: Callable[[], PageContent]) -> None:
         """Raises RunbookError if the journal cannot be read."""
         self._read = read
         self._content = read()
         self._read_at = time.monotonic()
         self._lock = threading.Lock()
 
-    def __call__(self) -> Content:
+    def __call__(self) -> PageContent:
         """Return the content. If the journal has become unreadable, return the last one, and say so in it."""
         with self._lock:
-            if time.monotonic() - self._read_at >= WAITS.board_look:
+            if time.monotonic() - self._read_at >= WAITS.board_poll:
                 try:
                     self._content = self._read()
                 except RunbookError:
@@ -77,20 +77,20 @@ class PageServer(ThreadingTCPServer):
     def __init__(
         self,
         address: tuple[str, int],
-        access: Access,
-        read: Callable[[], Content],
+        access: PageAccess,
+        read: Callable[[], PageContent],
         tls: ssl.SSLContext | None = None,
         patience: float = REQUEST_TIMEOUT,
     ) -> None:
         self.access = access
-        self.latest = Latest(read)
+        self.latest = ContentCache(read)
         self.patience = patience
-        self.streams = threading.BoundedSemaphore(STREAMS)
+        self.streams = threading.BoundedSemaphore(MAX_STREAMS)
         self.closing = threading.Event()
         self.deadlines: dict[Any, float] = {}
         """When each connection that is not a stream is cut off (``time.monotonic``)."""
         self.address_family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
-        super().__init__(address, Reader)
+        super().__init__(address, PageHandler)
         if tls:  # the handshake is left to the thread of the connection, so that a slow one delays nobody else
             self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
 
@@ -101,7 +101,7 @@ class PageServer(ThreadingTCPServer):
 
     def verify_request(self, request: Any, client_address: Any) -> bool:
         """Return False if there are too many connections."""
-        return len(self.deadlines) < CONNECTIONS
+        return len(self.deadlines) < MAX_CONNECTIONS
 
     def finish_request(self, request: Any, client_address: Any) -> None:
         """Answer one connection, within the time limit."""
@@ -130,7 +130,7 @@ class PageServer(ThreadingTCPServer):
         super().server_close()
 
 
-class Reader(BaseHTTPRequestHandler):
+class PageHandler(BaseHTTPRequestHandler):
     """Answers one request of one reader."""
 
     server: PageServer
@@ -150,14 +150,14 @@ class Reader(BaseHTTPRequestHandler):
         access = self.server.access
         path, _, query = self.path.partition("?")
         hosts = self.headers.get_all("Host", [])
-        if len(hosts) != 1 or not access.expects(hosts[0]):
+        if len(hosts) != 1 or not access.is_expected_host(hosts[0]):
             self.send_error(403, explain="The page has another name. Open the URL that `runbook serve` printed.")
-        elif path == "/" and query and access.admits(query):
+        elif path == "/" and query and access.has_token(query):
             self._answer(303, "", {"Location": "/", "Set-Cookie": access.cookie})
-        elif query or not access.knows(self.headers.get("Cookie", "")):
+        elif query or not access.has_session(self.headers.get("Cookie", "")):
             self.send_error(403, explain="Open the URL that `runbook serve` printed. It has a token.")
         elif path == "/":
-            text, policy = page(self.server.latest())
+            text, policy = render_page(self.server.latest())
             self._answer(200, text, {"Content-Type": "text/html; charset=utf-8", "Content-Security-Policy": policy})
         elif path == "/events":
             self._stream()
@@ -181,7 +181,11 @@ class Reader(BaseHTTPRequestHandler):
             self.wfile.write(body)
 
     def _begin(self, code: int, headers: Mapping[str, str]) -> None:
-        usual = {"Content-Type": "text/plain; charset=utf-8", "Content-Security-Policy": NOTHING, **ALWAYS}
+        usual = {
+            "Content-Type": "text/plain; charset=utf-8",
+            "Content-Security-Policy": DENY_ALL_POLICY,
+            **COMMON_HEADERS,
+        }
         self.send_response(code)
         for name, value in {**usual, **headers}.items():
             self.send_header(name, value)
@@ -190,7 +194,7 @@ class Reader(BaseHTTPRequestHandler):
     def _stream(self) -> None:
         """Send the whole content, then each change, until the run ends or the reader leaves."""
         if not self.server.streams.acquire(blocking=False):
-            text = f"{STREAMS} open pages are updated already, which is the maximum. Reload the page for its state."
+            text = f"{MAX_STREAMS} open pages are updated already, which is the maximum. Reload the page for its state."
             self._answer(503, text, {"Retry-After": "10"})
             return
         try:
@@ -211,24 +215,26 @@ class Reader(BaseHTTPRequestHandler):
                 self.wfile.write(b"event: over\ndata: the run has ended\n\n")
                 return
             sent = content.parts
-            self.server.closing.wait(WAITS.board_look)
+            self.server.closing.wait(WAITS.board_poll)
 
 
 # The page as HTML. It is complete without its script, which only replaces texts when they change. jinja2 escapes every
 # value. The Content-Security-Policy allows this page's own style sheet and script, and nothing else.
-NOTHING = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+DENY_ALL_POLICY = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 """The policy for all other answers."""
 
 
-def page(content: Content) -> tuple[str, str]:
+def render_page(content: PageContent) -> tuple[str, str]:
     """Return the HTML and its Content-Security-Policy."""
-    style = html.template("report.css") + _read_template("board.css")
+    style = html.read_template("report.css") + _read_template("board.css")
     script = _read_template("board.js")
     text = (
-        html.environment(_read_template).get_template("board.html").render(content=content, style=style, script=script)
+        html.make_environment(_read_template)
+        .get_template("board.html")
+        .render(content=content, style=style, script=script)
     )
     allowed = f"style-src 'sha256-{html.digest(style)}'; script-src 'sha256-{html.digest(script)}'; connect-src 'self'"
-    return text, f"{NOTHING}; {allowed}; require-trusted-types-for 'script'; trusted-types 'none'"
+    return text, f"{DENY_ALL_POLICY}; {allowed}; require-trusted-types-for 'script'; trusted-types 'none'"
 
 
 def _read_template(name: str) -> str:

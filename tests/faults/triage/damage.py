@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from runbook.base.shell import load
 from runbook.cluster.repair_files import CERTIFICATES
 from runbook.lab.errors import LabError
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.lab.units import ETCD_SETTINGS
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
@@ -85,7 +85,7 @@ def raise_alarm(alarm: str, desk: Desk, host: str) -> None:
     """The alarm is real. A call of etcd's API stands in for the fault that would raise it."""
 
     def call() -> None:
-        with contextlib.closing(etcd_of(desk.lab, desk.lab.host(host))) as etcd:
+        with contextlib.closing(connect_etcd(desk.lab, desk.lab.host(host))) as etcd:
             member = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
             etcd.call("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": alarm})
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab.fill import etcd_of
+from runbook.lab.fill import connect_etcd
 from runbook.lab.handle import WAL_DIR
 from tests.faults.triage.damage import do, logged, takes_writes
 from tests.faults.triage.kit import Up
@@ -26,7 +26,7 @@ def test_two_disks_destroyed_and_the_third_killed_during_writes(up: Up) -> None:
     lab, acknowledged = desk.lab, list[str]()
 
     def write(client: int) -> None:
-        with contextlib.closing(etcd_of(lab, lab.host("m3"))) as etcd:
+        with contextlib.closing(connect_etcd(lab, lab.host("m3"))) as etcd:
             for number in itertools.count():
                 etcd.put((key := f"acked/{client}/{number}").encode(), b"x")
                 acknowledged.append(key)

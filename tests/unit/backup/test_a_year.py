@@ -123,7 +123,7 @@ class Year:
     def prune(self) -> None:
         before = set(self.store.files)
         self.store.removals_left = self.random.choice([0, 1, 2, 3, *[-1] * 40])
-        outcome = self.pruner.unattended(hosts_time=self.now)
+        outcome = self.pruner.prune_unattended(hosts_time=self.now)
         self.store.removals_left = -1
         lost = before - set(self.store.files)
         self.removed += len(lost)
@@ -142,12 +142,12 @@ class Year:
 
     def promised(self) -> set[str]:
         """The tiers count by the dates that the snapshots have. The log and the newest data count by the truth."""
-        dated = [record.sidecar for record in self.diary if record.sidecar.taken <= self.now]
-        dated.sort(key=lambda sidecar: sidecar.order)
+        dated = [record.sidecar for record in self.diary if record.sidecar.taken_at <= self.now]
+        dated.sort(key=lambda sidecar: sidecar.sort_key)
         last = self.plan.keep.last
         wanted = dated[-last:] + [sidecar for sidecar in dated if not sidecar.base][-last:]
         for tier, form in PERIODS.items():
-            newest = {sidecar.taken.strftime(form): sidecar for sidecar in dated}
+            newest = {sidecar.taken_at.strftime(form): sidecar for sidecar in dated}
             wanted += list(newest.values())[::-1][: getattr(self.plan.keep, tier)]
         names = set()
         for record in self.in_the_window():
@@ -166,17 +166,17 @@ class Year:
     def nothing_piles_up(self) -> None:
         promised = self.promised()
         extra = [record for record in self.diary if record.sidecar.name not in promised]
-        assert sum(record.sidecar.taken <= self.now for record in extra) <= 2
+        assert sum(record.sidecar.taken_at <= self.now for record in extra) <= 2
         assert sum(bool(record.log) for record in self.diary) <= len(self.in_the_window()) + 1
 
     def restore_a_moment(self) -> None:
         """A restore finds the whole log for a revision in the window."""
         records = [record for record in self.in_the_window() if len(record.log) > 1]
-        listed = self.pruner.listed()
-        if not records or self.skew or pruning.clock(self.store, listed, "prod", self.now):
+        listed = self.pruner.read_catalogue()
+        if not records or self.skew or pruning.describe_clock_doubt(self.store, listed, "prod", self.now):
             return
         revision = self.random.choice(records).log[-1][2] - 1
-        (base,) = restoring.bases(self.store, "prod", str(revision), listed=listed)
+        (base,) = restoring.find_bases(self.store, "prod", str(revision), listed=listed)
         assert base.end
         assert base.sidecar.revision <= revision <= base.end.revision
 

@@ -7,7 +7,7 @@ import pytest
 from runbook.backup import bundling
 from runbook.model.step import Result, RunInputs, Target
 from runbook.stores import bundles
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.supervisors.kubeadm import capture, control_plane, needs
 from tests.support.kubeadm_host import API, FLAGS, KEYS, MANIFESTS, TOP, KubeadmHost, pod
 from tests.support.repair_plans import plan
@@ -38,7 +38,7 @@ def host(tmp_path):
 
 
 def read(*hosts, **others):
-    return bundling.judge(N, {host.name: host.ask(capture.question(N)) for host in hosts} | others)
+    return bundling.assemble(N, {host.name: host.ask(capture.bundle_question(N)) for host in hosts} | others)
 
 
 def test_a_host_as_kubeadm_made_it_gives_the_shared_files_and_four_manifests(host):
@@ -58,8 +58,8 @@ def test_each_named_file_is_copied_and_is_missed(host, flags):
     for path, text in files.items():
         assert found.bundle.content(path) == text.encode()
         without = replace(found.bundle, files=tuple(file for file in found.bundle.files if file.path != path))
-        assert [need.path for need in needs.missing(without)] == [path]
-        assert path in control_plane.of(without).expected
+        assert [need.path for need in needs.missing_files(without)] == [path]
+        assert path in control_plane.parse_control_plane(without).expected_paths
 
 
 @pytest.mark.slow
@@ -87,7 +87,7 @@ def test_another_pod_brings_its_files_but_no_logs(host):
     [
         ("/etc/enc/keys", None),
         ("/etc/enc/keys", "no keys"),
-        ("/etc/enc/keys", KEYS + " " * capture.REQUIRED_BYTES),
+        ("/etc/enc/keys", KEYS + " " * capture.MAX_REQUIRED_BYTES),
         (f"{TOP}/pki/sa.key", ""),
         (f"{MANIFESTS}/kube-scheduler.yaml", None),
         (f"{MANIFESTS}/kms.yaml", "kind: Pod\nspec: ["),
@@ -120,7 +120,7 @@ def test_what_is_left_out_is_named(host):
 
 
 def test_a_bundle_that_is_too_large_keeps_the_keys(host, monkeypatch):
-    monkeypatch.setattr(capture, "ALL_BYTES", 200_000)
+    monkeypatch.setattr(capture, "MAX_TOTAL_BYTES", 200_000)
     host.api_server([f"--token-auth-file={TOP}/pki/tokens"])
     host.put({f"{TOP}/pki/tokens": "x" * 190_000})
     found = read(host)
@@ -136,8 +136,11 @@ def test_the_bundle_gets_what_only_another_host_has_and_a_dead_one_only_warns(ho
     assert (found.why, found.bundle.kubelet_flags) == ("", (("node-ip", "10.0.1.10"),))
     assert all(map(found.bundle.has_file, files))
     assert not [word for word in ("m3", "kube-vip.yaml", "--node-ip") if word not in str(found.warnings)]
-    stored = bundles.write(Files(tmp_path), "s.db", found.bundle, [PUBLIC])
-    assert replace(bundles.read(Files(tmp_path), stored, [IDENTITY]), name="", complete=stored.complete) == found.bundle
+    stored = bundles.write(LocalStore(tmp_path), "s.db", found.bundle, [PUBLIC])
+    assert (
+        replace(bundles.read(LocalStore(tmp_path), stored, [IDENTITY]), name="", complete=stored.complete)
+        == found.bundle
+    )
 
 
 @pytest.mark.slow
@@ -159,7 +162,11 @@ def test_a_key_that_differs_between_the_hosts_is_named(host, tmp_path):
 def test_a_host_without_one_of_the_four_manifests_only_warns_if_another_has_them(host, tmp_path):
     host.at(API).unlink()
     found = read(host, KubeadmHost(tmp_path, 2))
-    assert (found.why, control_plane.of(found.bundle).address, len(found.warnings)) == ("", "10.0.1.11", 1)
+    assert (found.why, control_plane.parse_control_plane(found.bundle).address, len(found.warnings)) == (
+        "",
+        "10.0.1.11",
+        1,
+    )
 
 
 @pytest.mark.slow

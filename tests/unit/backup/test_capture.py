@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from runbook.backup.capture import TAKE, TIDY
-from runbook.backup.etcd_tools import Tool
+from runbook.backup.etcd_tools import LocalTool
 from runbook.hosts import remote_script
 from runbook.hosts.framing import StreamSplitter
 from runbook.stores.copying import wire
@@ -118,7 +118,7 @@ def test_the_snapshot_is_compressed_with_what_the_host_has(tmp_path: Path, monke
         program(tmp_path / name, "#!/bin/sh\nexit 127\n")
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     _, rest, _, _ = ended(host.begin(), b"packed\n")
-    assert b"".join(wire.unpacked([rest], bytes)) == data
+    assert b"".join(wire.unpack([rest], bytes)) == data
     assert (len(rest) < 0.7 * len(data)) == ("gzip" not in lacking)
     assert host.left() == []
 
@@ -272,7 +272,7 @@ def test_programs_that_are_brought_take_it_and_stay_until_whoever_sent_them_leav
 def test_of_a_program_that_is_being_replaced_no_more_is_sent_than_was_told(tmp_path: Path) -> None:
     """More would stand before the next word; less would be waited for, and the host be blamed."""
     path = tmp_path / "etcdctl"
-    tool = Tool("etcdctl", path, 10, "")
+    tool = LocalTool("etcdctl", path, 10, "")
     path.write_bytes(b"x" * 14)
     assert b"".join(tool.chunks(4)) == b"x" * 10
     path.write_bytes(b"x" * 9)

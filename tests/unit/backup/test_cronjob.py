@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from runbook import __version__
-from runbook.backup.schedule.cronjob import plan_inside
+from runbook.backup.schedule.cronjob import plan_for_pod
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
@@ -193,7 +193,7 @@ def test_the_plan_inside_is_a_plan(any_backup: Backup, tmp_path: Path) -> None:
 
 def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
     ssh = {"user": "ops", "identityFile": "/home/ops/.ssh/key", "jump": "bastion.internal"}
-    inside = str(plan_inside(backup(tmp_path, ssh=ssh, metrics="/var/lib/metrics")))
+    inside = str(plan_for_pod(backup(tmp_path, ssh=ssh, metrics="/var/lib/metrics")))
     assert not [word for word in ("ops", "bastion", "/var/lib/metrics") if word in inside]
 
 

@@ -26,7 +26,7 @@ from runbook.operate.snapshots.recovered_snapshot import pin_source
 from runbook.operate.snapshots.snapshot_supply import local_snapshot, select_snapshot
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.upload import rfc3339
 from tests.lab.conftest import eventually
 from tests.support import wal
@@ -68,7 +68,7 @@ def assert_latest_is(site: Site, state: tuple[int, int]) -> None:
 )
 def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
     first, work = site.follow(), Workload(site.members[0], 5)
-    for ship in (first.round, site.follow, first.round, first.round):
+    for ship in (first.run_round, site.follow, first.run_round, first.run_round):
         work.run(40, compact=False)
         ship()
     assert len(site.files(".age")) == 1
@@ -82,7 +82,7 @@ def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
 def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: Site) -> None:
     etcd, follower = site.members[0], site.follow()
     deleted = etcd.delete(KEY)
-    follower.round()
+    follower.run_round()
     with local_snapshot(plan := site.plan("latest"), "again", None) as built:
         data, account = built.snapshot.path.read_bytes(), built.snapshot.recovery_report
         assert plan_digest(built) == plan_digest(plan)
@@ -100,7 +100,7 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
 def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_the_moment(site: Site) -> None:
     follower = site.follow()
     deleted = site.members[0].delete(KEY)
-    follower.round()
+    follower.run_round()
     faulty = site.shelf.put(hours=0, now=datetime.now(UTC) + timedelta(minutes=1), revision=deleted + 9).name
     (site.shelf.path / f"{faulty}.json").unlink()
 
@@ -126,14 +126,14 @@ def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Site, mo
 
 def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.follow()
-    archived, read = [file.name for file in site.files(".log")], Files.read
+    archived, read = [file.name for file in site.files(".log")], LocalStore.read
 
-    def refusing(store: Files, name: str) -> Iterator[bytes]:
+    def refusing(store: LocalStore, name: str) -> Iterator[bytes]:
         if name in archived:
             raise StoreTrouble("archived", "", "archived")
         return read(store, name)
 
-    monkeypatch.setattr(Files, "read", refusing)
+    monkeypatch.setattr(LocalStore, "read", refusing)
     last = site.members[0].put("later")
     site.follow()
     assert (site.build()["revision"], len(site.files(".age"))) == (last, 2)
@@ -143,7 +143,7 @@ def test_no_bad_segment_is_restored(site: Site) -> None:
     follower, revisions = site.follow(), []
     for key in "abc":
         revisions.append(site.members[0].put(key))
-        follower.round()
+        follower.run_round()
     second, third = site.files(".log")[-2:]
     two, three = second.read_bytes(), third.read_bytes()
     real = segment.read(site.shelf.store, third.name)
@@ -156,8 +156,8 @@ def test_no_bad_segment_is_restored(site: Site) -> None:
     second.unlink()
     assert failure(lambda: site.build(f"until={revisions[1]}")) == (3, "followed-log-broken")
     assert "broken" in {note["id"] for note in site.build(f"until={revisions[0]}")["notes"]}
-    follower.look()
-    follower.round()
+    follower.sync_with_store()
+    follower.run_round()
     assert (site.build()["revision"], len(site.files(".age"))) == (revisions[-1], 2)
 
 
@@ -171,13 +171,13 @@ def test_another_member_continues_the_log(site: Site) -> None:
     dead.process.wait()
     others[0].wait()
     others[0].put("after")
-    follower.round()
+    follower.run_round()
     assert_latest_is(site, others[0].state())
     assert len(site.files(".age")) == 1
     last = [others[0].put(key) for key in "abc"]
     for member in others:
         member.kill()
-    assert failure(follower.round) == (8, "follow-unavailable")
+    assert failure(follower.run_round) == (8, "follow-unavailable")
     assert site.build()["revision"] in last
 
 
@@ -188,7 +188,7 @@ def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(s
     shutil.rmtree(etcd.data)
     etcd.start([etcd])
     etcd.wait()
-    assert failure(follower.round) == (3, "follow-other-history")
+    assert failure(follower.run_round) == (3, "follow-other-history")
     for key in "abcdef":  # now the same cluster ID has more entries, and a higher revision
         etcd.put(key)
     assert failure(site.follow) == (3, "follow-other-history")
@@ -213,7 +213,7 @@ def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Site) ->
         return {path.name.rsplit(".", 2)[0] for path in site.files(".log")}
 
     def prune(**spec: object) -> None:
-        assert not Pruner(site.backup(**spec), site.shelf.store, print).unattended().is_blocked
+        assert not Pruner(site.backup(**spec), site.shelf.store, print).prune_unattended().is_blocked
 
     prune(keep={"last": 1})
     assert logs() == {base.name for base in bases}
@@ -229,7 +229,7 @@ def test_a_drill_restores_a_moment(site: Site, monkeypatch: pytest.MonkeyPatch) 
     drills, follower = Drills(site.home, monkeypatch), site.follow()
     times = [rfc3339(datetime.now(UTC) + timedelta(seconds=seconds)) for seconds in (10, 20, 30)]
     leases = [site.members[0].put("/registry/leases/a/b", json.dumps({"spec": {"renewTime": at}})) for at in times]
-    follower.round()
+    follower.run_round()
     drills.run(snapshot={"choose": "follow", "until": times[1], **site.keys})
     (evidence,) = site.files(".drill.json")
     assert json.loads(evidence.read_text())["predicate"]["snapshot"]["revision"] == leases[0]
@@ -247,13 +247,13 @@ def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: Site) -> 
             etcd.put("large", "x" * 1_000_000)
 
     fill_a_file()
-    follower.round()
+    follower.run_round()
     assert len(site.files(".age")) == 1
     assert_latest_is(site, etcd.state())
     fill_a_file()
     for old in sorted(etcd.data.glob("member/wal/*.wal"))[:-1]:
         old.unlink()
-    follower.round()
+    follower.run_round()
     assert (len(site.files(".age")), site.build()["revision"]) == (2, etcd.state()[0])
 
 
@@ -271,7 +271,7 @@ def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: Site) -
     assert site.files("") == before
     follower = site.follower()
     follower.start_anew()
-    follower.round()
+    follower.run_round()
     site.follow()
     assert (len(site.files(".age")), site.build()["revision"]) == (1, site.members[0].state()[0])
 
@@ -297,7 +297,7 @@ def test_latest_verified_warns_of_a_newer_log(site: Site) -> None:
     follower = site.follow()
     assert warnings() == []
     site.members[0].put("newer")
-    follower.round()
+    follower.run_round()
     assert warnings() == ["newer-log"]
 
 
@@ -324,7 +324,7 @@ def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, mon
     if beside_cron:
         (site.shelf.path / "etcd.db").write_bytes(member.snapshot().read_bytes())
     member.put(KEY, "shipped")
-    follower.round()
+    follower.run_round()
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", site.keys["identityFile"])
     found = with_copies(sketches.cluster("wiped", survivor=""), site.home, snapshot=site.shelf.path)
     site.keys = {"from": sketches.decide(found)[0].source}
@@ -362,7 +362,7 @@ def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_drop
         def locate(self) -> None:
             site.backup(ssh=login)  # in the middle of a round
 
-    monkeypatch.setattr(service, "Member", lambda _: Edited(plan, etcd.data, etcd))
+    monkeypatch.setattr(service, "FollowedMember", lambda _: Edited(plan, etcd.data, etcd))
     assert service.follow(plan, print, once=True, new_base=False).base.stored.recipients == (PUBLIC,)
     assert site.files(f"{old_base.name}.*.log") == old_log
     assert_latest_is(site, etcd.state())
@@ -373,7 +373,7 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, mon
     drills = Drills(site.home, monkeypatch)
     follower = site.follow()
     last = site.members[0].put(KEY, "shipped")
-    follower.round()
+    follower.run_round()
     for revision in (last, last - 1):
         drills.run(snapshot={"choose": "follow", "requireLog": False, **site.keys})
         (evidence,) = site.files(".drill.json")
@@ -384,29 +384,29 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, mon
 
 @pytest.mark.parametrize(("ending", "recent"), [(".log", 128), (".log", 1), (".age", 128)])
 def test_a_log_that_cannot_be_restored_is_reported_and_replaced(site: Site, monkeypatch, ending, recent) -> None:
-    monkeypatch.setattr("runbook.backup.read_back.RECENT", recent)
+    monkeypatch.setattr("runbook.backup.read_back.RECENT_SEGMENTS", recent)
     follower = site.follow()
     for key in "abc":
         revision = site.members[0].put(key)
-        follower.round()
-    follower.look()
-    assert follower.restorable == follower.current
+        follower.run_round()
+    follower.sync_with_store()
+    assert follower.restorable_until == follower.shipped_until
     time.sleep(0.02)  # a tick of the file system's clock
     file = site.files(ending)[0]
     file.write_bytes(file.read_bytes()[:-4] + b"rust")
     store = site.shelf.store
-    assert restorable.of(store, catalogue.read(store, datetime.now(UTC)), "prod").at == 0
-    follower.look()
-    assert follower.restorable == 0
-    follower.round()
-    assert follower.restorable == follower.current
+    assert restorable.find_restore_point(store, catalogue.read(store, datetime.now(UTC)), "prod").at == 0
+    follower.sync_with_store()
+    assert follower.restorable_until == 0
+    follower.run_round()
+    assert follower.restorable_until == follower.shipped_until
     assert site.build()["revision"] == revision
 
 
 def test_shipping_does_not_count_while_latest_is_refused(site: Site) -> None:
     follower = site.follow()
     site.shelf.put(now=datetime.now(UTC) + timedelta(days=365), cluster="prod")
-    follower.look()
-    follower.round()
+    follower.sync_with_store()
+    follower.run_round()
     failure(site.build)
-    assert follower.restorable == 0
+    assert follower.restorable_until == 0

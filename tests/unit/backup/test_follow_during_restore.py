@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 from runbook.backup.follow import service
-from runbook.backup.follow.plan_file import PlanFile
+from runbook.backup.follow.plan_file import WatchedPlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
 from tests.support.backup_plan import backup
 from tests.support.following import LocalMember, Site
@@ -30,10 +30,10 @@ class Scripted:
     def __init__(self, rounds: list[tuple[RunbookError | None, bool]]) -> None:
         self.rounds: Iterator[tuple[RunbookError | None, bool]] = iter(rounds)
 
-    def look(self) -> None:
+    def sync_with_store(self) -> None:
         pass
 
-    def round(self) -> None:
+    def run_round(self) -> None:
         error, self.locked = next(self.rounds)
         if error:
             raise error
@@ -64,7 +64,7 @@ def test_only_a_restore_is_waited_for(
     clock = FakeClock(1)
     monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
     with pytest.raises(end):
-        service.Service(PlanFile(backup(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
+        service.Service(WatchedPlanFile(backup(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
 
 
 def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
@@ -73,12 +73,12 @@ def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
         (logs / f"{number:016x}-{0:016x}.wal").touch()
     member = LocalMember(backup(tmp_path, paths={"manifests": str(tmp_path)}), tmp_path / "old")
     member.locate()
-    old = member.files()
+    old = member.list_log_files()
     (tmp_path / "etcd.yaml").write_text(
         manifest(NODES[0], "etcd").replace("path: /var/lib/etcd", f"path: {tmp_path}/new")
     )
     member.locate()
-    assert [int(name[:16], 16) for name in (*old, *member.files())] == [0, 7]
+    assert [int(name[:16], 16) for name in (*old, *member.list_log_files())] == [0, 7]
 
 
 @pytest.mark.slow
@@ -89,12 +89,12 @@ def test_no_base_is_taken_during_an_outage(tmp_path: Path, capsys: pytest.Captur
         with mock.patch.object(LocalMember, "require_no_outage", side_effect=LOCKED):
             for _ in range(3):
                 with pytest.raises(HostLocked):
-                    follower.round()
+                    follower.run_round()
         assert capsys.readouterr().out == ""
         begins_during_the_copy = mock.patch.object(LocalMember, "require_no_outage", side_effect=[None, LOCKED])
         with begins_during_the_copy, pytest.raises(HostLocked):
-            follower.round()
+            follower.run_round()
         assert not follower.chain
-        follower.round()
+        follower.run_round()
         assert follower.chain
         assert follower.chain.base.name in capsys.readouterr().out

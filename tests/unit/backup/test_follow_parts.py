@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from runbook.backup import pruning
-from runbook.backup.follow.member import Status
+from runbook.backup.follow.member import MemberStatus
 from runbook.backup.follow.tail import Tail
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.retention import RetentionCounts
@@ -25,7 +25,7 @@ from tests.support.store import Shelf
 def test_an_entry_that_a_new_leader_replaces_is_never_handed_out(tmp_path: Path) -> None:
     log = wal.begun().entry(2, 1, wal.put("a")).entry(3, 1, wal.put("lost")).state(1, 0, 2)
     (file := tmp_path / "member/wal" / log.name).parent.mkdir(parents=True)
-    tail, status = Tail(LocalMember(backup(tmp_path), tmp_path), 1), Status("", 3, 3, 2, "", 0)
+    tail, status = Tail(LocalMember(backup(tmp_path), tmp_path), 1), MemberStatus("", 3, 3, 2, "", 0)
     before = log.files[log.name]
     after = log.entry(3, 2, wal.put("won")).files[log.name]
     for data, committed in ((before, 2), (after[:-12], 2), (after, 3)):  # the second read meets half a record
@@ -68,6 +68,6 @@ def test_a_log_with_the_newest_data_survives_a_long_outage(tmp_path: Path) -> No
     for saved, removed in ((now, ()), (later, (segment,))):
         shelf.put(hours=1, now=saved)
         assert (
-            pruning.judge(catalogue.read(shelf.store, later), "prod", RetentionCounts(last=1), later).segments
+            pruning.decide(catalogue.read(shelf.store, later), "prod", RetentionCounts(last=1), later).segments
             == removed
         )

@@ -26,4 +26,4 @@ def test_it_needs_no_disk_if_there_is_plenty_of_memory(tmp_path, monkeypatch, py
     assert list(on_disk) == [data]
     monkeypatch.setenv("TMPDIR", str(tmp_path / "gone"))
     assert list(inspection) == [data]
-    assert (not inspection.unchecked, inspection.flaws) == (fits, on_disk.flaws if fits else ())
+    assert (not inspection.why_unchecked, inspection.flaws) == (fits, on_disk.flaws if fits else ())

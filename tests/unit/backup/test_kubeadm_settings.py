@@ -16,7 +16,7 @@ def test_only_what_etcd_shows_plainly_is_taken():
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"ClusterConfiguration": "a: b"}}
     answers = [stored(json.dumps(config_map).encode()), stored(b"k8s:enc:aescbc:v1:key:\xff")]
     empty = Bundle(host="m1", manifests="/m", files=(), cluster_configuration="", kubelet_configuration="")
-    bundle = kubeadm_settings.added(empty, answers)
+    bundle = kubeadm_settings.with_settings(empty, answers)
     assert bundle.cluster_configuration == "a: b"
     assert bundle.kubelet_configuration == ""
-    assert kubeadm_settings.added(empty, [Result(None), Result(0, "{}")]) == empty
+    assert kubeadm_settings.with_settings(empty, [Result(None), Result(0, "{}")]) == empty

@@ -17,7 +17,7 @@ from runbook.checks.preflight import workspace
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 from runbook.stores import catalogue, hold
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.support.backup_members import Differing, WithoutPrograms
 from tests.support.backup_plan import backup
 from tests.support.golden_errors import raises_golden
@@ -32,7 +32,7 @@ class Answering:
 
     def ask(self, questions: dict[str, Any]) -> dict[str, list[Result]]:
         return {
-            host: [Result(0, self.said if workspace.LOOK in asked.argv else "") for asked in commands]
+            host: [Result(0, self.said if workspace.OWNERS_SCRIPT in asked.argv else "") for asked in commands]
             for host, commands in questions.items()
         }
 
@@ -96,7 +96,7 @@ def test_a_difference_that_nobody_refutes_stops_the_pruning(tmp_path: Path) -> N
 @pytest.mark.parametrize("faults", ["gap none", "page gap none", "gap gap gap"])
 def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monkeypatch, faults: str) -> None:
     (tmp_path / "store").mkdir(mode=0o700)
-    store, data, tried, gauges = Files(tmp_path / "store"), SAMPLE.read_bytes(), {}, {}
+    store, data, tried, gauges = LocalStore(tmp_path / "store"), SAMPLE.read_bytes(), {}, {}
 
     def taking(_link, order):
         fault = tried[order.target.name] = faults.split()[len(tried)]
@@ -104,10 +104,15 @@ def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monke
         status = "panic" if fault == "page" else '{"hash": 1, "revision": 9, "totalKey": 5, "totalSize": 9}'
         return MagicMock(__enter__=lambda _: Mock(size=len(data), pieces=lambda: [data], status=status))
 
-    answers = {"connect": Differing("9:a 9:a 9:a"), "open_store": store, "Link": None, "_content": (None, {}, "-")}
+    answers = {
+        "connect": Differing("9:a 9:a 9:a"),
+        "open_store": store,
+        "Link": None,
+        "_ask_for_content": (None, {}, "-"),
+    }
     for name, answer in answers.items():
         monkeypatch.setattr(save, name, Mock(return_value=answer))
-    monkeypatch.setattr(save, "Taking", taking)
+    monkeypatch.setattr(save, "Capture", taking)
     monkeypatch.setattr(save, "read_holder", Mock(return_value=None))
     monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
     plan = replace(backup(tmp_path), recipients=(), bundle=False)
@@ -117,6 +122,6 @@ def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monke
     else:
         with pytest.raises(Refused, match="is damaged"):
             save.save(plan, print, new_cluster=True)
-    assert hold.read(store, plan.name)
+    assert hold.describe(store, plan.name)
     assert list(tried.values()) == faults.split()
-    assert [item.good for item in catalogue.read(store, datetime.now(UTC)).items] == [is_saved]
+    assert [item.is_good for item in catalogue.read(store, datetime.now(UTC)).items] == [is_saved]

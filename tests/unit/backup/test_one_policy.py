@@ -11,9 +11,9 @@ from unittest.mock import Mock
 import pytest
 
 from runbook.backup import metrics, pruning, push, save
-from runbook.backup.arguments import Where
+from runbook.backup.arguments import StoreArgument
 from runbook.backup.follow import service
-from runbook.backup.follow.plan_file import PlanChanged, PlanFile
+from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile
 from runbook.base.errors import Refused
 from runbook.model.backup_plan import Schedule
 from runbook.model.step import Result
@@ -60,7 +60,7 @@ class Site:
         monkeypatch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))
         monkeypatch.setattr(save, "connect", lambda *_: self.members)
         monkeypatch.setattr(save, "choose", lambda *given: replace(choose(*given), hosts_time=None))
-        monkeypatch.setattr(save, "_taken", self._taken)
+        monkeypatch.setattr(save, "_capture_and_store", self._taken)
         for module in (save, service):
             monkeypatch.setattr(module, "open_store", lambda *_: self.store)
 
@@ -78,14 +78,16 @@ class Site:
         return save.save(self.plan, print)
 
     def prune(self, confirm=print):
-        at = Where("backup.yaml", self.plan.store, self.store, self.plan)
+        at = StoreArgument("backup.yaml", self.plan.store, self.store, self.plan)
         return pruning.prune(at, dry_run=False, confirm=confirm, tell=print)[0]
 
     def follow(self, during_the_round=None):
         chain = SimpleNamespace(count=1, base=self.old[-1], head=SimpleNamespace(at=1, revision=1))
-        follower = Mock(chain=chain, lacks_room=False, current=1, restorable=1, revision=1, hosts_time=lambda: None)
-        follower.round.side_effect = during_the_round
-        service.Service(PlanFile(self.plan), follower, print).loop(once=True)
+        follower = Mock(
+            chain=chain, lacks_room=False, shipped_until=1, restorable_until=1, revision=1, hosts_time=lambda: None
+        )
+        follower.run_round.side_effect = during_the_round
+        service.Service(WatchedPlanFile(self.plan), follower, print).loop(once=True)
         return service.METRICS.read(service.METRICS.file(self.home, "prod"))
 
     def metric(self, name):
@@ -267,7 +269,7 @@ def test_a_cached_sidecar_is_read_again_before_its_snapshot_goes(site):
     site.store.reads.clear()
     site.prune()
     assert site.store.reads == ["prod.hold.json"]
-    site.store.files[site.old[0].name + SUFFIX] = replace(site.old[0], damaged="rot").json().encode()
+    site.store.files[site.old[0].name + SUFFIX] = replace(site.old[0], damaged="rot").to_json().encode()
     site.write_plan()
     with pytest.raises(Refused):
         site.prune()
@@ -305,7 +307,7 @@ def test_with_an_unusable_plan_the_follower_ships_and_prunes_nothing(site, spec)
     values = site.follow()
     assert (values["up"], values["plan_invalid"], values["prune_blocked"], site.count()) == (1, 1, 1, 3)
     site.write_plan(last=2)
-    file = PlanFile(running)
+    file = WatchedPlanFile(running)
     with pytest.raises(PlanChanged):
         file.refresh()
     assert file.backup.keep.last == 2
@@ -315,7 +317,7 @@ def test_a_full_etcd_is_saved_with_a_warning(site):
     saved = site.save(errors=["memberID:1 alarm:NOSPACE "])
     assert any("NOSPACE" in warning for warning in saved.warnings)
     assert site.metric("objects") == 7
-    assert site.metric("restorable_timestamp_seconds") == saved.sidecar.taken.timestamp()
+    assert site.metric("restorable_timestamp_seconds") == saved.sidecar.taken_at.timestamp()
 
 
 @pytest.mark.parametrize(("members", "count"), [(AGREE, 4), ("5:a 5:a 5:a", 3)])
@@ -324,7 +326,7 @@ def test_data_without_a_leader_is_stored_unless_it_would_hide_newer_data_and_is_
     with pytest.raises(Refused) as raised:
         site.save(members, leader=0)
     assert (raised.value.reference, site.count(), site.metric("last_run_success")) == ("no-member-fit", count, 0)
-    assert site.metric("restorable_timestamp_seconds") == site.old[-1].taken.timestamp()
+    assert site.metric("restorable_timestamp_seconds") == site.old[-1].taken_at.timestamp()
 
 
 def test_a_member_that_names_a_leader_but_cannot_catch_up_is_not_chosen(site):
@@ -358,4 +360,4 @@ def test_a_snapshot_from_the_future_matters_only_while_it_may_be_the_newest(site
 def test_a_pushed_file_is_stale_if_its_leases_had_stopped_or_it_is_old(lease_age, file_age, size, is_stale):
     now = 1e9
     content = SimpleNamespace(renewed=now - lease_age, touched=(0, 0, 0, (now - file_age) * 1e9))
-    assert bool(push.staleness(content, size, Schedule(), now)) == is_stale
+    assert bool(push.describe_staleness(content, size, Schedule(), now)) == is_stale

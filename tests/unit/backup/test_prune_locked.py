@@ -10,7 +10,7 @@ from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sidecar import SUFFIX, segment_name
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.mock_store import Answer, error, serving
 from tests.support.objects import answer
 from tests.support.snapshot_file import keyspace, snapshot
@@ -30,7 +30,10 @@ def mock(monkeypatch, tmp_path):
 def names(mock):
     """Three snapshots, the oldest first. A log of the oldest has expired."""
     store = mock.open()
-    return [ship(store, [GOOD], Facts("prod", NOW - timedelta(hours=hours), 7)).name for hours in (99, 2, 1)]
+    return [
+        upload_snapshot(store, [GOOD], SnapshotMetadata("prod", NOW - timedelta(hours=hours), 7)).name
+        for hours in (99, 2, 1)
+    ]
 
 
 def protect(mock, refusal, *names):
@@ -40,14 +43,16 @@ def protect(mock, refusal, *names):
 def pruned(mock):
     store = mock.open()
     return list(
-        pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW))
+        pruning.carry_out(
+            store, pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
+        )
     )
 
 
 def test_a_fresh_snapshot_is_not_read_again_if_others_stay(mock, names):
     mock.refuse(lambda request: request.method == "GET" and request.name in names, RETAINED)
     store, now = mock.open(), datetime.now(UTC)
-    judged = pruning.judge(catalogue.read(store, now), "prod", RetentionCounts(last=2), now)
+    judged = pruning.decide(catalogue.read(store, now), "prod", RetentionCounts(last=2), now)
     assert list(pruning.carry_out(store, judged)) == names[:1]
 
 

@@ -24,7 +24,7 @@ from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
 from runbook.etcd_files.format.content import read
-from runbook.members.choice_warnings import passed_over
+from runbook.members.choice_warnings import warn_of_newer_suspects
 from runbook.members.followed import restoring
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
@@ -34,10 +34,10 @@ from runbook.operate.snapshots.snapshot_supply import select_snapshot
 from runbook.sources import selection
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.files import Files
-from runbook.stores.sidecar import SIGNED, Sidecar, is_signed, signed_payload
-from runbook.stores.upload import Facts
-from runbook.view.preview.restore import _newer
+from runbook.stores.files import LocalStore
+from runbook.stores.sidecar import SIGNED_FIELDS, Sidecar, is_signed, signed_payload
+from runbook.stores.upload import SnapshotMetadata
+from runbook.view.preview.restore import _locate_newer_data
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
     CONFIG,
@@ -99,7 +99,7 @@ class Backups:
 
     def kept(self, keep: RetentionCounts) -> set[str]:
         now = datetime.now(UTC)
-        return {one.name for one in pruning.judge(catalogue.read(self.shelf.store, now), "prod", keep, now).kept}
+        return {one.name for one in pruning.decide(catalogue.read(self.shelf.store, now), "prod", keep, now).kept}
 
     def alert(self) -> float:
         return metrics.read(metrics.file(self.home, "prod"))["suspect"]
@@ -141,10 +141,13 @@ def test_what_is_suspect(backups: Backups, case: str, released: bool) -> None:
 def test_an_older_cluster_is_told_by_its_uid_or_else_by_its_cas(backups: Backups) -> None:
     old = backups.released(real(), 2)
     backups.shelf.write(replace(old, fingerprints={"ca.crt": "a", "etcd/ca.crt": "b"}))
-    facts = Facts("prod", datetime.now(UTC), 1, identity=Identity(True, True, OTHER_UID, YEAR_AGO))
+    facts = SnapshotMetadata("prod", datetime.now(UTC), 1, identity=Identity(True, True, OTHER_UID, YEAR_AGO))
     baseline = Baseline.read(backups.shelf.store, "prod")
     for etcd_ca, reason in (("b", ""), ("y", OTHER)):
-        assert baseline.judged(replace(facts, fingerprints={"ca.crt": "x", "etcd/ca.crt": etcd_ca})).suspect == reason
+        assert (
+            baseline.mark_if_suspect(replace(facts, fingerprints={"ca.crt": "x", "etcd/ca.crt": etcd_ca})).suspect
+            == reason
+        )
     backups.push(real(), hours=1)
     assert backups.push(real(OTHER_UID)).suspect == OTHER
 
@@ -152,7 +155,10 @@ def test_an_older_cluster_is_told_by_its_uid_or_else_by_its_cas(backups: Backups
 def test_an_etcd_that_says_nothing_is_judged_by_its_revision(backups: Backups) -> None:
     backups.push(real(), hours=1)
     baseline = Baseline.read(backups.shelf.store, "prod")
-    judged = [baseline.judged(Facts("prod", datetime.now(UTC), revision), counted=False) for revision in (999, 1000)]
+    judged = [
+        baseline.mark_if_suspect(SnapshotMetadata("prod", datetime.now(UTC), revision), counted=False)
+        for revision in (999, 1000)
+    ]
     assert [facts.suspect for facts in judged] == [UNIDENTIFIED, ""]
 
 
@@ -161,7 +167,7 @@ def test_suspects_neither_vouch_for_each_other_nor_displace_good_snapshots(backu
     suspects = [backups.push(empty(), hours=hours) for hours in (9, 8, 7)]
     assert [one.suspect for one in suspects] == [EMPTY] * 3
     assert backups.selected() == backups.selected(f"at={suspects[-1].at}") == good[-1]
-    assert [base.sidecar.name for base in restoring.bases(backups.shelf.store, "prod", "")] == good[-1:]
+    assert [base.sidecar.name for base in restoring.find_bases(backups.shelf.store, "prod", "")] == good[-1:]
     for keep in (RetentionCounts(last=2), RetentionCounts(hourly=2)):
         assert backups.kept(keep) == {*good[1:], suspects[1].name, suspects[2].name}
     backups.push(real(), hours=20)
@@ -237,7 +243,7 @@ def test_the_mark_is_signed_and_a_good_signature_is_that_of_the_released_version
     good, suspect = backups.released(real(), 1), backups.push(empty())
     signed = [is_signed(one, keys) for one in (good, suspect, replace(suspect, suspect=""))]
     assert signed == [True, True, False]
-    assert tuple(json.loads(signed_payload(good))) == SIGNED
+    assert tuple(json.loads(signed_payload(good))) == SIGNED_FIELDS
 
 
 def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: Backups) -> None:
@@ -250,9 +256,9 @@ def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: 
 def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
     backups: Backups, monkeypatch: pytest.MonkeyPatch, cause: str
 ) -> None:
-    good, read_small = backups.push(real(), hours=1), Files.read_small
+    good, read_small = backups.push(real(), hours=1), LocalStore.read_small
 
-    def unreadable(store: Files, name: str, most: int) -> bytes:
+    def unreadable(store: LocalStore, name: str, most: int) -> bytes:
         if not name.startswith(good.name):
             return read_small(store, name, most)
         if cause == "denied":
@@ -260,7 +266,7 @@ def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
         return b'{"apiVersion": "runbook/v9"}'
 
     with monkeypatch.context() as patch:
-        patch.setattr(Files, "read_small", unreadable)
+        patch.setattr(LocalStore, "read_small", unreadable)
         assert backups.push(empty()).suspect == EMPTY
     assert backups.selected() == good.name
 
@@ -272,15 +278,15 @@ def test_only_a_newer_good_push_moves_the_restorable_time(backups: Backups) -> N
     first = backups.push(real(), hours=2)
     backups.push(real(), hours=3, revision=900)
     backups.push(empty(), hours=1, revision=5000)
-    assert restorable() == first.taken.timestamp()
+    assert restorable() == first.taken_at.timestamp()
     second = backups.push(real(), revision=2000)
-    assert restorable() == second.taken.timestamp()
+    assert restorable() == second.taken_at.timestamp()
 
 
 @pytest.mark.parametrize(("suspect", "is_newer"), [(EMPTY, False), (OTHER, True)])
 def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_newer: bool) -> None:
-    warning = passed_over([replace(backups.push(empty()), suspect=suspect)])
+    warning = warn_of_newer_suspects([replace(backups.push(empty()), suspect=suspect)])
     plan = restore(**{"from": f"{backups.shelf.url}?latest"})
     plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
     (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})
-    assert bool(_newer(finding)) == is_newer
+    assert bool(_locate_newer_data(finding)) == is_newer

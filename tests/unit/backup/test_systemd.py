@@ -19,7 +19,7 @@ from runbook.base.errors import UsageError
 from runbook.cli.snapshot.schedule import schedule
 from runbook.model.cron import parse_cron
 from runbook.planfile.load import load_drill
-from runbook.view.units import calendar, word
+from runbook.view.units import quote_word, to_calendar_lines
 from tests.support.backup_plan import S3, Json, backup, units
 
 needs_systemd = pytest.mark.skipif(
@@ -41,7 +41,7 @@ SERVICE, TIMER = "runbook-snapshot-prod-eu1.service", "runbook-snapshot-prod-eu1
     ],
 )
 def test_cron_in_systemds_words(cron: str, lines: list[str]) -> None:
-    assert calendar(parse_cron(cron)) == lines
+    assert to_calendar_lines(parse_cron(cron)) == lines
 
 
 @pytest.mark.slow
@@ -64,7 +64,7 @@ def test_the_same_moments(cron: str) -> None:
     """What systemd computes of the lines is when cron fires."""
     start = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
     found: set[str] = set()
-    for line in calendar(parse_cron(cron)):
+    for line in to_calendar_lines(parse_cron(cron)):
         asked = ["systemd-analyze", "calendar", "--iterations=20", "--base-time=2026-04-09 14:00:00 UTC", line]
         said = subprocess.run(asked, capture_output=True, text=True, check=True, env={"TZ": "UTC"}).stdout
         found |= set(re.findall(r"(?:elapse|#\d+): \w{3} (\d{4}-\d\d-\d\d \d\d:\d\d):00 UTC", said))
@@ -120,7 +120,7 @@ def test_what_it_starts(tmp_path: Path) -> None:
     [("/a/b-c_d.e", "/a/b-c_d.e"), ("a b", '"a b"'), ('a"b\\c', '"a\\"b\\\\c"'), ("50%", '"50%%"'), ("$x", '"$x"')],
 )
 def test_words_of_a_unit_file(text: str, quoted: str) -> None:
-    assert word(text) == quoted
+    assert quote_word(text) == quoted
 
 
 def test_a_timer_makes_up_for_what_it_missed(tmp_path: Path) -> None:

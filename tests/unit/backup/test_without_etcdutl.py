@@ -20,6 +20,6 @@ def test_no_snapshot_is_stored_with_an_unknown_revision(monkeypatch):
     def no_room(_size):
         raise OSError("no space left")
 
-    monkeypatch.setattr(scratch, "room", no_room)
+    monkeypatch.setattr(scratch, "create_file", no_room)
     with pytest.raises(Refused):
         next(iter(Inspection([SNAPSHOT], len(SNAPSHOT), required=True)))

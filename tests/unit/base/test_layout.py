@@ -16,7 +16,7 @@ NARROW = Screen(30, 10)
 @pytest.mark.parametrize("columns", range(25, 130, 7))
 def test_wrapping_keeps_every_word_and_fits(columns):
     text = "kube-controller-manager does not work on m1,  m2 and m3; " * 6
-    rows = Screen(columns).wrapped(text, "! ")
+    rows = Screen(columns).wrap(text, "! ")
     assert " ".join(rows).split() == ["!", *text.split()]
     assert max(map(len, rows)) <= min(columns, 100)
     assert all(row.startswith("  ") for row in rows[1:])
@@ -33,11 +33,11 @@ def test_wrapping_keeps_every_word_and_fits(columns):
     ],
 )
 def test_a_command_in_a_sentence_is_not_broken(text, command):
-    assert any(command in row for row in NARROW.wrapped(text.format(command), "    do: "))
+    assert any(command in row for row in NARROW.wrap(text.format(command), "    do: "))
 
 
 def test_a_sentence_about_a_program_wraps():
-    assert max(map(len, NARROW.wrapped("no action needed: runbook stops the pods itself, in about 30 s"))) <= 30
+    assert max(map(len, NARROW.wrap("no action needed: runbook stops the pods itself, in about 30 s"))) <= 30
 
 
 def test_each_line_keeps_its_indent():
@@ -59,12 +59,12 @@ def test_a_note_stands_above_its_whole_command():
         "",
         "  ls a\\nreboot",
     ]
-    assert NARROW.rows(NARROW.commands(steps)) == 6
+    assert NARROW.count_rows(NARROW.commands(steps)) == 6
 
 
 def test_a_pipe_is_not_wrapped():
     assert Screen.current().columns == 0
-    assert UNLIMITED.wrapped("word " * 99 + "end") == ["word " * 99 + "end"]
+    assert UNLIMITED.wrap("word " * 99 + "end") == ["word " * 99 + "end"]
 
 
 def test_the_size_is_the_terminals_unless_the_environment_names_one(monkeypatch):
@@ -79,8 +79,8 @@ def test_the_size_is_the_terminals_unless_the_environment_names_one(monkeypatch)
 
 
 def test_shortening_says_that_there_is_more():
-    assert NARROW.shortened(["a", "b", "c"], 3) == ["a", "b", "c"]
-    assert NARROW.shortened(["a", "b", "c", "d"], 3, "more") == ["a", "b", "  more"]
+    assert NARROW.shorten(["a", "b", "c"], 3) == ["a", "b", "c"]
+    assert NARROW.shorten(["a", "b", "c", "d"], 3, "more") == ["a", "b", "  more"]
     assert NARROW.cut("waiting for m1, m2: the kubelet answers") == "waiting for m1, m2: the …"
 
 

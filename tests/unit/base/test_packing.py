@@ -13,7 +13,7 @@ import zstandard
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.base.packing import HEAD, READABLE, packing
+from runbook.base.packing import HEAD_BYTES, READABLE_FORMATS, detect_format
 from runbook.etcd_files.format import bolt
 
 FIRST_PAGE = bolt.HEADER.pack(0, bolt.META_PAGE, 0, 0) + bolt.MAGIC.to_bytes(4, "little")
@@ -51,7 +51,7 @@ def unlucky(start):
     block = start.ljust(345, b"\0")
     while lacking := -256 - sum(memoryview(block).cast("b")):
         block += struct.pack("b", max(-128, min(127, lacking)))
-    block = block.ljust(HEAD, b"\0")
+    block = block.ljust(HEAD_BYTES, b"\0")
     tarfile.TarInfo.frombuf(block, "utf-8", "replace")
     return block
 
@@ -63,24 +63,24 @@ DATABASES = METAS.map(unlucky) | METAS.map(lambda meta: meta + tar(b"")[len(meta
 @FEW
 @given(DATABASES)
 def test_a_database_is_not_packed(head):
-    assert packing(head) == ""
+    assert detect_format(head) == ""
 
 
-@pytest.mark.parametrize("name", sorted({*READABLE, *PACKERS}))
+@pytest.mark.parametrize("name", sorted({*READABLE_FORMATS, *PACKERS}))
 @FEW
 @given(DATABASES | st.binary() | st.binary().map(tar), st.integers(0, 1))
 def test_each_format_is_recognised(name, data, level):
     packed = PACKERS[name](data, level)
-    assert packing(packed[:HEAD]) == name
+    assert detect_format(packed[:HEAD_BYTES]) == name
     if name != "tar":
-        assert packing(unlucky(packed[:90])) == name
+        assert detect_format(unlucky(packed[:90])) == name
 
 
 @FEW
 @given(NAMES, st.sampled_from([tarfile.USTAR_FORMAT, tarfile.GNU_FORMAT, tarfile.PAX_FORMAT]), st.sampled_from("bB"))
 def test_a_tar_may_have_any_name_a_signed_checksum_and_no_magic_word(name, form, sign):
-    head = bytearray(tar(b"", name, form)[:HEAD])
-    assert packing(bytes(head)) == "tar"
+    head = bytearray(tar(b"", name, form)[:HEAD_BYTES])
+    assert detect_format(bytes(head)) == "tar"
     head[257:265], head[148:156] = bytes(8), b" " * 8
     head[148:155] = b"%6o\0" % (checksum := sum(memoryview(head).cast(sign)))
-    assert checksum < 0 or packing(bytes(head)) == "tar"
+    assert checksum < 0 or detect_format(bytes(head)) == "tar"

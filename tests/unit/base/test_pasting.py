@@ -72,7 +72,7 @@ PROGRAMS = {
 def next_steps_in(tree):
     for call in ast.walk(tree):
         if isinstance(call, ast.Call):
-            if getattr(call.func, "id", "") in ("NextStep", "Again"):
+            if getattr(call.func, "id", "") in ("NextStep", "RepeatCommand"):
                 yield from call.args[:1]
             for keyword in call.keywords:
                 if keyword.arg == "next":

@@ -466,19 +466,21 @@ def test_recorded_advice_is_never_masked() -> None:
 def test_the_phrases_that_are_kept_are_in_use_and_hide_no_secret() -> None:
     source = "".join(file.read_text() for file in Path(redaction.__file__).parents[2].rglob("*.py"))
     source += format_document({"token": Commented("$RUN", behind="any comment")})  # as `init` writes it
-    for phrase in redaction.OWN:
+    for phrase in redaction.NEVER_MASKED:
         assert source.count(phrase) > 1, phrase
         assert redact(f"x {phrase} y") == f"x {phrase} y"
         assert redact(redact(f"a {phrase}; password: hunter22")) == f"a {phrase}; password: {MASK}"
         assert "hunter22" not in redact(f"password: hunter22{phrase}")
         assert "hunter22" not in redact(f"password: {phrase} hunter22")
     forged = chr(0xE000)
-    assert redaction.OWN[0] not in redact(f"a host says {forged}")
+    assert redaction.NEVER_MASKED[0] not in redact(f"a host says {forged}")
 
 
 def test_advice_about_a_readable_snapshot_reaches_the_journal() -> None:
     facts = SnapshotFacts("/srv/x.db", 100, "0" * 64, True, 5, 4096, False, False, True)
-    (warning,) = [flaw.text("/srv/x.db") for flaw in flaws.of_file(facts) if flaw.id == flaws.WORLD_READABLE]
+    (warning,) = [
+        flaw.describe("/srv/x.db") for flaw in flaws.find_file_flaws(facts) if flaw.id == flaws.WORLD_READABLE
+    ]
     found = Finding("SnapshotWhole", "", Severity.WARNS, warning, "mind it")
     golden(found.saw)
     assert without_secrets({"saw": found.saw}) == {"saw": warning}

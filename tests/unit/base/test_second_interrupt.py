@@ -12,10 +12,10 @@ import pytest
 PROGRAM = """
 import contextlib, signal, sys, termios, time
 from runbook.base import process
-from runbook.view.progress.keys import Keys
+from runbook.view.progress.keys import KeyReader
 
-process.hold()
-Keys(print).start()
+process.prepare_streams()
+KeyReader(print).start()
 while termios.tcgetattr(0)[3] & termios.ECHO:
     time.sleep(0.01)
 with process.interrupt_on_signals():

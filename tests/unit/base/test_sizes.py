@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.base.text import size, so_far
+from runbook.base.text import format_progress, size
 
 
 @pytest.mark.parametrize(
@@ -40,4 +40,4 @@ def test_a_size(octets: int, told: str) -> None:
     ],
 )
 def test_how_much_of_it_has_come(came: int, whole: int, told: str) -> None:
-    assert so_far(came, whole) == told
+    assert format_progress(came, whole) == told

@@ -44,5 +44,5 @@ def test_a_sidecar_is_verified_without_ssh_keygen(drills, broken_keygen):
 
 def test_a_failure_of_ssh_keygen_is_no_verdict_on_a_signature(broken_keygen):
     with pytest.raises(Unavailable) as raised:
-        sshsig.signer(b"data", sshsig.sign(b"data", KEY, "file"), f"ops {public(KEY)}\n".encode(), "file")
+        sshsig.find_signer(b"data", sshsig.sign(b"data", KEY, "file"), f"ops {public(KEY)}\n".encode(), "file")
     assert raised.value.reference == "ssh-keygen-missing"

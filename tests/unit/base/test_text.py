@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.errors import NextStep, RunbookError
-from runbook.base.text import duration, stamp
+from runbook.base.text import duration, format_timestamp
 from tests.support.golden import golden
 
 
@@ -32,18 +32,18 @@ def test_a_duration(seconds: float, told: str) -> None:
 
 
 def test_a_moment() -> None:
-    assert stamp("2026-04-09T14:02:00.123456Z") == "2026-04-09 14:02:00 UTC"
-    assert stamp("2026-04-09T16:02:00+02:00") == "2026-04-09 14:02:00 UTC"
-    assert stamp("some time ago") == "some time ago"
-    assert stamp("") == ""
+    assert format_timestamp("2026-04-09T14:02:00.123456Z") == "2026-04-09 14:02:00 UTC"
+    assert format_timestamp("2026-04-09T16:02:00+02:00") == "2026-04-09 14:02:00 UTC"
+    assert format_timestamp("some time ago") == "some time ago"
+    assert format_timestamp("") == ""
 
 
 def test_an_error_ends_with_its_sentences_below_each_other() -> None:
     error = RunbookError(
         "no",
         reference="internal-error",
-        true="m1: a\nm2: b",
-        means="c",
+        facts="m1: a\nm2: b",
+        meaning="c",
         next=(NextStep("runbook x", "why"), NextStep("runbook longer", "how"), "ask them"),
     )
     golden(error)

@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from runbook.base.yaml_edit import edited
+from runbook.base.yaml_edit import edit_yaml
 
 
 def change(data):
@@ -33,16 +33,16 @@ DATA = {"words": ["é", "--gone", "x"], "old": [1], "port": 1, "text": "1", "inn
 def test_other_values_keep_their_types(text):
     first, *others = json.loads(json.dumps(list(yaml.safe_load_all(text))))
     change(first)
-    assert list(yaml.safe_load_all(edited(text, change))) == [first, *others]
+    assert list(yaml.safe_load_all(edit_yaml(text, change))) == [first, *others]
 
 
 def test_json_stays_json():
     wanted = json.loads(text := json.dumps(DATA, indent="\t"))
     change(wanted)
-    assert json.loads(edited(text, change)) == wanted
+    assert json.loads(edit_yaml(text, change)) == wanted
 
 
 def test_comments_and_quotes_stay():
     text = "# é\nwords:\n  - --gone # a\n  - \"x\"  # b\n# c\nold: 1\ninner:\n  path: '/old' # d\n"
     wanted = '# é\nwords:\n  - "x"  # b\n  - --new=a,b\n# c\ninner:\n  path: \'/new\' # d\n  added: "no"\n'
-    assert edited(text, change) == wanted
+    assert edit_yaml(text, change) == wanted

@@ -204,7 +204,7 @@ def answering(words: Mapping[str, Result]) -> Callable[[Target, Command], Result
 def move(addresses: str) -> Fault:
     """m1 moves to 10.0.2.10. It has these addresses, and an etcd answers at its old one."""
     old_manifests = where(manifest_files.READ, says(framed(four(NODES[0]))), on="m1")
-    machine = where(machine_facts.LOOK, lambda *_: moving.machine(addresses), on="m1")
+    machine = where(machine_facts.READ_MACHINE, lambda *_: moving.machine(addresses), on="m1")
     return Fault(moving.plan(), [old_manifests, machine], answer=answering({NAMING_FILES: YES}))
 
 
@@ -279,7 +279,7 @@ def fresh_hosts(bench: Bench, endpoint: str = "10.0.1.10:6443", files: dict[str,
     path.touch(0o600)
     path.write_bytes(bundles.DATA)
     bundle = bundles.bundle(files)
-    fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.of(bundle).files)
+    fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.parse_control_plane(bundle).files)
     return replace(PLAN, snapshot=Snapshot(str(path), path, bundle=bundle), fresh_hosts=fresh, workers=())
 
 
@@ -290,16 +290,16 @@ def undeleting(*replies: Result) -> Fault:
 
 
 def workload_without_pods(_: Bench) -> Fault:
-    (item,) = parcel.items(deleted.packed({**deleted.WEB, "status": {"availableReplicas": 2}}))
+    (item,) = parcel.read_items(deleted.packed({**deleted.WEB, "status": {"availableReplicas": 2}}))
     now = {**deleted.WEB, "spec": {"replicas": 2}, "status": {"observedGeneration": 1, "availableReplicas": 0}}
-    listing = f"item\t{json.dumps(vars(item))}\ncreated\t{item.word}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
+    listing = f"item\t{json.dumps(vars(item))}\ncreated\t{item.script_name}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
     return undeleting(Result(0, listing))
 
 
 STATUS = "etcdctl endpoint status -w json"
 BAD_VARIABLE = ("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: ")
 STRANGER_ON_A_PORT = Case(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
-FULL_DISK = {disks.LOOK.name: {"replace": {"2000000": "1"}}}
+FULL_DISK = {disks.READ_DISKS.name: {"replace": {"2000000": "1"}}}
 FENCED = {manifest_files.READ.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
 M3_IS_DOWN = (
     where("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"])), on=""),

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.preflight.newest_data import CLUSTER_AT_ANY_PREFIX, BackupsCluster
-from runbook.cluster.identity import PUBLISHED
+from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format import content
-from runbook.etcd_files.format.content import Member
+from runbook.etcd_files.format.content import SnapshotMember
 from runbook.model.step import Result
 from tests.support import cluster_data
 from tests.support.check_facts import OWN, surveyed
@@ -42,9 +42,9 @@ def holding(keys):
 def test_the_best_evidence_decides(published, member, etcd, severity, tmp_path):
     file = tmp_path / "etcd.db"
     file.write_bytes(
-        cluster_data.snapshot_of(cluster_data.real() | {f"/registry{PUBLISHED}".encode(): published.encode()})
+        cluster_data.snapshot_of(cluster_data.real() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published.encode()})
     )
-    read = replace(content.read(file), members=(Member("1", member, ()),))
+    read = replace(content.read(file), members=(SnapshotMember("1", member, ()),))
     answers = surveyed(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
-    (finding,) = BackupsCluster().of(PLAN, read, answers, 0)
+    (finding,) = BackupsCluster().judge_content(PLAN, read, answers, 0)
     assert finding.severity.name.lower() == severity

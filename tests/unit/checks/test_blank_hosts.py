@@ -125,4 +125,4 @@ def test_swap_on_the_newcomer_blocks(hosts) -> None:
 )
 def test_what_a_kubelet_refuses_depends_on_its_version_and_settings(signs, version, configuration, refused) -> None:
     bundle = Bundle("m1", MANIFESTS, (), "", configuration)
-    assert len(list(kernel.refusals(signs, version, bundle))) == refused
+    assert len(list(kernel.find_refusals(signs, version, bundle))) == refused

@@ -5,7 +5,7 @@ import json
 from runbook.base.layout import Screen
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.format.content import read
 from runbook.view.preview import consent
 from tests.support.healthy_cluster import BOUND
@@ -19,6 +19,6 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     meta = {"name": "m1", "labels": {"node-role.kubernetes.io/control-plane": ""}, "annotations": names}
     node = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": meta})
     plan = planned(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
-    answers = Seen({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
+    answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
     found = list(ClusterApiRestore().judge(plan, BOUND, answers))
     assert PAUSE in consent.render(plan, BOUND, "", found, screen=Screen(120, 24))

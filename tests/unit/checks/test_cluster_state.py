@@ -11,7 +11,7 @@ import pytest
 
 from runbook.checks.preflight import newest_data
 from runbook.cluster.identity import EMPTY, OTHER
-from runbook.cluster.member_questions import all_statuses, members_listing
+from runbook.cluster.member_questions import all_statuses_question, member_list_question
 from runbook.hosts.commands import is_node
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.finding import Finding, Severity
@@ -100,7 +100,11 @@ def test_a_warning_of_the_selection_stands_before_the_question() -> None:
 )
 def test_a_log_that_ends_long_before_a_members(written: str, revision: int, hosts: list[str] | None) -> None:
     def wrote(target: Target, command: Command, result: Result) -> Result:
-        return Result(0, written) if target.name == "m2" and newest_data.WRITTEN in command.unmasked_argv() else result
+        return (
+            Result(0, written)
+            if target.name == "m2" and newest_data.LAST_WRITE_SCRIPT in command.unmasked_argv()
+            else result
+        )
 
     account = {"revision": revision, "notes": [{"id": "followed", "saw": "", "do": "", "data": {"end": rfc3339(END)}}]}
     source = replace(
@@ -121,7 +125,7 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("slow", [members_listing, all_statuses])
+@pytest.mark.parametrize("slow", [member_list_question, all_statuses_question])
 def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_late(slow) -> None:
     def change(target: Target, command: Command, result: Result) -> Result:
         if is_node(target) and command == slow(target):

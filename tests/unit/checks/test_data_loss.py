@@ -10,10 +10,10 @@ import pytest
 
 from runbook.checks.facts.host import DISKS
 from runbook.checks.preflight import running_keys
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.cluster import key_listing
 from runbook.etcd_files.changes import Changes
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.guidance.findings import format_passed_findings
 from runbook.model import data_directories
 from runbook.model.finding import Finding, Severity
@@ -112,7 +112,7 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
 
 
 def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
-    found = running_keys.living(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
+    found = running_keys.parse_live_keys(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
     assert found
     assert list(found.keys) == ['/registry/roles/a/b "c\\ é\u00a0'.encode() + b"\xff"]
 
@@ -128,7 +128,7 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
 
     other = where(key_listing.LIST, says("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(running_keys, "mismatch", is_foreign)
+        patch.setattr(running_keys, "find_mismatch", is_foreign)
         figures, *_ = of("WhatIsLost", plan, serves(UNCHANGED), other)
     assert (figures.data["compared_with"], figures.data["foreign"], figures.stakes.revision) == ("m1", ["m2"], 99)
 
@@ -189,19 +189,19 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     node = replace(NODES[0], paths=Paths(data_dir=str(tmp_path / "etcd"), workspace=str(tmp_path)))
     target = Target(replace(PLAN, strategy=strategy, nodes=(node,)), BOUND, node)
     (ask,) = next(DISKS.collect(Visit(target))).values()
-    room = DISKS.of(surveyed(target.plan, {"m1": [run_here(ask)]}, DISKS))[node]
+    room = DISKS.of(surveyed(target.plan, {"m1": [run_locally(ask)]}, DISKS))[node]
     devices = [room[path].number for path in (data_directories.hidden_dirs_parent(target), node.paths.workspace)]
     assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
 
 
 def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
-    account, good = RecoveryReport("m3", LAST), {"revision": LAST, "standing": "same", "tail": Tail.TORN}
+    account, good = RecoveryReport("m3", LAST), {"revision": LAST, "standing": "same", "tail": LogTail.TORN}
     disks = {
         "usable": good,
         "unreadable": {"revision": 0, "standing": "no-log"},
         "no-log": {"revision": LAST, "standing": "no-log"},
         "no-database": good | {"revision": 0},
-        "cut": good | {"tail": Tail.CORRUPT},
+        "cut": good | {"tail": LogTail.CORRUPT},
         "foreign": good | {"standing": "other"},
     }
     for name, figures in disks.items():

@@ -16,11 +16,11 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from runbook.checks.preflight import encryption
-from runbook.checks.preflight.encryption import configurations
+from runbook.checks.preflight.encryption import parse_key_names
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
-from runbook.survey.collecting import Job, Visit
+from runbook.survey.collecting import CollectorJob, Visit
 from tests.examples import examples
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
@@ -84,8 +84,8 @@ def with_config(names: str) -> list[Change]:
 
     return [
         where(manifest_files.READ, manifests_of, on=""),
-        where(encryption.NAMES, says(good), on=""),
-        where(encryption.NAMES, says(names)),
+        where(encryption.KEY_NAMES_SCRIPT, says(good), on=""),
+        where(encryption.KEY_NAMES_SCRIPT, says(names)),
     ]
 
 
@@ -147,8 +147,8 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     (there / "config.yaml").write_text(config)
     text = edit(encrypted(manifest(PLAN.nodes[0], "kube-apiserver")).replace("/srv/enc", str(there)))
     read = Result(0, framed({"kube-apiserver.yaml": text}))
-    job = Job(encryption.ENCRYPTION, Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
-    job.go_on({"config": read})
+    job = CollectorJob(encryption.ENCRYPTION, Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
+    job.advance({"config": read})
     if not job.questions:
         return Result(0)
     done = subprocess.run(job.questions["names"].unmasked_argv(), capture_output=True, text=True, check=False)
@@ -182,10 +182,10 @@ def test_names_are_taken_from_every_form(tmp_path: Path, edit: str, form: str) -
     }
     result = taken(tmp_path, config[form], EDITS[edit])
     assert (result.code, result.err) == (0, "")
-    (names,) = [n for path, n in configurations(result.out).items() if path == f"{tmp_path}/enc/config.yaml"]
+    (names,) = [n for path, n in parse_key_names(result.out).items() if path == f"{tmp_path}/enc/config.yaml"]
     assert [(p.kind, p.names) for p in names.providers] == TAKEN
     assert (names.providers[1].version, names.providers[1].socket) == ("v2", "/run/kms/vault.sock")
-    assert (names.known, names.odd) == (True, False)
+    assert (names.is_parsed, names.has_unknown_parts) == (True, False)
     assert SECRET not in result.out
 
 
@@ -238,7 +238,7 @@ def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, sev
 )
 def test_what_is_not_understood_is_said(tmp_path: Path, config: str) -> None:
     result = taken(tmp_path, config)
-    assert configurations(result.out)[f"{tmp_path}/enc/config.yaml"].odd
+    assert parse_key_names(result.out)[f"{tmp_path}/enc/config.yaml"].has_unknown_parts
     assert SECRET not in result.out
 
 

@@ -10,10 +10,10 @@ from functools import cache
 
 import pytest
 
-from runbook.checks.facts.cluster import CLUSTER_VIEW, view_of
+from runbook.checks.facts.cluster import CLUSTER_VIEW, parse_cluster_view
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.former_manifests import FormerManifests
-from runbook.cluster.etcd import statuses
+from runbook.cluster.etcd import answering_endpoints
 from runbook.lab.layout import make_hosts
 from runbook.lab.manifests import manifests
 from runbook.model.finding import Severity
@@ -24,7 +24,7 @@ from runbook.planfile.problems import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.supervisors.kubeadm.reverting import exchange
 from runbook.supervisors.kubeadm.reverting import host as questions
-from runbook.supervisors.kubeadm.reverting.search import Search
+from runbook.supervisors.kubeadm.reverting.search import ManifestSearch
 from runbook.supervisors.observing import FILE_KINDS
 from tests.support import repair_plans
 from tests.support.check_facts import surveyed
@@ -108,17 +108,19 @@ class Machine:
     def findings(self, more=""):
         n, check = self.target(more), FormerManifests()
         seen = surveyed(n.plan, {"m1": (Result(1),)}, CONFIG)
-        seen.found[CLUSTER_VIEW.field] = {n.node: view_of(None, Result(1), self.statuses)}
-        seen.examined = check.examine(n.plan, n.inputs, seen, self)
+        seen.facts[CLUSTER_VIEW.field] = {n.node: parse_cluster_view(None, Result(1), self.statuses)}
+        seen.examine_result = check.examine(n.plan, n.inputs, seen, self)
         return list(check.judge(n.plan, n.inputs, seen))
 
     def blocking(self, more=""):
         return {one.reference: f"{one.saw} {one.do}" for one in self.findings(more) if one.severity is Severity.BLOCKS}
 
     def chosen(self, failing, *texts):
-        copies = [questions.Copy(str(age), text, age, age) for age, text in enumerate(texts)]
-        search = Search(questions.Host(self.target(), self.answer, statuses(self.statuses)), copies, failing)
-        return {change.name: copy.current_ago for change, copy in search.chosen().items()}
+        copies = [questions.ManifestCopy(str(age), text, age, age) for age, text in enumerate(texts)]
+        search = ManifestSearch(
+            questions.ManifestHost(self.target(), self.answer, answering_endpoints(self.statuses)), copies, failing
+        )
+        return {change.name: copy.current_ago for change, copy in search.choose().items()}
 
 
 @pytest.fixture
@@ -320,7 +322,7 @@ def test_the_difference_keeps_indentation_and_hides_variables(machine):
 
 
 def test_the_step_looks_again_at_what_was_staged(machine):
-    (question,) = exchange.harmless(machine.target()).questions
+    (question,) = exchange.harmless_probe(machine.target()).questions
     assert not question.judge(machine.answer(question.command))
     machine.edit("now", API, KEYS)
     assert question.judge(machine.answer(question.command))

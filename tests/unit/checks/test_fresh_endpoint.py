@@ -35,7 +35,7 @@ def test_who_will_serve_the_port(endpoint, pod, knock, severity) -> None:
     spec = {"containers": [{"name": "lb", "image": "lb", "args": [pod]}]}
     manifest = json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "lb"}, "spec": spec})
     files = bundle({"manifests/lb.yaml": manifest.encode()} if pod else {})
-    fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.of(files).files)
+    fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.parse_control_plane(files).files)
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)
     resolved = "api.internal 10.0.1.11" if endpoint.startswith("api") else ""
     found = EndpointServed().judge(plan, BOUND, {"m1": (Result(0, resolved), Result(0, knock))})

@@ -24,7 +24,7 @@ def test_the_runtime_is_asked_for_a_process_unless_a_control_group_tells(
     (tmp_path / "77").mkdir()
     (tmp_path / "77/cgroup").write_text(f"0::{group}\n")
     (tmp_path / "77/status").write_text(f"PPid:\t{parent}\n")
-    argv = ["sh", "-c", listeners.LOOK.replace("/proc/", f"{tmp_path}/"), "runbook", "2379", "etcd"]
+    argv = ["sh", "-c", listeners.LISTENERS_SCRIPT.replace("/proc/", f"{tmp_path}/"), "runbook", "2379", "etcd"]
     output = subprocess.check_output(argv, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}, text=True)
-    assert listeners.seen(output).is_container(77, "etcd") is is_etcd
+    assert listeners.parse_listening_sockets(output).is_container(77, "etcd") is is_etcd
     assert (tmp_path / "crictl.inspected").exists() is is_inspected

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.local_scripts import LocalScripts
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.checks.shell_text import scripts_in
 from runbook.checks.verify.workloads import OwnChecks
 from runbook.model.own_step import OwnStep
@@ -47,7 +47,7 @@ def test_a_check_prefers_this_directory_and_a_step_does_not(tmp_path: Path, monk
 
     def start_of_the_check() -> Path:
         (command,) = OwnChecks().local_commands(plan, RunInputs())
-        return Path(run_here(command).out.strip())
+        return Path(run_locally(command).out.strip())
 
     assert missing() == ["spec.verify.checks[0].run", "spec.steps[0].run"]
     (beside / "smoke.sh").write_text("pwd")

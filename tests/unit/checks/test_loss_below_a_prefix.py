@@ -24,7 +24,7 @@ def test_it_is_counted_before_the_question_and_after_the_stop(prefix):
         for name in ("namespaces/new", "jobs/shop/bill", "leases/a/b"):
             member.put(f"{prefix}/{name}")
         member.delete(f"{prefix}/secrets/shop/9")
-        words = (member.url, "", "600", "0", key_listing.RESTLESS, member.program.with_name("etcdctl"))
+        words = (member.url, "", "600", "0", key_listing.CONSTANTLY_WRITTEN_KINDS, member.program.with_name("etcdctl"))
         listed = subprocess.check_output(["sh", "-c", key_listing.LIST, "sh", *words], text=True)
         stop([member])
         plan = replace(PLAN, snapshot=Snapshot(str(snapshot), snapshot), verify=Verify())

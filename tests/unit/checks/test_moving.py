@@ -10,12 +10,12 @@ import pytest
 from runbook.checks.facts.host import CONFIG, MACHINE
 from runbook.checks.moving.addresses import OLD_ADDRESS_USE, NewAddresses, Signing
 from runbook.checks.moving.outcome import PINNED_WORKLOADS, REACHABILITY, WORKERS_AFTER_MOVE, Moved, WorkersFollow
-from runbook.checks.repair.walk import Walk
+from runbook.checks.repair.walk import RepairSimulation
 from runbook.cluster.etcd import Member
 from runbook.model.step import Result, RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_for_plan
-from runbook.view.preview.collect import gather
+from runbook.view.preview.collect import outline_run
 from tests.support import repair_plans
 from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import NODES, PLAN, four, framed, leases_json, member_json, nodes_json, status_json
@@ -72,7 +72,7 @@ def test_a_plan_that_cannot_work_is_refused(how, key: str) -> None:
 @pytest.mark.parametrize("layout", ["", "etcd: {runsAs: systemd}"])
 def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: str) -> None:
     made = plan(entries, f"workers: [w1]\n  endpoint: api:443\n  {'' if 'readdress' in entries else layout}")
-    assert "w1" in gather(made, RunInputs(), procedure_for_plan(made)).sweep
+    assert "w1" in outline_run(made, RunInputs(), procedure_for_plan(made)).sweep
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_the_member_list_takes_the_address(learner: bool, taken: bool, serving: 
         Member(at, node.name, node.peer_urls, (), is_learner=learner and at == 1) for at, node in enumerate(NODES, 1)
     ]
     members += [Member(4, "m4", ("https://10.0.2.10:2380",), (), is_learner=False)] if taken else []
-    assert [one.blocks for one in Walk(plan(), members, serving).through()] == wanted
+    assert [one.blocks for one in RepairSimulation(plan(), members, serving).find_objections()] == wanted
 
 
 def test_the_outcome_needs_the_endpoint_and_the_nodes_address() -> None:

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from runbook.checks.preflight.rollback_requirements import IDENTITY, old_data_in
+from runbook.checks.preflight.rollback_requirements import IDENTITY_SCRIPT, parse_old_data
 from runbook.model.step import Result
 
 HEAD = b"h" * 56
@@ -21,8 +21,8 @@ def member(tmp_path):
 
 
 def seen(member):
-    out = subprocess.check_output(["sh", "-c", IDENTITY, "runbook", member.parent, ""], text=True)
-    return old_data_in(Result(0, out), Result(0))
+    out = subprocess.check_output(["sh", "-c", IDENTITY_SCRIPT, "runbook", member.parent, ""], text=True)
+    return parse_old_data(Result(0, out), Result(0))
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from runbook.checks.static_pods.manifests import differences
+from runbook.checks.static_pods.manifests import find_pod_differences
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.model.plan import Node
@@ -31,7 +31,7 @@ def test_an_advertised_loopback_address(ssh, peer, advertised, second, is_allowe
     text = manifests(host, [host])["etcd.yaml"].replace(f"{peer}:2379", f"{advertised}:2379")
     node = Node(name="m1", host=ssh, peer_urls=(f"https://{peer}:2380",), client_urls=(f"https://{advertised}:2379",))
     other = Node(name="m2", host=second, peer_urls=(f"https://{second}:12380",), client_urls=())
-    found = list(differences(node, pod_manifest.manifest(text), [node, other]))
+    found = list(find_pod_differences(node, pod_manifest.parse_manifest(text), [node, other]))
     assert [text.split()[0] for text in found] == ([] if is_allowed else ["--advertise-client-urls"])
 
 

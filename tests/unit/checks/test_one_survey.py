@@ -20,7 +20,7 @@ from runbook.survey.cause import Need
 from runbook.survey.collectors import machine
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import Daemon, Kubelet
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import MachineFacts
 from tests.support import repair_plans
 from tests.support.check_lists import LISTS
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain, says, where
@@ -59,7 +59,7 @@ def asked_twice(plan, checks):
 @pytest.mark.slow
 @pytest.mark.parametrize("operation", ["restore", "newMachines", "undelete", *GROUPS["repairs"]])
 def test_no_question_reaches_a_host_twice(operation):
-    fresh = FreshHosts("10.0.1.100:6443", "10.0.0.1:6443", control_plane.of(files := bundle({})).files)
+    fresh = FreshHosts("10.0.1.100:6443", "10.0.0.1:6443", control_plane.parse_control_plane(files := bundle({})).files)
     plans = {
         "restore": [PLAN],
         "newMachines": [replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)],
@@ -86,7 +86,10 @@ def checked(names, hosts, known=None, group="preflight"):
 
 
 def test_only_what_the_caller_lacks_is_collected():
-    hosts, known = Hosts(PLAN), Facts((HostFacts(PLAN.nodes[0], machine=Machine(clock=60)), HostFacts(PLAN.nodes[1])))
+    hosts, known = (
+        Hosts(PLAN),
+        Facts((HostFacts(PLAN.nodes[0], machine=MachineFacts(clock=60)), HostFacts(PLAN.nodes[1]))),
+    )
     assert [found.host for found in checked("Clocks", hosts, known)] == ["m1"]
     assert [host for host, _ in hosts.sent()] == ["m2", "m3"]
 
@@ -99,7 +102,7 @@ def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
 
 @pytest.mark.parametrize("answer", [says("?"), says(code=124), says(code=None)])
 def test_an_unknown_fact_blocks(answer):
-    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.LOOK, answer)])
+    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.READ_MACHINE, answer)])
     assert [(found.host, found.severity) for found in checked("Renewal", hosts, group="repair")] == [("m2", "blocks")]
 
 
@@ -120,7 +123,7 @@ def test_a_check_that_polls_gets_fresh_facts():
 @pytest.mark.parametrize("ahead", [-301, -300, 0, 10, 11, 60, 301])
 def test_triage_and_the_renewal_agree_on_a_clock(ahead):
     plan = repair_plans.plan("renewCertificates: m1")
-    facts = Facts((HostFacts(plan.nodes[0], machine=Machine(clock=ahead)),))
+    facts = Facts((HostFacts(plan.nodes[0], machine=MachineFacts(clock=ahead)),))
     refused = any(found.do == SET_THE_CLOCK for found in checked("Renewal", Hosts(plan), facts, "repair"))
     assert refused == any(Need.SIGN in one.prevents for one in analyze(facts, (clocks,)).problems)
     assert refused == (not -300 <= ahead <= 10)

@@ -77,7 +77,7 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
     servers = ",".join(node.client_urls[0] for node in NODES)
 
     def refused(api: str) -> bool:
-        signs = where(distribution.LOOK, says("pod kube-apiserver\n"))
+        signs = where(distribution.SIGNS_SCRIPT, says("pod kube-apiserver\n"))
         files = where(manifest_files.READ, says(framed({"kube-apiserver.yaml": api})))
         return any(f.check == "Distribution" for f in bad(findings(signs, files)))
 
@@ -168,7 +168,11 @@ def test_a_dead_cluster_is_no_fault_of_the_commands() -> None:
         "etcdserver: no leader",
     ]
     for said in dead:
-        changes = [no_etcd(), *etcdctl_says(said, on=""), where(client_access.TRY, says("silent /x "), on="")]
+        changes = [
+            no_etcd(),
+            *etcdctl_says(said, on=""),
+            where(client_access.TRY_CERTIFICATES_SCRIPT, says("silent /x "), on=""),
+        ]
         found = bad(findings(*changes))
         assert not {"StepCommands", "ClientCertificate"} & {f.check for f in found}, said
 

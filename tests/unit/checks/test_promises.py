@@ -13,18 +13,18 @@ import pytest
 
 from runbook.checks.moving.addresses import NAMING_FILES
 from runbook.checks.preflight import disk_space, running_keys
-from runbook.checks.preflight.revision_bump import enough
+from runbook.checks.preflight.revision_bump import sufficient_bump
 from runbook.checks.runner import inspect
-from runbook.checks.surveyed import Seen
-from runbook.cluster.member_questions import members_listing
+from runbook.checks.surveyed import SurveyAnswers
+from runbook.cluster.member_questions import member_list_question
 from runbook.model.check import CheckList
 from runbook.model.finding import Severity
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Move, Plan, Snapshot, Tools
 from runbook.model.step import Result, Target
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.supervisors.static_pods import manifest_files
-from runbook.survey.facts.machine import Machine, clock_offset
+from runbook.survey.facts.machine import MachineFacts, clock_offset
 from tests.support.broken_clusters import files, lock, look, no_etcd, room
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
@@ -113,7 +113,9 @@ def test_only_the_connection_check_tells_of_a_host_that_does_not_answer() -> Non
 def test_an_unknown_host_key_is_told_with_what_to_type() -> None:
     plan = replace(PLAN, nodes=(replace(NODES[0], ssh=SSH), *NODES[1:]))
     scan = "ssh-keyscan -p 2222 cp1.internal"
-    unknown = Result(None, trouble=HostFailure("no entry", Cause.KEY_UNKNOWN, compare=scan, fix=f"{scan} >> known"))
+    unknown = Result(
+        None, trouble=HostFailure("no entry", HostFailureCause.KEY_UNKNOWN, compare=scan, fix=f"{scan} >> known")
+    )
     hosts = FakeHosts(plan, [where("id", lambda _n, _r: unknown, on="m1")])
     (told,) = [f for f in bad(findings(plan=plan, hosts=hosts)) if f.host == "m1"]
     assert f"{scan} >> known" in told.do
@@ -124,7 +126,9 @@ def test_a_slow_round_trip_is_no_wrong_clock() -> None:
     (check,) = [c for c in all_checks("preflight") if c.id() == "Clocks"]
 
     def off(seconds: float, took: float) -> list[str]:
-        answers = Seen({}, {"machine": {NODES[0]: Machine(clock=clock_offset(1000 + seconds, 1000, 1000 + took))}})
+        answers = SurveyAnswers(
+            {}, {"machine": {NODES[0]: MachineFacts(clock=clock_offset(1000 + seconds, 1000, 1000 + took))}}
+        )
         return [f.severity.value for f in check.judge(PLAN, BOUND, answers)]
 
     assert off(3, 3.5) == ["ok"]
@@ -166,7 +170,7 @@ def test_a_rollback_needs_room_for_what_it_discards() -> None:
 
     def short(blocks: int, discarded: int) -> set[str]:
         free = room(f"1 4096 2621440 {blocks} 9 9999\n" * 2, on="")
-        answers = (free, staged, where(disk_space.DISCARDED, says(f"{discarded}\n"), on="m1"))
+        answers = (free, staged, where(disk_space.DISCARDED_SIZE_SCRIPT, says(f"{discarded}\n"), on="m1"))
         found = findings(*answers, group="return", plan=plan, inputs=inputs)
         return {f.host for f in found if f.check == "DiskSpace" and f.severity is BLOCKS}
 
@@ -222,8 +226,8 @@ def test_a_mount_point_and_a_link_as_data_directory_are_fine() -> None:
 
 def test_the_suggested_bump_is_enough_and_round() -> None:
     for living, snapshot in ((4711, 51), (2_000_000_051, 51), (51, 51)):
-        assert snapshot + enough(living, snapshot) >= living + 1_000_000_000
-        assert enough(living, snapshot) % 1_000_000 == 0
+        assert snapshot + sufficient_bump(living, snapshot) >= living + 1_000_000_000
+        assert sufficient_bump(living, snapshot) % 1_000_000 == 0
 
 
 def test_all_questions_are_read_only_and_each_is_asked_once() -> None:
@@ -242,8 +246,8 @@ def test_the_preview_knows_every_further_question() -> None:
     found = {"etcd.yaml": etcd, "kube-apiserver.yaml": encrypted(api)}
     plan = replace(PLAN, readdress=(Move("m2", "10.0.1.21"),))
     target, followed = Target(plan, BOUND, NODES[1]), set()
-    changed = {manifest_files.read_all(target): Result(0, framed(found)), members_listing(target): Result(1)}
-    changed[running_keys.listing(target)] = Result(0, "plain\npage {}\n")
+    changed = {manifest_files.read_all(target): Result(0, framed(found)), member_list_question(target): Result(1)}
+    changed[running_keys.key_listing_question(target)] = Result(0, "plain\npage {}\n")
 
     def ask(asks):
         trips.append(asks["m2"])

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.repair.hosts import SETTINGS
+from runbook.checks.repair.hosts import SETTINGS_SCRIPT
 from runbook.checks.runner import inspect
 from runbook.cluster import certificates
-from runbook.cluster.kubeadm_certificates import reissue
+from runbook.cluster.kubeadm_certificates import advise_reissue
 from runbook.lab.pki import SERVER, Authority
 from runbook.model.step import Result, Target
 from tests.support.check_cases import Case
@@ -115,7 +115,9 @@ def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch, name:
 
     def read_settings(target, command):
         return (
-            Result(0, f"{manifest}\n#runbook\n\n#runbook\n") if SETTINGS in command.argv else healthy(target, command)
+            Result(0, f"{manifest}\n#runbook\n\n#runbook\n")
+            if SETTINGS_SCRIPT in command.argv
+            else healthy(target, command)
         )
 
     monkeypatch.setattr("tests.support.healthy_cluster.healthy", read_settings)
@@ -140,7 +142,7 @@ def test_the_printed_command_gives_a_copied_certificate_the_hosts_names(tmp_path
     for name, content in (ca.files("ca") | copied).items():
         (tmp_path / name).write_bytes(content)
     node = replace(NODES[1], paths=replace(NODES[1].paths, etcd_ca=f"{tmp_path}/ca.crt"))
-    subprocess.run(["sh", "-c", reissue(node, f"{tmp_path}/peer.crt").partition(": ")[2]], check=True)
-    new = certificates.certificate(text := (tmp_path / "peer.crt").read_text())
+    subprocess.run(["sh", "-c", advise_reissue(node, f"{tmp_path}/peer.crt").partition(": ")[2]], check=True)
+    new = certificates.parse_certificate(text := (tmp_path / "peer.crt").read_text())
     assert ({*new.names}, new.for_clients) == ({"m2", "10.0.1.11", "localhost", "127.0.0.1", "::1"}, True)
-    assert certificates.issued(text, ca.crt.decode())
+    assert certificates.is_issued_by(text, ca.crt.decode())

@@ -12,13 +12,13 @@ from runbook.checks import runner
 from runbook.checks.facts.cluster import CLUSTER_VIEW
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair import quorum
-from runbook.checks.repair.newer_data import Comparison, JoiningData, NewerData
+from runbook.checks.repair.newer_data import DiskComparison, JoiningData, NewerData
 from runbook.checks.repair.quorum import CLUSTER_SIGNS, STAYING_HASHES
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.model.finding import Severity
 from runbook.model.repairs import Add, Replace
 from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.collecting import Job, Visit
+from runbook.survey.collecting import CollectorJob, Visit
 from tests.support.check_facts import OWN, surveyed
 from tests.support.healthy_cluster import NODES, framed, manifest
 from tests.support.repair_plans import plan
@@ -33,7 +33,7 @@ def quorum_findings(made, answers):
     seen = surveyed(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW, *[CLUSTER_SIGNS] * 3)
     seen.update({host: (Result(1),) for host in answers if host not in seen})
     for node in CLUSTER_VIEW.of(seen):
-        seen.found[CLUSTER_SIGNS.field].setdefault(node, quorum.ClusterSigns())
+        seen.facts[CLUSTER_SIGNS.field].setdefault(node, quorum.ClusterSigns())
     return quorum.Quorum().judge(made, RunInputs(run="r"), seen)
 
 
@@ -70,7 +70,7 @@ def test_another_cluster_is_named_although_it_has_no_leader() -> None:
 def test_another_history_is_given_up_only_by_choice(chosen: bool, severity: Severity) -> None:
     planned = replace(plan("add: m2", 2), repair=(Add("m2", discard_writes=chosen),))
     answers = serving(1) | {"m2": (status(2, cluster=0xABC), *serving(3)["m2"][1:])}
-    compared = Seen({}, {}, examined=[JoiningData("m2", False, Comparison(missing="secrets/shop/key"))])
+    compared = SurveyAnswers({}, {}, examined=[JoiningData("m2", False, DiskComparison(missing="secrets/shop/key"))])
     found = [*quorum_findings(planned, answers), *NewerData().judge(planned, RunInputs(), compared)]
     assert [one.severity for one in found if one.host == "m2"] == [severity] * 2
 
@@ -87,10 +87,10 @@ def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix() -> Non
         "- --etcd-servers=", "- --etcd-prefix=/own\n    - --etcd-servers="
     )
     replacing = plan("replace: m2")
-    job = Job(CLUSTER_SIGNS, Visit(Target(replacing, RunInputs(run="r"), replacing.nodes[0])))
-    job.go_on({"status": status(1)})
-    job.go_on({"listing": Result(1), "everyone": Result(1)})
-    job.go_on({"config": Result(0, framed({"kube-apiserver.yaml": api}))})
+    job = CollectorJob(CLUSTER_SIGNS, Visit(Target(replacing, RunInputs(run="r"), replacing.nodes[0])))
+    job.advance({"status": status(1)})
+    job.advance({"listing": Result(1), "everyone": Result(1)})
+    job.advance({"config": Result(0, framed({"kube-apiserver.yaml": api}))})
     assert "/own/configmaps/kube-system/kubeadm-config" in job.questions["config"].argv
 
 
@@ -132,7 +132,9 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
 
 @pytest.mark.parametrize(("weighed", "severity"), [("better", Severity.BLOCKS), ("outvoted", Severity.WARNS)])
 def test_the_member_with_the_better_data_is_not_replaced(weighed: str, severity: Severity) -> None:
-    compared = Seen({}, {}, examined=[JoiningData("m3", True, Comparison(**{weighed: "m1 lacks 5 objects of m3"}))])
+    compared = SurveyAnswers(
+        {}, {}, examined=[JoiningData("m3", True, DiskComparison(**{weighed: "m1 lacks 5 objects of m3"}))]
+    )
     assert [one.severity for one in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.checks.repair.walk import Walk
+from runbook.checks.repair.walk import RepairSimulation
 from runbook.cluster.etcd import Member
 from tests.support.repair_plans import plan
 
@@ -45,5 +45,7 @@ def test_objections(members: str, entries: str, nodes: int, expected: list[bool]
         Member(n, f"m{n}" * (state != "unstarted"), (f"https://10.0.1.{n + 9}:2380",), (), state == "learner")
         for n, state in states.items()
     ]
-    walk = Walk(plan(entries, nodes), listed, {n for n, state in states.items() if state in ("up", "learner")})
-    assert [objection.blocks for objection in walk.through()] == expected
+    walk = RepairSimulation(
+        plan(entries, nodes), listed, {n for n, state in states.items() if state in ("up", "learner")}
+    )
+    assert [objection.blocks for objection in walk.find_objections()] == expected

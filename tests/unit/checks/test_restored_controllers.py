@@ -29,7 +29,7 @@ def stored(kind="Deployment", name="main", labels=(), image="app", replicas=1) -
 
 def warnings(tmp_path, value: bytes, key="deployments/ops/main"):
     plan = planned(tmp_path, [(2, f"/registry/{key}".encode(), value)])
-    return bad(list(RestoredControllers().of(plan, read(plan.snapshot.path), {}, 0)))
+    return bad(list(RestoredControllers().judge_content(plan, read(plan.snapshot.path), {}, 0)))
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.runner import inspect, run_here
+from runbook.checks.runner import inspect, run_locally
 from runbook.checks.surveyed import LookingCheck
 from runbook.model.check import Answers, Check, CheckList, hosts_that_answered
 from runbook.model.finding import Finding, Severity
@@ -175,10 +175,10 @@ def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
 
 
 def test_commands_of_this_machine() -> None:
-    assert run_here(Command(("sh", "-c", "echo a; echo b >&2; exit 4"), 5)).code == 4
-    assert run_here(Command(("sleep", "5"), 0.1)).code == 124
-    assert run_here(Command(("no-such-program-here",), 1)).code == 127
-    assert run_here(Command(("/etc/passwd",), 1)).code == 126
+    assert run_locally(Command(("sh", "-c", "echo a; echo b >&2; exit 4"), 5)).code == 4
+    assert run_locally(Command(("sleep", "5"), 0.1)).code == 124
+    assert run_locally(Command(("no-such-program-here",), 1)).code == 127
+    assert run_locally(Command(("/etc/passwd",), 1)).code == 126
 
 
 class Slow(Quiet, LookingCheck[str], id="Slow"):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight.snapshot_integrity import save_there
+from runbook.checks.preflight.snapshot_integrity import save_on_host_commands
 from runbook.model.plan import Tools
 from runbook.model.step import RunInputs, Target
 from tests.support.healthy_cluster import NODES, PLAN
@@ -19,5 +19,5 @@ from tests.support.healthy_cluster import NODES, PLAN
 def test_it_uses_the_etcdctl_of_the_host(tmp_path: Path, bound: RunInputs, *, uploads_crictl: bool) -> None:
     (tmp_path / "crictl").touch()
     plan = replace(PLAN, tools=Tools(upload=tmp_path)) if uploads_crictl else PLAN
-    (line,) = save_there(Target(plan, bound, NODES[0]))
+    (line,) = save_on_host_commands(Target(plan, bound, NODES[0]))
     assert shlex.split(shlex.split(line)[-1])[3] == "etcdctl"

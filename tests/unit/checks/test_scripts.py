@@ -28,7 +28,7 @@ from runbook.checks.preflight import (
     snapshot_integrity,
     workspace,
 )
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.checks.static_pods import kubelets
 from runbook.checks.verify import etcd, workloads
 from runbook.cluster import certificate_files, outside_members
@@ -56,7 +56,7 @@ def sh(text: str, *words: str | Path, path: str = "") -> Result:
         env = {**os.environ, "PATH": f"{path}:{os.environ['PATH']}"}
         done = subprocess.run(command.unmasked_argv(), capture_output=True, text=True, env=env, check=False)
         return Result(done.returncode, done.stdout, done.stderr)
-    return run_here(command)
+    return run_locally(command)
 
 
 def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
@@ -71,7 +71,7 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
     (tmp_path / "link.yaml").symlink_to("etcd.yaml")
     result = sh(manifest_files.READ, tmp_path)
     assert result.ok
-    found = manifest_files.files(result.out)
+    found = manifest_files.parse_files(result.out)
     assert set(found) == {*four(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
     assert found["etcd.yaml"].text == four(NODES[1])["etcd.yaml"]
     assert found["link.yaml"].pod == found["etcd.yaml"].pod
@@ -86,7 +86,7 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
 def test_the_way_up_from_a_workspace_follows_its_links(tmp_path: Path) -> None:
     (tmp_path / "real").mkdir()
     (tmp_path / "link").symlink_to("real")
-    lines = sh(workspace.LOOK, tmp_path / "link/not/yet").out.splitlines()
+    lines = sh(workspace.OWNERS_SCRIPT, tmp_path / "link/not/yet").out.splitlines()
     names = [line.split(" ", 3)[3] for line in lines]
     assert {str(tmp_path / "link"), str(tmp_path / "real"), str(tmp_path), "/"} <= set(names)
     assert not [name for name in names if "not" in Path(name).name]
@@ -94,7 +94,7 @@ def test_the_way_up_from_a_workspace_follows_its_links(tmp_path: Path) -> None:
 
 def test_manifests_that_are_not_there(tmp_path: Path) -> None:
     assert sh(manifest_files.READ, tmp_path / "none").code == 3
-    assert manifest_files.files(sh(manifest_files.READ, tmp_path).out) == {}
+    assert manifest_files.parse_files(sh(manifest_files.READ, tmp_path).out) == {}
 
 
 def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) -> None:
@@ -114,32 +114,48 @@ def test_a_mount_point_inside_a_member(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to("etcd")
     inside = f"mount -t tmpfs none {tmp_path}/etcd/member/wal && " + 'exec "$@"'
     for place in ("etcd", "link"):
-        words = ("unshare", "-m", "sh", "-c", inside, "sh", "sh", "-c", data_directory.LOOK, "x", str(tmp_path / place))
+        words = (
+            "unshare",
+            "-m",
+            "sh",
+            "-c",
+            inside,
+            "sh",
+            "sh",
+            "-c",
+            data_directory.DIRECTORIES_SCRIPT,
+            "x",
+            str(tmp_path / place),
+        )
         done = subprocess.run(words, capture_output=True, text=True, check=False)
         assert f"inside {tmp_path}/etcd/member/wal" in done.stdout.splitlines(), done.stderr
 
 
 def test_missing_tools_are_named() -> None:
-    assert sh(etcd_tools.MISSING, "sh", "no-such|cat", "/bin/sh").out == ""
-    assert sh(etcd_tools.MISSING, "no-such", "a|b", "/no/such", "sh").out.split() == ["no-such", "a|b", "/no/such"]
+    assert sh(etcd_tools.MISSING_TOOLS_SCRIPT, "sh", "no-such|cat", "/bin/sh").out == ""
+    assert sh(etcd_tools.MISSING_TOOLS_SCRIPT, "no-such", "a|b", "/no/such", "sh").out.split() == [
+        "no-such",
+        "a|b",
+        "/no/such",
+    ]
 
 
 @pytest.mark.parametrize("kind", ["node", "worker"])
 def test_gnu_tools_have_the_options(kind: str) -> None:
-    assert sh(etcd_tools.OPTIONS, kind).out == ""
+    assert sh(etcd_tools.MISSING_OPTIONS_SCRIPT, kind).out == ""
 
 
 def test_other_tools_lack_the_options(tmp_path: Path) -> None:
     for name in ("mv", "cp", "sync", "chown", "chmod"):
         (tmp_path / name).write_text("#!/bin/sh\necho 'BusyBox: usage' >&2\nexit 1\n")
         (tmp_path / name).chmod(0o755)
-    said = sh(etcd_tools.OPTIONS, "node", path=str(tmp_path)).out.splitlines()
+    said = sh(etcd_tools.MISSING_OPTIONS_SCRIPT, "node", path=str(tmp_path)).out.splitlines()
     assert said == ["mv -T", "cp -a", "sync -d", "chown --reference", "chmod --reference"]
 
 
 def damage(plan: Snapshot, path: Path) -> str:
     """What the judge says of a file on a host's disk."""
-    result = sh(snapshot_integrity.READ, path)
+    result = sh(snapshot_integrity.CHECKSUMS_SCRIPT, path)
     if not result.ok:
         return result.err.strip()
     facts = dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line)
@@ -207,14 +223,14 @@ def test_what_a_file_on_a_host_is_instead(tmp_path: Path, name: str, pack: Calla
     """As of a file on this machine. The command that unpacks it leaves the snapshot, readable for its owner alone."""
     file = tmp_path / name
     file.write_bytes(pack(DB.read_bytes()))
-    result = sh(snapshot_integrity.READ, file)
+    result = sh(snapshot_integrity.CHECKSUMS_SCRIPT, file)
     odd = file_kind.parse(dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line))
     assert odd is not None
-    golden(odd.found)
-    with pytest.raises(SnapshotDamaged, match=odd.found) as here:
+    golden(odd.saw)
+    with pytest.raises(SnapshotDamaged, match=odd.saw) as here:
         inspect_file(file)
     assert here.value.reason == odd.reason
-    command, unpacked = file_kind.unpacking(str(file), odd.packed)
+    command, unpacked = file_kind.unpack_command(str(file), odd.packed)
     if command and shutil.which(command[2].replace("set -C; ", "").partition("077; ")[2].split()[0]):
         subprocess.run(command, check=True)
         there = Path(unpacked or tmp_path / "etcd.db")
@@ -230,14 +246,17 @@ def test_a_snapshot_on_a_host_that_is_still_being_written(tmp_path: Path) -> Non
     file.write_bytes(DB.read_bytes())
     (tmp_path / "openssl").write_text(f'#!/bin/sh\nprintf x >> {file}\nexec /usr/bin/openssl "$@"\n')
     (tmp_path / "openssl").chmod(0o755)
-    result = sh(snapshot_integrity.READ, file, path=str(tmp_path))
+    result = sh(snapshot_integrity.CHECKSUMS_SCRIPT, file, path=str(tmp_path))
     assert (result.code, "changed while it was being read" in result.err) == (3, True)
 
 
 def test_without_openssl_sha256sum_serves(tmp_path: Path) -> None:
     (tmp_path / "openssl").write_text("#!/bin/sh\nexit 127\n")
     (tmp_path / "openssl").chmod(0o755)
-    assert sh(snapshot_integrity.READ, DB, path=str(tmp_path)).out == sh(snapshot_integrity.READ, DB).out
+    assert (
+        sh(snapshot_integrity.CHECKSUMS_SCRIPT, DB, path=str(tmp_path)).out
+        == sh(snapshot_integrity.CHECKSUMS_SCRIPT, DB).out
+    )
 
 
 KEY = "-----BEGIN RSA PRIVATE KEY-----\nc2VjcmV0\n-----END RSA PRIVATE KEY-----\n"
@@ -273,17 +292,17 @@ def test_certificates_are_read_and_keys_are_not(pki: Path) -> None:
     assert "PRIVATE" not in result.out
     assert "c2VjcmV0" not in result.out
     assert "UFJJVkFURQ" not in result.out
-    seen = certificate_files.seen(result.out)
-    cert = x509.certificate(seen.pem(str(pki / "etcd/ca.crt")))
+    seen = certificate_files.parse_host_certificates(result.out)
+    cert = x509.parse_certificate(seen.pem(str(pki / "etcd/ca.crt")))
     assert cert.names == ("m1", "10.0.1.10", "fd00::1")
     assert 8 <= (cert.not_after - seen.now).days <= 9
     assert seen.pem(str(pki / "sa.pub")).strip() == PUB.strip()
     assert seen.value(str(pki / "sa.key"), "sum") == hashlib.sha256(KEY.encode()).hexdigest()
-    assert x509.certificate(seen.pem(str(pki / "admin.conf"))).fingerprint == cert.fingerprint
-    assert x509.certificate(seen.pem(str(pki / "both.crt"))).fingerprint == cert.fingerprint
+    assert x509.parse_certificate(seen.pem(str(pki / "admin.conf"))).fingerprint == cert.fingerprint
+    assert x509.parse_certificate(seen.pem(str(pki / "both.crt"))).fingerprint == cert.fingerprint
     assert seen.texts[str(pki / "none.crt")] is None
     with pytest.raises(ParseError):
-        x509.certificate(seen.pem(str(pki / "broken.crt")))
+        x509.parse_certificate(seen.pem(str(pki / "broken.crt")))
 
 
 def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
@@ -293,7 +312,7 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
     link = tmp_path / "link"
     link.symlink_to(data)
     one, two, none, file = data_directory._parse_directories(
-        sh(data_directory.LOOK, data, link, "", tmp_path / "none", "/etc/hostname").out
+        sh(data_directory.DIRECTORIES_SCRIPT, data, link, "", tmp_path / "none", "/etc/hostname").out
     )
     assert one.facts == {"directory": str(data.stat().st_dev), "member": str(data.stat().st_dev)}
     assert ".prod-20260401t000000z-ffff.old" in one.hidden
@@ -302,7 +321,7 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
     assert "other" in file.facts
     (data / "member").rmdir()
     (data / "member").symlink_to("nowhere")
-    assert "member-link" in data_directory._parse_directories(sh(data_directory.LOOK, data).out)[0].facts
+    assert "member-link" in data_directory._parse_directories(sh(data_directory.DIRECTORIES_SCRIPT, data).out)[0].facts
 
 
 def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
@@ -311,7 +330,7 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
     seen = host_lock.parse_lock_output(sh(READ_LOCK, lock, workspace).out)
     assert seen
-    assert (seen.run, seen.holder, seen.last_sign_of_life, seen.silent_seconds) == (
+    assert (seen.run, seen.user_at_machine, seen.last_sign_of_life, seen.silent_seconds) == (
         "prod-20260401t000000z-ffff",
         "ada@desk",
         "",
@@ -336,17 +355,20 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
 
 
 def test_owners_and_names(tmp_path: Path) -> None:
-    assert sh(kubelets.OWNER, "root", "root").out == ""
-    assert sh(kubelets.OWNER, "no-such-user", "no-such-group").out == "user no-such-user\ngroup no-such-group\n"
-    assert sh(connectivity.RESOLVE, "localhost").out == ""
+    assert sh(kubelets.MISSING_OWNER_SCRIPT, "root", "root").out == ""
+    assert (
+        sh(kubelets.MISSING_OWNER_SCRIPT, "no-such-user", "no-such-group").out
+        == "user no-such-user\ngroup no-such-group\n"
+    )
+    assert sh(connectivity.UNKNOWN_NAMES_SCRIPT, "localhost").out == ""
     (tmp_path / "getent").write_text('#!/bin/sh\n[ "$2" = known ]\n')  # no question leaves this machine
     (tmp_path / "getent").chmod(0o755)
-    assert sh(connectivity.RESOLVE, "known", "no-such", path=str(tmp_path)).out == "no-such\n"
+    assert sh(connectivity.UNKNOWN_NAMES_SCRIPT, "known", "no-such", path=str(tmp_path)).out == "no-such\n"
 
 
 def test_an_object_is_only_said_to_be_there() -> None:
-    assert sh(workloads.THERE, "echo", "the secret").out == "there\n"
-    gone = sh(workloads.THERE, "sh", "-c", "echo the secret; echo NotFound >&2; exit 3")
+    assert sh(workloads.OBJECT_EXISTS_SCRIPT, "echo", "the secret").out == "there\n"
+    gone = sh(workloads.OBJECT_EXISTS_SCRIPT, "sh", "-c", "echo the secret; echo NotFound >&2; exit 3")
     assert (gone.code, gone.out, gone.err) == (1, "", "NotFound\n")
 
 
@@ -366,7 +388,7 @@ def test_a_local_check_that_outlives_its_time_leaves_nothing_behind(tmp_path: Pa
     """Its own children are ended too."""
     lock = tmp_path / "lock"
     text = 'exec 9> "$1"; flock 9; sleep 3600 & echo begun >&9; wait'  # the child holds the lock, and the pipes
-    assert run_here(Command(("sh", "-c", text, "sh", str(lock)), patient(2))).code == 124
+    assert run_locally(Command(("sh", "-c", text, "sh", str(lock)), patient(2))).code == 124
     assert lock.read_text() == "begun\n"
     assert subprocess.run(["flock", "-w", "60", lock, "true"], check=False).returncode == 0
 
@@ -375,13 +397,13 @@ def test_the_database_of_a_running_etcd_is_not_waited_for(tmp_path: Path) -> Non
     """Etcd locks its database, and etcdutl would wait until etcd stops."""
     path = tmp_path / "db"
     path.touch()
-    read = (snapshot_integrity.STATUS, path, "cat", path)
+    read = (snapshot_integrity.STATUS_SCRIPT, path, "cat", path)
     assert sh(*read).code == 0
     with path.open("rb") as database:
         fcntl.flock(database, fcntl.LOCK_EX)
-        assert sh(*read).code == snapshot_integrity.IN_USE
+        assert sh(*read).code == snapshot_integrity.IN_USE_EXIT_CODE
     missing = tmp_path / "missing"
-    assert sh(snapshot_integrity.STATUS, missing, "cat", missing).code == 1
+    assert sh(snapshot_integrity.STATUS_SCRIPT, missing, "cat", missing).code == 1
     assert not missing.exists()
 
 
@@ -390,7 +412,7 @@ def test_the_directory_of_a_link_between_two_others_is_listed(tmp_path: Path) ->
         (tmp_path / name).mkdir()
     (tmp_path / "ops/link").symlink_to(tmp_path / "real")
     (tmp_path / "workspace").symlink_to("ops/link")
-    listed = {line.split(" ", 3)[3] for line in sh(workspace.LOOK, tmp_path / "workspace").out.splitlines()}
+    listed = {line.split(" ", 3)[3] for line in sh(workspace.OWNERS_SCRIPT, tmp_path / "workspace").out.splitlines()}
     assert {str(tmp_path / "ops"), str(tmp_path / "real")} <= listed
     (tmp_path / "loop").symlink_to("loop")
-    assert not sh(workspace.LOOK, tmp_path / "loop").ok
+    assert not sh(workspace.OWNERS_SCRIPT, tmp_path / "loop").ok

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.facts.host import SERVER
+from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight import client_access, data_directory, distribution, host_locks
 from runbook.cluster.ports import REACH
 from runbook.model.plan import Node
@@ -44,7 +44,9 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
             filler.connect_ex(("127.0.0.1", silent))
         ports = [str(p) for p in (listening[1], refused, silent)]
         result = sh(REACH, "1", *(word for port in ports for word in ("127.0.0.1", port)))
-    tried = peers.connections([Node("m1", "cp1", tuple(f"https://127.0.0.1:{port}" for port in ports), ())], result)
+    tried = peers.parse_connections(
+        [Node("m1", "cp1", tuple(f"https://127.0.0.1:{port}" for port in ports), ())], result
+    )
     assert result.ok
     assert [(bool(one.error), one.refused) for one in tried] == [(False, False), (True, True), (True, False)]
     golden(tried[2].error)
@@ -59,7 +61,7 @@ def test_what_a_host_says_of_a_port_is_in_english(monkeypatch: pytest.MonkeyPatc
 
 def test_a_name_that_nobody_knows_is_no_answer() -> None:
     node = Node("m1", "cp1", ("https://no-such-host.invalid:2380",), ())
-    (tried,) = peers.connections([node], sh(REACH, "2", "no-such-host.invalid", "2380"))
+    (tried,) = peers.parse_connections([node], sh(REACH, "2", "no-such-host.invalid", "2380"))
     assert tried.error
     assert not tried.refused
 
@@ -80,7 +82,7 @@ def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
 def test_the_way_to_the_api_is_read_from_both_kubeconfigs(tmp_path: Path) -> None:
     (tmp_path / "kubelet.conf").write_text(kubeconfig({}, "https://api.internal:6443"))
     (tmp_path / "admin.conf").write_text(kubeconfig({}, "https://10.0.1.10:6443"))
-    result = sh(SERVER, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
+    result = sh(API_URLS_SCRIPT, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
     assert result.ok
     assert result.out.split() == ["https://api.internal:6443", "https://10.0.1.10:6443"]
 
@@ -104,7 +106,7 @@ def test_programs_that_work_on_the_data_are_seen_without_their_words(words: tupl
     argv = [f"/usr/bin/{program}", "-c", "import time; time.sleep(30)", *words, "--password=s3cret *"]
     process = subprocess.Popen(argv, executable=sys.executable, stdin=subprocess.DEVNULL)
     try:
-        result = sh(host_locks.JOBS)
+        result = sh(host_locks.RUNNING_JOBS_SCRIPT)
     finally:
         process.kill()
         process.wait()
@@ -119,7 +121,7 @@ def test_another_program_that_names_them_is_none_of_them() -> None:
     argv = [sys.executable, "-c", "import time; time.sleep(30)", "etcdctl", "snapshot", "save"]
     process = subprocess.Popen(argv, stdin=subprocess.DEVNULL)
     try:
-        assert f" {process.pid}" not in sh(host_locks.JOBS).out
+        assert f" {process.pid}" not in sh(host_locks.RUNNING_JOBS_SCRIPT).out
     finally:
         process.kill()
         process.wait()
@@ -128,12 +130,12 @@ def test_another_program_that_names_them_is_none_of_them() -> None:
 def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
     (tmp_path / "kube-apiserver.yaml").touch()
     (tmp_path / "sign").mkdir()
-    result = sh(distribution.LOOK, tmp_path, tmp_path / "sign", tmp_path / "none")
+    result = sh(distribution.SIGNS_SCRIPT, tmp_path, tmp_path / "sign", tmp_path / "none")
     assert result.ok
     lines = result.out.splitlines()
     assert "pod kube-apiserver" in lines
     assert "pod etcd" not in lines
-    assert distribution.refusal(result.out) is not None, "nothing in it names this host's etcd"
+    assert distribution.find_refusal(result.out) is not None, "nothing in it names this host's etcd"
     assert f"sign {tmp_path / 'sign'}" in lines
     assert f"sign {tmp_path / 'none'}" not in lines
 
@@ -141,18 +143,20 @@ def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_owner_mode_and_label(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
-    assert sh(data_directory.OWNER, data).out == ""
+    assert sh(data_directory.OWNER_SCRIPT, data).out == ""
     (data / "member").mkdir(parents=True)
     data.chmod(0o750)
     (data / "member").chmod(0o700)
     os.chown(data / "member", 2379, 2380)
-    lines = sh(data_directory.OWNER, data).out.splitlines()
+    lines = sh(data_directory.OWNER_SCRIPT, data).out.splitlines()
     assert lines[:2] == ["owner 0 0 750", "member 2379 2380 700"]
     tools = tmp_path / "bin"
     tools.mkdir()
     (tools / "selinuxenabled").write_text("#!/bin/sh\nexit 0\n")
     (tools / "selinuxenabled").chmod(0o755)
-    assert any(line.startswith("label ") for line in sh(data_directory.OWNER, data, path=str(tools)).out.splitlines())
+    assert any(
+        line.startswith("label ") for line in sh(data_directory.OWNER_SCRIPT, data, path=str(tools)).out.splitlines()
+    )
 
 
 @pytest.mark.parametrize(
@@ -178,7 +182,7 @@ def test_owner_mode_and_label(tmp_path: Path) -> None:
     ],
 )
 def test_what_etcd_does_with_a_certificate(line: str, verdict: str, why: str) -> None:
-    (tried,) = client_access.verdicts(Result(0, f"{line}\n"))
+    (tried,) = client_access.parse_handshakes(Result(0, f"{line}\n"))
     assert (tried.verdict, tried.certificate, tried.why) == (verdict, "/a.crt", why)
 
 
@@ -221,10 +225,18 @@ def test_handshakes_by_a_real_openssl(tmp_path: Path) -> None:
         f"{a}.crt",
         f"{a}.key",
     )
-    result = sh(client_access.TRY, *words, "--", "true")
-    assert [t.verdict for t in client_access.verdicts(result)] == ["unusable", "unusable", "silent"]
+    result = sh(client_access.TRY_CERTIFICATES_SCRIPT, *words, "--", "true")
+    assert [t.verdict for t in client_access.parse_handshakes(result)] == ["unusable", "unusable", "silent"]
     assert result.code == 0
     with socket.create_server(("127.0.0.1", 0)) as mute:
-        late = sh(client_access.TRY, f"127.0.0.1:{mute.getsockname()[1]}", f"{a}.crt", "1", *words[-2:], "--", "true")
+        late = sh(
+            client_access.TRY_CERTIFICATES_SCRIPT,
+            f"127.0.0.1:{mute.getsockname()[1]}",
+            f"{a}.crt",
+            "1",
+            *words[-2:],
+            "--",
+            "true",
+        )
     assert has_timed_out(late), "so it is asked again"
     assert late.code != TIMED_OUT, "an etcd without a quorum is silent, which is no check that ran out of time"

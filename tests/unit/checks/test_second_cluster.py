@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.facts.cluster import CONTROL_PLANES
+from runbook.checks.facts.cluster import CONTROL_PLANES_PATH
 from runbook.checks.preflight.members import NEVER_START
-from runbook.checks.preflight.snapshot_content import Obstacle, Unread
-from runbook.checks.preflight.unlisted_members import KEEP_APART, READ_IT, Peers
+from runbook.checks.preflight.snapshot_content import Obstacle, UnreadSnapshot
+from runbook.checks.preflight.unlisted_members import KEEP_APART, MAKE_SNAPSHOT_READABLE, Peers
 from runbook.cluster import member_database, outside_members
 from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.step import Result
@@ -92,17 +92,17 @@ def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
 
 
 def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
-    found = findings(where(CONTROL_PLANES, says(code=1, err="Client.Timeout exceeded while reading body"), on=""))
+    found = findings(where(CONTROL_PLANES_PATH, says(code=1, err="Client.Timeout exceeded while reading body"), on=""))
     assert not [f for f in found if f.check == "ControlPlaneNodes" and f.severity == "ok"]
     assert [f for f in bad(found) if "control-plane-nodes" in f.saw]
 
 
 def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() -> None:
-    unread = Unread(Obstacle.UNREADABLE, "no room")
+    unread = UnreadSnapshot(Obstacle.UNREADABLE, "no room")
     wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
         (f.severity, f.do) for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
-    ] == [("blocks", READ_IT)]
+    ] == [("blocks", MAKE_SNAPSHOT_READABLE)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
     assert [f.severity for f in found if f.check == "Peers"] == ["ok"]

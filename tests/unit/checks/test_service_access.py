@@ -9,7 +9,7 @@ from runbook.model.finding import Severity
 from runbook.model.plan import RepairPlan
 from runbook.model.repairs import Replace, Restart
 from runbook.model.step import RunInputs
-from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
 from tests.fake import sessions
 from tests.support.healthy_facts import healthy
 
@@ -27,23 +27,23 @@ def findings(operation, access, **state):
         "replace": RepairPlan("test", nodes, repair=(Replace("m1"),)),
     }
     host = facts.hosts[0]
-    etcd = replace(host.services.of("etcd"), access=access, **state)
+    etcd = replace(host.services.named("etcd"), access=access, **state)
     host = replace(host, services=replace(host.services, services=(etcd,)))
-    return list(ServicesStart().findings(plans[operation], RunInputs(), replace(facts, hosts=(host,))))
+    return list(ServicesStart().judge_facts(plans[operation], RunInputs(), replace(facts, hosts=(host,))))
 
 
 @pytest.mark.parametrize(
     ("denial", "blocked"),
     [
-        (Denial(Purpose.DATA, DATA, Lack.WRITE, DATA), "keep restart replace"),
-        (Denial(Purpose.DATA, DATA, Lack.EXIST, DATA), "keep restart replace"),
-        (Denial(Purpose.DATA, DATA, Lack.WRITE, "/mnt/behind-a-link"), "keep owner restart replace"),
-        (Denial(Purpose.DATA, DATA, Lack.ENTER, "/var/lib"), "keep owner restart replace"),
-        (Denial(Purpose.DATA, DATA, Lack.OWN, f"{DATA}/member"), "keep"),
-        (Denial(Purpose.DATA, DATA, Lack.CONTENT, f"{DATA}/member/snap/db"), "restart"),
-        (Denial(Purpose.WAL, WAL, Lack.EXIST, WAL), ""),
-        (Denial(Purpose.WAL, WAL, Lack.WRITE, WAL), "keep restart replace"),
-        (Denial(Purpose.INPUT, "/etc/key", Lack.READ, "/etc/key"), "keep owner restart replace"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.WRITE, DATA), "keep restart replace"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.EXIST, DATA), "keep restart replace"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.WRITE, "/mnt/behind-a-link"), "keep owner restart replace"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.ENTER, "/var/lib"), "keep owner restart replace"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.OWN, f"{DATA}/member"), "keep"),
+        (Denial(PathPurpose.DATA, DATA, MissingPermission.CONTENT, f"{DATA}/member/snap/db"), "restart"),
+        (Denial(PathPurpose.WAL, WAL, MissingPermission.EXIST, WAL), ""),
+        (Denial(PathPurpose.WAL, WAL, MissingPermission.WRITE, WAL), "keep restart replace"),
+        (Denial(PathPurpose.INPUT, "/etc/key", MissingPermission.READ, "/etc/key"), "keep owner restart replace"),
     ],
 )
 def test_who_is_blocked(denial, blocked):
@@ -53,7 +53,7 @@ def test_who_is_blocked(denial, blocked):
 
 
 def test_no_empty_cluster_starts_once_the_working_directory_exists():
-    access = Access("0", denials=(Denial(Purpose.HOME, DATA, Lack.EXIST, DATA),))
+    access = Access("0", denials=(Denial(PathPurpose.HOME, DATA, MissingPermission.EXIST, DATA),))
     down = {"is_unit": True, "origin": "etcd.service", "running": False}
     (finding,) = findings("keep", access, **down)
     assert finding.do.index("systemctl stop etcd.service") < finding.do.index("install -d")

@@ -25,7 +25,7 @@ BAD_CONFIG = {"kubelet": {"config_error": "line 3: a tab"}}
 def severities(plan, trouble, inputs=BOUND):
     if not CHECK.concerns(plan, plan.node("m3")):
         return []
-    found = CHECK.findings(plan, inputs, facts_of({"hosts": {"m3": trouble | {"certificates": None}}}))
+    found = CHECK.judge_facts(plan, inputs, facts_of({"hosts": {"m3": trouble | {"certificates": None}}}))
     return [str(one.severity) for one in found if one.host == "m3" and one.do]
 
 

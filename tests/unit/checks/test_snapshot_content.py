@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import running_keys, snapshot_content
-from runbook.cluster.key_listing import LIST, RESTLESS
+from runbook.cluster.key_listing import CONSTANTLY_WRITTEN_KINDS, LIST
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import read_only_script
 from runbook.model.finding import Finding, Severity
@@ -97,7 +97,7 @@ def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty,
     plan = planned(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
     plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
     (told,) = [f for f in findings(plan=plan, fetching=Fetching(plan.snapshot.path)) if f.check == "SnapshotContent"]
-    assert (told.severity, told.do) == ((WARNS, flaws.OLDER) if is_empty else (OK, ""))
+    assert (told.severity, told.do) == ((WARNS, flaws.USE_OLDER_SNAPSHOT) if is_empty else (OK, ""))
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
@@ -156,8 +156,8 @@ def test_nothing_is_known_of_objects_under_another_prefix(tmp_path: Path) -> Non
 
 
 def test_at_most_so_many_are_named() -> None:
-    golden(snapshot_content.shown({f"k{i:02d}": 20 - i for i in range(12)}, 2))
-    golden(snapshot_content.names([str(i) for i in range(23)]))
+    golden(snapshot_content.format_kinds({f"k{i:02d}": 20 - i for i in range(12)}, 2))
+    golden(snapshot_content.format_names([str(i) for i in range(23)]))
 
 
 # --- what would be lost ---
@@ -282,7 +282,7 @@ def ran(
     (tmp_path / "log").write_text("")
     env = os.environ | {"KEYS": str(tmp_path / "keys"), "LOG": str(tmp_path / "log"), "ALIVE": alive, "SIZE": size}
     words = read_only_script(
-        LIST, "https://own", before, str(seconds), "0", RESTLESS, str(tool), "--cacert=x y"
+        LIST, "https://own", before, str(seconds), "0", CONSTANTLY_WRITTEN_KINDS, str(tool), "--cacert=x y"
     ).unmasked_argv()
     done = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
     return Result(done.returncode, done.stdout, done.stderr)
@@ -302,9 +302,9 @@ KEYS = """/registry/a.io/things/n/x 3 9
 
 
 def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
-    found = running_keys.living(ran(tmp_path, KEYS, before="https://dead:2379"))
+    found = running_keys.parse_live_keys(ran(tmp_path, KEYS, before="https://dead:2379"))
     assert found is not None
-    assert (found.revision, found.member, found.whole, found.why) == (91, "11", True, "")
+    assert (found.revision, found.member, found.is_complete, found.why) == (91, "11", True, "")
     assert found.keys == {
         b"/registry/a.io/things/n/x": (9, 3, 0),
         b"/registry/persistentvolumes/pv-1": (7, 7, 0),
@@ -337,25 +337,29 @@ def test_only_the_first_that_lives_lists(tmp_path: Path) -> None:
 @pytest.mark.parametrize("theirs", ["7 89 uid", "0 90 uid", "7 500 other"], ids=["behind", "cut off", "started empty"])
 def test_a_member_lists_if_the_first_may_lack_its_writes(tmp_path: Path, monkeypatch, theirs: str) -> None:
     monkeypatch.setenv("THEIRS", theirs)
-    assert running_keys.living(ran(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")).whole
+    assert running_keys.parse_live_keys(
+        ran(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")
+    ).is_complete
 
 
 def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> None:
-    late = running_keys.living(ran(tmp_path, KEYS, seconds=0))
+    late = running_keys.parse_live_keys(ran(tmp_path, KEYS, seconds=0))
     assert late is not None
-    assert not late.whole
+    assert not late.is_complete
     (tmp_path / "bin/etcdctl").unlink()
     words = read_only_script(LIST, "u", "", "9", "0", "", str(tmp_path / "bin/etcdctl")).unmasked_argv()
     gone = subprocess.run(words, capture_output=True, text=True, check=False)
     assert gone.stdout.startswith("none ")
     failing = read_only_script(LIST, "u", "", "9", "0", "", "false").unmasked_argv()
     dead = subprocess.run(failing, capture_output=True, text=True, check=False)
-    silent = running_keys.living(Result(0, dead.stdout))
+    silent = running_keys.parse_live_keys(Result(0, dead.stdout))
     assert silent is not None
-    assert (silent.whole, silent.revision) == (False, 0)
-    odd = running_keys.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"))
+    assert (silent.is_complete, silent.revision) == (False, 0)
+    odd = running_keys.parse_live_keys(
+        ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n")
+    )
     assert odd is not None
-    assert not odd.whole
+    assert not odd.is_complete
     golden(late.why, odd.why)
 
 

@@ -14,7 +14,7 @@ import pytest
 from runbook.checks.preflight import snapshot_integrity
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import Changed
+from runbook.etcd_files.format.content import FileChanged
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
 from runbook.model.step import Result
@@ -50,7 +50,7 @@ def of(found: Sequence[Finding], *checks: str) -> list[tuple[str, str, Severity]
 
 def summed(sha256: str) -> Change:
     """The host finds this sum of its file."""
-    return where(snapshot_integrity.READ, lambda _n, r: Result(0, r.out.replace("a" * 64, sha256)))
+    return where(snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("a" * 64, sha256)))
 
 
 Buckets = Mapping[str, Mapping[bytes, bytes]]
@@ -132,11 +132,17 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
         (OSError("m2 (cp2.internal:22): no answer for 15 s"), WARNS, "m2 (cp2.internal:22): no answer for 15 s"),
         (TimeoutError("no progress"), BLOCKS, "no progress"),
         (
-            Flawed("/opt/etcd.db", flaws.of_error(Changed("was changed or replaced while it was being fetched"))),
+            Flawed(
+                "/opt/etcd.db", flaws.flaw_from_error(FileChanged("was changed or replaced while it was being fetched"))
+            ),
             BLOCKS,
             "m2: it was changed or replaced while",
         ),
-        (Flawed("/opt/etcd.db", flaws.of_error(NotBolt("has at byte 7 what is no key"))), BLOCKS, "has at byte 7"),
+        (
+            Flawed("/opt/etcd.db", flaws.flaw_from_error(NotBolt("has at byte 7 what is no key"))),
+            BLOCKS,
+            "has at byte 7",
+        ),
     ],
     ids=["lost", "late", "changed", "damaged"],
 )
@@ -151,7 +157,9 @@ def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severit
 
 def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
     """The host tells only that there is no checksum; the file's own head, which came over, how long it was."""
-    cut = where(snapshot_integrity.READ, lambda _n, _r: Result(0, f"size 24576\nmagic edda0ced\nwhole {'a' * 64}\n"))
+    cut = where(
+        snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, _r: Result(0, f"size 24576\nmagic edda0ced\nwhole {'a' * 64}\n")
+    )
     found = findings(
         cut,
         plan=THERE,
@@ -163,7 +171,9 @@ def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
 
 
 def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
-    damaged = where(snapshot_integrity.READ, lambda _n, r: Result(0, r.out.replace("trailer bb", "trailer bc")))
+    damaged = where(
+        snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("trailer bb", "trailer bc"))
+    )
     found = findings(
         damaged, plan=THERE, fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "its checksum is wrong")))
     )

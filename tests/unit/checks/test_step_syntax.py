@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.checks.shell_text import first_program
 from runbook.checks.step_syntax import StepSyntax
 from runbook.model.check import plan_hosts
@@ -23,7 +23,7 @@ def judge(skipped=(), absent=(), **keys):
     check, inputs = StepSyntax(), RunInputs(skipped_steps=skipped, absent=absent)
     commands = {host.name: check.host_commands(Target(plan, inputs, host)) for host in plan_hosts(plan)}
     commands[""] = check.local_commands(plan, inputs)
-    answers = {place: tuple(map(run_here, asked)) for place, asked in commands.items()}
+    answers = {place: tuple(map(run_locally, asked)) for place, asked in commands.items()}
     (finding,) = check.judge(plan, inputs, answers)
     return finding, [place for place, asked in commands.items() if asked]
 

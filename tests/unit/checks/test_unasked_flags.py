@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from runbook.checks.fresh_hosts import bundle as bundle_check
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.model.plan import FreshHosts
 from runbook.model.step import Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
@@ -27,7 +27,9 @@ def test_in_an_accepted_manifest():
 
 def test_on_new_machines():
     files = bundle({"manifests/etcd.yaml": BAD["etcd.yaml"].encode()})
-    fresh = FreshHosts("10.0.1.10:6443", "10.0.0.1:6443", control_plane.of(files).files)
+    fresh = FreshHosts("10.0.1.10:6443", "10.0.0.1:6443", control_plane.parse_control_plane(files).files)
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)
-    answers = Seen({}, {}, looked=bundle_check.BundleComparison(fit.Fit(faults=(), lacks=(), unproven=()), {}))
+    answers = SurveyAnswers(
+        {}, {}, looked=bundle_check.BundleComparison(fit.BundleFit(faults=(), lacks=(), unproven=()), {})
+    )
     assert severities_for_the_flag(bundle_check.BundleFits().judge(plan, BOUND, answers)) == ["warns"]

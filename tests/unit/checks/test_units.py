@@ -39,7 +39,7 @@ def bad_findings(
             result, group = usual(target, command), f"/system.slice/{holder if target.name == 'm2' else 'etcd.service'}"
             return (
                 replace(result, out=result.out.replace(f"/kubepods/{'e' * 64}", group))
-                if listeners.LOOK in words
+                if listeners.LISTENERS_SCRIPT in words
                 else result
             )
         own = kubespray(target.name, IPS[target.name])
@@ -72,7 +72,7 @@ EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
     "masked": (stating(LoadState="masked"), {"Units": "blocks", "EtcdUnit": "blocks"}),
     "another architecture": (lambda one: replace(one, version=""), {"Units": "blocks"}),
     "an alias": (stating(Id="store.service"), {"Units": "blocks"}),
-    "held by another run": (stating(DropInPaths=unit.hold_of("etcd.service")), {"Units": "blocks"}),
+    "held by another run": (stating(DropInPaths=unit.hold_path("etcd.service")), {"Units": "blocks"}),
     "not reloaded": (stating(NeedDaemonReload="yes"), {"Units": "blocks"}),
     "disabled": (stating(UnitFileState="disabled"), {"Units": "warns"}),
     "required": (stating(RequiredBy="flanneld.service"), {"Units": "warns"}),

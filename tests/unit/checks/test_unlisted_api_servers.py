@@ -6,7 +6,7 @@ import pytest
 
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.api_servers import STOP, UNIT_HOST_ADDRESSES, ApiServersListed
+from runbook.checks.preflight.api_servers import STOP_API_SERVER, UNIT_HOST_ADDRESSES, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
 from runbook.etcd_files.format.content import Content
 from runbook.model.generation import OLD_DATA, Generation
@@ -56,4 +56,4 @@ def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -
         inputs,
         surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=check.look(whole, inputs)),
     )
-    assert (found.severity, OTHER in found.saw, STOP in found.do) == ("blocks", True, True)
+    assert (found.severity, OTHER in found.saw, STOP_API_SERVER in found.do) == ("blocks", True, True)

@@ -219,11 +219,14 @@ def test_planned_members_are_not_asked_again() -> None:
 
 
 def test_a_host_may_name_more_than_is_asked() -> None:
-    many = [{**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]} for i in range(outside_members.LIMIT + 1)]
+    many = [
+        {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]}
+        for i in range(outside_members.MAX_UNPLANNED + 1)
+    ]
     (more,) = [f for f in told(data(*many)) if f.host == "m2"]
-    assert f" {outside_members.LIMIT} " in more.saw
+    assert f" {outside_members.MAX_UNPLANNED} " in more.saw
     (late,) = bad(told(where(member_database.NAMED, says("late\n"))))
-    assert f" {unlisted_members.READING} s" in late.saw
+    assert f" {unlisted_members.READING_SECONDS} s" in late.saw
     golden(more.saw, late.saw)
 
 
@@ -268,7 +271,7 @@ def listening(old: str, new: str) -> Change:
         assert old in result.out
         return Result(0, result.out.replace(old, new))
 
-    return where(listeners.LOOK, answer)
+    return where(listeners.LISTENERS_SCRIPT, answer)
 
 
 @pytest.mark.parametrize(
@@ -284,10 +287,10 @@ def listening(old: str, new: str) -> Change:
         (listening(f"container etcd {ETCD} 100", f"container etcd {'f' * 64} 7"), BLOCKS),
         (listening('(("kube-apiserver",pid=200', '(("haproxy",pid=7'), BLOCKS),
         # nothing listens: a dead cluster
-        (where(listeners.LOOK, says("")), OK),
+        (where(listeners.LISTENERS_SCRIPT, says("")), OK),
         # ss shows no process
         (listening(' users:(("etcd",pid=100,fd=7))', ""), OK),
-        (where(listeners.LOOK, says("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
+        (where(listeners.LISTENERS_SCRIPT, says("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
     ],
 )  # fmt: skip
 def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
@@ -305,7 +308,7 @@ def test_the_ports_are_the_plans() -> None:
 def other(port: int, group: str) -> Change:
     """A process that is no container of etcd's has one more socket."""
     lines = f'listen LISTEN 0 9 127.0.0.1:{port} 0.0.0.0:* users:(("etcd",pid=7,fd=3))\nprocess 7 ,7 0::{group}\n'
-    return where(listeners.LOOK, lambda _n, r: Result(0, r.out + lines))
+    return where(listeners.LISTENERS_SCRIPT, lambda _n, r: Result(0, r.out + lines))
 
 
 @pytest.mark.parametrize("port", [2379, 2380, 2381])
@@ -336,7 +339,10 @@ def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:
 
 
 def test_a_runtime_that_fails_is_another_checks() -> None:
-    assert [f.host for f in told(where(listeners.LOOK, says("runtime failed\n")), check="Listeners")] == ["m1", "m3"]
+    assert [f.host for f in told(where(listeners.LISTENERS_SCRIPT, says("runtime failed\n")), check="Listeners")] == [
+        "m1",
+        "m3",
+    ]
 
 
 BACK = replace(BOUND, generation=Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1"))

@@ -19,7 +19,7 @@ UPLOADS = replace(BOUND, crictl_sha256="ab" * 32)
 
 def test_the_run_may_begin(tmp_path: Path) -> None:
     (tmp_path / "crictl").touch(0o755)
-    changes = (where(etcd_tools.MISSING, says("crictl\n")), where("crictl", says(code=127)))
+    changes = (where(etcd_tools.MISSING_TOOLS_SCRIPT, says("crictl\n")), where("crictl", says(code=127)))
     found = bad(findings(*changes, plan=replace(PLAN, tools=Tools(upload=tmp_path)), inputs=UPLOADS))
     assert [(f.check, f.host, f.severity) for f in found] == [("Runtime", "m2", Severity.WARNS)]
 
@@ -34,7 +34,10 @@ class Prepared(FakeHosts):
 def test_after_the_upload_a_dead_runtime_and_a_stranger_on_a_port_block(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
     stranger = healthy_cluster.listening(PLAN.nodes[2]).replace("pid=200", "pid=300")
-    changes = (where("crictl", says(code=1, err="no socket")), where(listeners.LOOK, says(stranger), on="m3"))
+    changes = (
+        where("crictl", says(code=1, err="no socket")),
+        where(listeners.LISTENERS_SCRIPT, says(stranger), on="m3"),
+    )
     found = bad(findings(group="prepared", plan=plan, inputs=UPLOADS, hosts=Prepared(plan, changes)))
     assert {(f.check, f.host, f.severity) for f in found} == {
         ("RuntimeAfterUpload", "m2", Severity.BLOCKS),

@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.earlier_restores import CLUSTER_UID, SNAPSHOT_REVISION, earlier_restores
-from runbook.checks.preflight.revision_bump import beyond, local_revision
+from runbook.checks.preflight.earlier_restores import CLUSTER_UID, SNAPSHOT_REVISION, list_earlier_restores
+from runbook.checks.preflight.revision_bump import read_local_revision, unreachable_revision
 from runbook.cluster.identity import Identity
 from runbook.discovery import settings
 from runbook.discovery.draft import Draft
@@ -20,13 +20,13 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Cluster, NewerCopy, Ssh
 from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.broken_clusters import no_etcd
 from tests.support.healthy_cluster import BOUND, PLAN, RUN, bumped, findings
 
 OTHER = "other-20250101t000000z-0000"
 BILLION = 10**9
-SNAPSHOT = local_revision(PLAN.snapshot.path)
+SNAPSHOT = read_local_revision(PLAN.snapshot.path)
 OUR_PEER, FOREIGN_PEER = PLAN.members[0].peer_urls[0], "https://192.0.2.1:2380"
 WITHOUT_BUMP = replace(PLAN, cluster=Cluster(bump_may_grow=True))
 STORED = Path(__file__).parents[2] / "compat/stored"
@@ -77,8 +77,8 @@ def default_bump():
 
 
 def change_snapshot(monkeypatch, **fields):
-    content = replace(snapshot_content.look(PLAN, BOUND), **fields)
-    monkeypatch.setattr(snapshot_content, "look", lambda *_: content)
+    content = replace(snapshot_content.read_snapshot_content(PLAN, BOUND), **fields)
+    monkeypatch.setattr(snapshot_content, "read_snapshot_content", lambda *_: content)
 
 
 LATE_ROLLBACK = (Event.GENERATION, {"sha256": "a" * 64, "revision": 5, "bump": 4 * BILLION, "token": "t"})
@@ -137,7 +137,7 @@ def test_another_cluster_with_the_same_name_and_addresses_does_not_count(monkeyp
 def test_the_checks_record_what_a_later_run_needs():
     data = {key: value for finding in findings() for key, value in finding.data.items()}
     assert data[SNAPSHOT_REVISION] == SNAPSHOT
-    assert data[CLUSTER_UID] == snapshot_content.look(PLAN, BOUND).identity.uid
+    assert data[CLUSTER_UID] == snapshot_content.read_snapshot_content(PLAN, BOUND).identity.uid
 
 
 @pytest.mark.parametrize("bump", [BILLION, 0])
@@ -169,7 +169,7 @@ def test_runs_without_the_snapshots_revision_add_up_unless_the_snapshot_is_newer
 
 
 def test_bumps_from_the_clock_do_not_add_up():
-    clock = beyond(time.time())
+    clock = unreachable_revision(time.time())
     for day in (1, 2):
         record_run(f"other-2025010{day}t000000z-0000", clock, **{SNAPSHOT_REVISION: None})
     assert clock < default_bump() < clock + 2 * BILLION
@@ -177,7 +177,7 @@ def test_bumps_from_the_clock_do_not_add_up():
 
 def test_the_late_rollback_of_a_released_run_counts(tmp_path):
     shutil.copytree(STORED / "0.5.0/closed/runs", tmp_path / "runs")
-    assert [restore.revision for restore in earlier_restores("test", ())] == [2_000_000_157]
+    assert [restore.revision for restore in list_earlier_restores("test", ())] == [2_000_000_157]
 
 
 def test_a_number_in_the_plan_is_refused_with_one_that_is_obeyed():
@@ -200,45 +200,45 @@ def test_a_number_in_the_plan_is_only_warned_of_if_the_cluster_has_data():
 )
 def test_a_bump_from_the_clock_is_enough_for_one_restore(seconds_later, severity):
     written = time.time() - 600
-    record_run(bump=beyond(written + seconds_later))
-    finding = judged(beyond(written))
+    record_run(bump=unreachable_revision(written + seconds_later))
+    finding = judged(unreachable_revision(written))
     assert finding.severity is severity
     if severity is Severity.BLOCKS:
         assert judged(int(finding.do.split()[-1])).severity is Severity.OK
 
 
 def test_a_new_plan_clears_a_run_that_is_ahead_of_the_clock():
-    ahead = 2 * beyond(time.time())
+    ahead = 2 * unreachable_revision(time.time())
     record_run(bump=ahead, name=Draft.name)
     assert drafted(revision=SNAPSHOT) >= ahead + BILLION
 
 
 def drafted(**source):
-    draft = Draft(ssh=Ssh(), source=Source("s3://backups?latest", **source))
-    settings.bump(draft, ())
+    draft = Draft(ssh=Ssh(), source=SnapshotCandidate("s3://backups?latest", **source))
+    settings.choose_bump(draft, ())
     return draft.bump
 
 
 def test_a_second_total_loss_does_not_add_the_clock_to_the_clock():
-    yesterday = beyond(time.time() - 86400)
-    now = beyond(time.time())
-    assert now <= yesterday + drafted(least_revision=yesterday) <= beyond(time.time())
+    yesterday = unreachable_revision(time.time() - 86400)
+    now = unreachable_revision(time.time())
+    assert now <= yesterday + drafted(least_revision=yesterday) <= unreachable_revision(time.time())
 
 
 def test_data_that_is_ahead_of_the_clock_is_still_raised():
-    ahead = 2 * beyond(time.time())
+    ahead = 2 * unreachable_revision(time.time())
     assert drafted(revision=ahead) >= 10**9
     assert drafted(revision=50, newer_copies=(NewerCopy("etcd.db", ahead),)) > ahead
 
 
 def test_a_bump_that_overtakes_the_clock_is_warned_of():
-    finding = judged(2 * beyond(time.time()))
+    finding = judged(2 * unreachable_revision(time.time()))
     assert finding.severity is Severity.WARNS
     assert judged(int(finding.do.split()[-1])).severity is Severity.OK
 
 
 def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
-    now = beyond(time.time())
+    now = unreachable_revision(time.time())
     ahead = replace(PLAN, newer_copies=(NewerCopy("etcd.db", 2 * now),))
     too_low = judged(now, ahead)
     assert too_low.severity is Severity.WARNS

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.facts.host import SERVER
+from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.verify import etcd, restored_data, workloads
 from runbook.checks.verify.workloads import api_path
-from runbook.cluster.member_questions import own_status
+from runbook.cluster.member_questions import status_question
 from runbook.guidance.findings import group_problems
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
@@ -82,7 +82,7 @@ def test_a_plan_may_do_without() -> None:
 
 def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None:
     balancer = "https://api.internal:6443"
-    behind_it = where(SERVER, says(f"{balancer}\n{balancer}\n"), on="")
+    behind_it = where(API_URLS_SCRIPT, says(f"{balancer}\n{balancer}\n"), on="")
     assert told(behind_it) == []
     found = told(behind_it, where(lambda words: balancer in words, lambda *_: Result(1, err="no route to host"), on=""))
     assert {(f.check, f.severity) for f in found} == {("EndpointAnswers", WARNS)}
@@ -112,7 +112,7 @@ def test_absent_nodes_are_not_missed() -> None:
         c.unmasked_argv()
         for asks in hosts.asked
         for c in asks["m1"]
-        if ("status" in c.unmasked_argv() and c != own_status(m1)) or etcd.HASHES in c.unmasked_argv()
+        if ("status" in c.unmasked_argv() and c != status_question(m1)) or etcd.HASHES in c.unmasked_argv()
     ]
     assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
     assert len(words) == 2
@@ -215,8 +215,8 @@ def test_no_secret_leaves_its_host() -> None:
     """The question throws the object away on the host: only a word of the script's own comes back."""
     (check,) = [c for c in all_checks("verify") if c.id() == "Secrets"]
     (command,) = check.host_commands(Target(PLAN, BOUND, NODES[0]))
-    assert command.unmasked_argv()[2] == workloads.THERE
-    assert '"$@" > /dev/null' in workloads.THERE
+    assert command.unmasked_argv()[2] == workloads.OBJECT_EXISTS_SCRIPT
+    assert '"$@" > /dev/null' in workloads.OBJECT_EXISTS_SCRIPT
 
 
 @pytest.mark.parametrize(
@@ -272,7 +272,10 @@ def test_a_pod_that_the_kubelet_has_yet_to_probe_is_asked_itself(host, passes, c
         running = [c for c in json.loads(result.out)["containers"] if c["state"] == "CONTAINER_RUNNING"]
         return Result(0, json.dumps({"containers": running}))
 
-    changes = [pods(unprobed), where(workloads.PROBES, says(f"http://{host}:2381/readyz\n" if passes else ""), on="")]
+    changes = [
+        pods(unprobed),
+        where(workloads.PROBES_SCRIPT, says(f"http://{host}:2381/readyz\n" if passes else ""), on=""),
+    ]
     if not crashed:
         changes.append(where("ps", without_exits, on="m1"))
     assert [(f.check, f.host) for f in bad(findings(*changes, group="verify"))] == ([] if ready else [("Pods", "m1")])

@@ -45,7 +45,9 @@ def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity)
     assert (found.data == ADVICE_FOR_LATER) == (severity == "warns")
 
 
-@pytest.mark.parametrize(("changes", "working"), [([], ["w1"]), ([where(workers.PAUSE, says(leases_json()), "")], [])])
+@pytest.mark.parametrize(
+    ("changes", "working"), [([], ["w1"]), ([where(workers.AFTER_A_PAUSE_SCRIPT, says(leases_json()), "")], [])]
+)
 def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
     (found,) = [f for f in findings(*changes, group="return", plan=UNLISTED) if f.check == "Workers"]
     assert found.data[WORKING] == working
@@ -53,7 +55,7 @@ def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
 
 @pytest.mark.parametrize("answer", [Result(None, err="connection reset"), Result(0, "flock\n")])
 def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
-    (found,) = bad(findings(where(etcd_tools.MISSING, lambda *_: answer, on="w1.internal")))
+    (found,) = bad(findings(where(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
     assert (found.host, found.severity, found.data) == ("w1.internal", "warns", UNFIT)
 
 
@@ -61,13 +63,13 @@ def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
     hosts = FakeHosts(UNLISTED, [SILENT])
     findings(group="verify", plan=UNLISTED, hosts=hosts)
     sent = [c.unmasked_argv() for asks in hosts.asked for commands in asks.values() for c in commands]
-    assert sum(workloads.UNWELL in words for words in sent) == 1
+    assert sum(workloads.UNHEALTHY_PODS_SCRIPT in words for words in sent) == 1
     assert {words[-1].rpartition("=")[2] for words in sent if "/pods" in words[-1]} == {"m1", "m2", "m3"}
 
 
 def test_of_8000_pods_only_a_few_lines_travel(tmp_path):
     states = ["Running", "Completed", "Pending", "CrashLoopBackOff"] * 2000
     (tmp_path / "table").write_text("".join(f"shop p{n} 0/1 {state} 3 (2m ago) 5d\n" for n, state in enumerate(states)))
-    words = ["sh", "-c", workloads.UNWELL, "runbook", "sh", "-c", "cat table"]
+    words = ["sh", "-c", workloads.UNHEALTHY_PODS_SCRIPT, "runbook", "sh", "-c", "cat table"]
     lines = subprocess.check_output(words, cwd=tmp_path, text=True).splitlines()
     assert (len(lines), lines[0], lines[-1]) == (6, "unwell shop/p2 (Pending)", "counted 4000 8000")

@@ -16,7 +16,7 @@ from runbook.base import process
 from runbook.base.errors import TerminalClosed
 from runbook.cli.confirm import build_confirmer
 
-process.hold()
+process.prepare_streams()
 process.outlive_terminal()
 """
 AWAIT_HANG_UP = """

@@ -252,7 +252,7 @@ def test_ctrl_c_in_a_snapshot_command_names_the_plan(desk: Desk) -> None:
     def pressed(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.backup.arguments.backup_of", pressed)
+    everywhere(desk.patch, "runbook.backup.arguments.load_backup_plan", pressed)
     assert commands_of(desk.type("snapshot", "save", "my plan.yaml", code=130)) == [
         "runbook snapshot save 'my plan.yaml'"
     ]
@@ -530,7 +530,7 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
     error = caught.value
     assert (error.code, error.next) == (code, ("runbook finish x",))
     assert error.reference == {2: "not-confirmed", 130: "interrupted"}[code]
-    golden(error.message, error.true)
+    golden(error.message, error.facts)
 
 
 def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
@@ -709,7 +709,7 @@ def test_a_crash_after_a_run_does_not_look_like_a_failed_run(desk: Desk) -> None
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.view.report.aftercare.to_do", crash)
+    everywhere(desk.patch, "runbook.view.report.aftercare.list_manual_tasks", crash)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=0)
     run = runs.all_runs()[0]
     assert f"{run.id}: complete" in typed.out
@@ -786,12 +786,12 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(desk:
         desk.silent = set()
 
     before = {name: host.tree() for name, host in desk.world.hosts.items()}
-    view = json_lines.Json(io.StringIO())
+    view = json_lines.JsonView(io.StringIO())
     with pytest.raises(UsageError, match=run.id) as caught:
         commands.finish(run, False, confirmed(meanwhile), view)
     assert caught.value.reference == "run-moved-on"
     assert caught.value.next[0] == f"runbook status {run.id}"
-    golden(caught.value.true)
+    golden(caught.value.facts)
     assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
     assert not replay_run(run).finishing
 
@@ -803,7 +803,7 @@ def test_finish_asks_without_holding_the_run(desk: Desk) -> None:
 
     run, free = desk.restore(), []
     commands.finish(
-        run, False, confirmed(lambda: free.append(run.find_engine_process())), json_lines.Json(io.StringIO())
+        run, False, confirmed(lambda: free.append(run.find_engine_process())), json_lines.JsonView(io.StringIO())
     )
     assert free == [None]
     assert replay_run(run).closed

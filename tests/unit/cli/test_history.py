@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from runbook.cli.main import cli
-from runbook.members.recovery.history import Event
+from runbook.members.recovery.history import LogEvent
 from tests.support.golden import golden
 from tests.support.zones import BERLIN, zone
 
@@ -26,11 +26,13 @@ def _log(monkeypatch: pytest.MonkeyPatch) -> None:
     rows = [(THEN, "update", API), (THEN, "update", "leases/shop/web"), (THEN + 600, "delete", WEB)]
     rows += [(THEN + 600, "create", SETTINGS), (THEN + 600, "create", "iam.aws.io/roles/admin")]
     rows += [(int(time.time()) - 60, "create", RECENT)]
-    log = [Event(n, True, at, verb, f"/registry/{key}".encode(), b"", 0) for n, (at, verb, key) in enumerate(rows, 2)]
+    log = [
+        LogEvent(n, True, at, verb, f"/registry/{key}".encode(), b"", 0) for n, (at, verb, key) in enumerate(rows, 2)
+    ]
     monkeypatch.setattr("runbook.cli.history.enter_lab", lambda _: None)
-    monkeypatch.setattr("runbook.cli.history.host_disks", lambda *_: contextlib.nullcontext())
-    monkeypatch.setattr("runbook.cli.history.newest_log", lambda _: SimpleNamespace(name="m1", log=None))
-    monkeypatch.setattr("runbook.cli.history.events", lambda _: iter(log))
+    monkeypatch.setattr("runbook.cli.history.open_host_disks", lambda *_: contextlib.nullcontext())
+    monkeypatch.setattr("runbook.cli.history.read_newest_log", lambda _: SimpleNamespace(name="m1", log=None))
+    monkeypatch.setattr("runbook.cli.history.read_events", lambda _: iter(log))
 
 
 def history(*words: str, code: int = 0) -> Result:

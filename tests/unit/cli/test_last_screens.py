@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.layout import Screen
-from runbook.checks.facts.host import SERVER
+from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Severity
@@ -130,7 +130,7 @@ def on_kubeadm(you: Responder) -> None:
     """The real checks' findings on a cluster with a load balancer, kube-proxy, a CNI, and an etcd with known bugs."""
 
     def change(n, command, healthy):
-        if SERVER in command.argv:
+        if API_URLS_SCRIPT in command.argv:
             return Result(0, "https://10.0.1.100:6443\n")
         return replace(healthy, out=healthy.out.replace("3.5.24", "3.5.16"))
 
@@ -152,7 +152,7 @@ def test_a_whole_preview_has_50_lines_and_explain_has_the_rest(you):
     on_kubeadm(you)
     short = you.desk.type("preview", "--check", "plan.yaml").out
     golden(short)
-    assert Screen(80).rows(short.splitlines()) <= 50
+    assert Screen(80).count_rows(short.splitlines()) <= 50
     for more in ("--explain", "--output=json"):
         whole = you.desk.type("preview", "--check", more, "plan.yaml").out
         assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))
@@ -166,7 +166,7 @@ def test_a_whole_result_has_24_lines(you):
     found["preflight"] = [f for f in found["preflight"] if "about" not in f.data]
     said = you.desk.type("run", "plan.yaml", "--yes").out
     golden(said)
-    assert Screen(80).rows(said.splitlines()) <= 24
+    assert Screen(80).count_rows(said.splitlines()) <= 24
     assert EndpointAnswers.proves in " ".join(said.split())
 
 

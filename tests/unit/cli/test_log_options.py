@@ -19,7 +19,7 @@ from runbook.cli.output import make_listener
 from runbook.hosts.remote_command import log_result
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
-from runbook.view.progress.plain import Plain
+from runbook.view.progress.plain import PlainView
 from tests.fake.desk import Desk
 from tools import docs
 
@@ -76,7 +76,7 @@ def test_a_log_that_cannot_be_written_stops_nothing(desk: Desk, file: str) -> No
 def test_commands_are_logged_without_secrets_and_without_long_output() -> None:
     lines: list[str] = []
     command = Command(("sh", "-c", Script("READ", "a\nb"), Secret("hunter22")))
-    with debug_log.also_to(lines.append):
+    with debug_log.also_logging_to(lines.append):
         log_result("m1", command, Result(0, "the whole database", seconds=0.5))
         log_result("m1", command, Result(3, err="\x1b[2Jno space"))
         log_result("m1", Upload("/tmp/x", "abc", content=b"hunter22"), Result(None, err="no answer"))
@@ -104,7 +104,7 @@ def test_commands_are_logged_without_secrets_and_without_long_output() -> None:
 )
 def test_the_output_of_an_own_step_is_masked_as_in_its_file(output: str) -> None:
     lines: list[str] = []
-    with debug_log.also_to(lines.append):
+    with debug_log.also_logging_to(lines.append):
         log_result("m1", Command(("sh", "-c", "./hold.sh"), on_output=print), Result(1, err=output))
     (line,) = lines
     assert MASK in json.loads(line)["said"]
@@ -119,5 +119,5 @@ class Terminal(io.StringIO):
 def test_the_log_is_never_drawn_over(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    assert isinstance(make_listener("text", Terminal(), io.StringIO(), redraws=False), Plain)
-    assert not isinstance(make_listener("text", Terminal(), io.StringIO()), Plain)
+    assert isinstance(make_listener("text", Terminal(), io.StringIO(), redraws=False), PlainView)
+    assert not isinstance(make_listener("text", Terminal(), io.StringIO()), PlainView)

@@ -68,7 +68,7 @@ def test_two_that_are_part_way_are_listed_with_their_states_and_commands(verb: s
         run_selection.select_run(None, verb)
     error = caught.value
     assert [line.split()[:2] for line in error.message.splitlines()[1:]] == [["b-1", "stuck"], ["a-1", "halted"]]
-    golden(error.true)
+    golden(error.facts)
     wanted = {"resume": ("runbook resume b-1", "runbook resume a-1")}
     wanted["rollback"] = ("runbook rollback b-1 --discard-writes", "runbook rollback a-1")
     assert error.next == wanted[verb]
@@ -232,7 +232,7 @@ def test_an_engine_is_at_work_while_it_holds_the_run() -> None:
     with run.locked():
         found = run.find_engine_process()
         assert found is not None
-        assert (found.pid, found.holder) == (os.getpid(), runs.user_at_machine())
+        assert (found.pid, found.user_at_machine) == (os.getpid(), runs.user_at_machine())
         assert re.search(rf" {os.getpid()} .* {re.escape(runs.user_at_machine())} .* 20\d\d-", str(found))
         assert set(found.document()) == {"pid", "holder", "since", "silent"}
     assert run.find_engine_process() is None

@@ -18,9 +18,9 @@ import pyrage
 import pytest
 import yaml
 
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX, Sidecar
-from runbook.stores.upload import Facts, rfc3339, ship
+from runbook.stores.upload import SnapshotMetadata, rfc3339, upload_snapshot
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.steady import lines_with
@@ -36,7 +36,7 @@ class Desk:
     """A directory with a store, a backup plan and an identity in it."""
 
     def __init__(self, home: Path) -> None:
-        self.home, self.store = home, Files(home / "store")
+        self.home, self.store = home, LocalStore(home / "store")
         self.store.path.mkdir(mode=0o700)
         (home / "identity.txt").write_text(f"{IDENTITY}\n")
         self.plan = home / "a plan.yaml"
@@ -50,7 +50,7 @@ class Desk:
 
     def put(self, days: float = 0, cluster: str = "prod", data: bytes = GOOD, revision: int = 399) -> Sidecar:
         at = datetime.now(UTC) - timedelta(days=days)
-        return ship(self.store, [data], Facts(cluster, at, revision, {"pods": 399}), [KEY])
+        return upload_snapshot(self.store, [data], SnapshotMetadata(cluster, at, revision, {"pods": 399}), [KEY])
 
     def popen(self, *words: object) -> subprocess.Popen[str]:
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "TMPDIR": str(self.home)}
@@ -108,7 +108,7 @@ def test_prune_does_not_leave_only_damaged_snapshots(desk: Desk, last: int, hour
     for sidecar in newer:
         damage(desk.store.path / sidecar.name)
         aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
-        desk.store.write(sidecar.name + SUFFIX, [aged.json().encode()], over=True)
+        desk.store.write(sidecar.name + SUFFIX, [aged.to_json().encode()], overwrite=True)
     desk.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
     progress, _, error = desk.type("prune", desk.plan, "--yes", code=3).stderr.partition("Error: ")
     assert newer[0].name in progress

@@ -10,8 +10,8 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.model.plan import StoreLocation
-from runbook.stores.base import Entry, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.base import StoreEntry, StoreTrouble
+from runbook.stores.files import LocalStore
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -35,11 +35,11 @@ def test_what_is_typed_next_reaches_the_same_store(
 ) -> None:
     """Without its endpoint the command would ask the provider's own store, with this one's credentials."""
 
-    class Silent(Files):
-        def entries(self, *_: object) -> list[Entry]:
+    class Silent(LocalStore):
+        def entries(self, *_: object) -> list[StoreEntry]:
             raise StoreTrouble("it does not answer", "is it there?")
 
-        trial = read = entries  # type: ignore[assignment]
+        require_writable = read = entries  # type: ignore[assignment]
 
     def opened(place: StoreLocation, *_: object) -> Silent:
         if when == "opened":
@@ -63,7 +63,7 @@ def test_a_snapshot_of_another_tool(packed: bool, tmp_path: Path, monkeypatch: p
     (tmp_path / "store").mkdir()
     (tmp_path / "store/etcd-snapshot-m1-1719006129").write_bytes(gzip.compress(data) if packed else data)
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
-    everywhere(monkeypatch, "runbook.backup.arguments.open_store", lambda *_: Files(tmp_path / "store"))
+    everywhere(monkeypatch, "runbook.backup.arguments.open_store", lambda *_: LocalStore(tmp_path / "store"))
     done = CliRunner().invoke(cli, ["snapshot", "verify", "s3://bucket/rke2/etcd-snapshot-m1-1719006129"])
     assert done.exit_code == 0, done.output
     golden(done.stdout)

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.cli.evidence.verify import verify
 from runbook.cli.fleet.report import report
-from runbook.drill.plan import drill_of
+from runbook.drill.plan import drill_for_argument
 from runbook.model.times import parse_time
 from runbook.planfile.load import read
 from tests.unit.discovery.test_init import ALL, Desk
@@ -27,7 +27,7 @@ def test_init_writes_the_time_that_an_age_means(tmp_path: Path, monkeypatch: pyt
 @pytest.mark.parametrize(("at", "warnings"), [("1d ago", 0), ("2999-01-01 00:00 UTC", 1)])
 def test_a_drill_warns_of_a_time_in_the_future(tmp_path: Path, at: str, warnings: int) -> None:
     told: list[str] = []
-    drill = drill_of(f"{tmp_path}?at={at}", told.append)
+    drill = drill_for_argument(f"{tmp_path}?at={at}", told.append)
     assert (parse_time(drill.at) > datetime.now(UTC), len(told)) == (bool(warnings), warnings)
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.data_location import LOOK, Location, answered
+from runbook.cluster.data_location import LOOK, DataLocation, parse_location
 from runbook.cluster.host_config import MemberConfig, Setting
 from runbook.model.step import Result
 from tests.support import members as real
@@ -16,12 +16,12 @@ from tests.support import members as real
 UNIT = "[Mount]\nWhat=/dev/sdb\nWhere = /d/lib/etcd\n"
 
 
-def look(root: Path, files: dict[str, str], data: object = "/d/lib/etcd", port: str = "0") -> Location:
+def look(root: Path, files: dict[str, str], data: object = "/d/lib/etcd", port: str = "0") -> DataLocation:
     for name, text in ({"proc/self/mountinfo": ""} | files).items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
     said = subprocess.check_output(["sh", "-c", LOOK, "x", str(data), "/d/my log/wal", port, root], text=True)
-    return answered(Result(0, said))
+    return parse_location(Result(0, said))
 
 
 @pytest.mark.parametrize(
@@ -47,27 +47,27 @@ def test_fstab(tmp_path: Path, fstab: str, mounted: str, missing: list[str]) -> 
 def test_a_mount_unit_counts_unless_it_is_only_shipped(tmp_path: Path) -> None:
     assert not look(tmp_path, {"usr/lib/systemd/system/d-lib-etcd.mount": UNIT}).unmounted
     (mount,) = look(tmp_path, {"etc/systemd/system/d-lib-etcd.mount": UNIT}).unmounted
-    assert mount.words == ("systemctl", "start", "d-lib-etcd.mount")
+    assert mount.mount_command == ("systemctl", "start", "d-lib-etcd.mount")
 
 
 def test_a_link_into_an_unmounted_disk(tmp_path: Path) -> None:
     (tmp_path / "etcd").symlink_to("/disk/etcd")
     (mount,) = look(tmp_path, {"etc/fstab": "UUID=1 /disk xfs noauto"}, tmp_path / "etcd").unmounted
-    assert (mount.words, mount.at_boot) == (("mount", "/disk"), False)
+    assert (mount.mount_command, mount.at_boot) == (("mount", "/disk"), False)
 
 
 def test_a_directory_inside_the_container() -> None:
     settings = {"data-dir": Setting("/restored", "--data-dir")}
-    assert not answered(Result(0), MemberConfig(origin="etcd.yaml", settings=settings)).off_volume
+    assert not parse_location(Result(0), MemberConfig(origin="etcd.yaml", settings=settings)).off_volume
     inside = MemberConfig(origin="etcd.yaml", settings=settings, on_host=lambda _: None)
-    assert answered(Result(0), inside).off_volume == "--data-dir=/restored"
+    assert parse_location(Result(0), inside).off_volume == "--data-dir=/restored"
 
 
 @pytest.mark.slow
 def test_the_database_of_the_running_member(tmp_path: Path) -> None:
     with real.cluster(1) as (m,):
         port = m.peer.rpartition(":")[2]
-        assert look(tmp_path, {}, m.data, port) == Location(has_database=True)
+        assert look(tmp_path, {}, m.data, port) == DataLocation(has_database=True)
         assert not look(tmp_path, {}).running_on, "another etcd on the host is not the member"
         shutil.copytree((m.data / "member").rename(m.data / "moved") / "snap", m.data / "member/snap")
         assert look(tmp_path, {}, m.data, port).running_on.path == f"{m.data}/moved/snap/db"

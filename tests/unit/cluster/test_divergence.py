@@ -5,24 +5,46 @@ from dataclasses import replace
 import pytest
 
 from runbook.cluster import divergence
-from runbook.cluster.divergence import Point
+from runbook.cluster.divergence import RevisionPoint
 from runbook.cluster.etcd import EndpointStatus
 
 
 @pytest.mark.parametrize(
     ("other", "differs"),
     [
-        *((point, False) for point in (Point(100, 50), Point(110, 50), Point(110, 60), Point(100, 51, 1), Point(0, 9))),
-        *((point, True) for point in (Point(100, 51), Point(110, 61), Point(110, 49), Point(100, 49, 1))),
+        *(
+            (point, False)
+            for point in (
+                RevisionPoint(100, 50),
+                RevisionPoint(110, 50),
+                RevisionPoint(110, 60),
+                RevisionPoint(100, 51, 1),
+                RevisionPoint(0, 9),
+            )
+        ),
+        *(
+            (point, True)
+            for point in (
+                RevisionPoint(100, 51),
+                RevisionPoint(110, 61),
+                RevisionPoint(110, 49),
+                RevisionPoint(100, 49, 1),
+            )
+        ),
     ],
 )
 def test_an_entry_adds_at_most_one_revision(other, differs):
-    assert Point(100, 50).differs_from(other) == other.differs_from(Point(100, 50)) == differs
+    assert RevisionPoint(100, 50).differs_from(other) == other.differs_from(RevisionPoint(100, 50)) == differs
 
 
 def test_a_member_that_fits_both_sides_votes_for_neither():
-    points = {"m1": Point(100, 40), "m2": Point(10, 5), "m3": Point(100, 50), "m4": Point(101, 51)}
-    assert divergence.sides(points) == [("m3", "m4"), ("m1",)]
+    points = {
+        "m1": RevisionPoint(100, 40),
+        "m2": RevisionPoint(10, 5),
+        "m3": RevisionPoint(100, 50),
+        "m4": RevisionPoint(101, 51),
+    }
+    assert divergence.group_into_sides(points) == [("m3", "m4"), ("m1",)]
 
 
 def said(*revisions, leaders=(1, 1, 1)):
@@ -31,18 +53,18 @@ def said(*revisions, leaders=(1, 1, 1)):
 
 
 def test_statuses_must_differ_twice_and_under_one_leader():
-    assert not divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 50))
-    assert not divergence.confirmed(said(50, 50, 9, leaders=(1, 1, 3)), pytest.fail)
-    assert divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 49))
+    assert not divergence.confirm_divergence(said(50, 50, 49), lambda: said(50, 50, 50))
+    assert not divergence.confirm_divergence(said(50, 50, 9, leaders=(1, 1, 3)), pytest.fail)
+    assert divergence.confirm_divergence(said(50, 50, 49), lambda: said(50, 50, 49))
 
 
 def test_silence_neither_confirms_nor_refutes():
-    assert not divergence.confirmed(said(50, 50, 49), dict)
-    assert divergence.confirmed(said(50, 50, 49), [said(50, 50, 49), {}].pop)
+    assert not divergence.confirm_divergence(said(50, 50, 49), dict)
+    assert divergence.confirm_divergence(said(50, 50, 49), [said(50, 50, 49), {}].pop)
 
 
 def test_members_at_different_entries_are_asked_again():
     first = said(50, 50, 40)
     first["m3"] = replace(first["m3"], applied_index=80, raft_index=80)
-    assert divergence.confirmed(first, lambda: said(50, 50, 45))
-    assert not divergence.confirmed(first, [said(50, 50, 50), said(50, 50, 49)].pop)
+    assert divergence.confirm_divergence(first, lambda: said(50, 50, 45))
+    assert not divergence.confirm_divergence(first, [said(50, 50, 50), said(50, 50, 49)].pop)

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from runbook.base.untrusted import ParseError
-from runbook.cluster.address_edits import in_config_map, in_kubeconfig
+from runbook.cluster.address_edits import edit_config_map_endpoint, edit_kubeconfig_endpoint
 
 
 @pytest.mark.parametrize(
@@ -17,19 +17,21 @@ from runbook.cluster.address_edits import in_config_map, in_kubeconfig
     ],
 )
 def test_a_kubeconfig(text):
-    assert in_kubeconfig(text, "a:1", "b:2") == text.replace("a:1", "b:2")
-    assert in_kubeconfig(text, "c:3", "b:2") == text
+    assert edit_kubeconfig_endpoint(text, "a:1", "b:2") == text.replace("a:1", "b:2")
+    assert edit_kubeconfig_endpoint(text, "c:3", "b:2") == text
 
 
 def test_an_error_quotes_no_key():
     with pytest.raises(ParseError) as caught:
-        in_kubeconfig("client-key-data: *S3CRET", "a:1", "b:2")
+        edit_kubeconfig_endpoint("client-key-data: *S3CRET", "a:1", "b:2")
     assert "S3CRET" not in str(caught.value)
 
 
 @pytest.mark.parametrize("before", ["kind: X\n", '{kind: X, "controlPlaneEndpoint": "a:1"}'])
 def test_kubeadm_s_configuration(before):
     key = "ClusterConfiguration"
-    after = in_config_map(json.dumps({"data": {key: before}}), key, "a:1", "[::2]:2")
+    after = edit_config_map_endpoint(json.dumps({"data": {key: before}}), key, "a:1", "[::2]:2")
     assert yaml.safe_load(json.loads(after)["data"][key]) == {"kind": "X", "controlPlaneEndpoint": "[::2]:2"}
-    assert in_config_map(after, key, "a:1", "[::2]:2") == in_config_map("", key, "a:1", "b:2") == ""
+    assert (
+        edit_config_map_endpoint(after, key, "a:1", "[::2]:2") == edit_config_map_endpoint("", key, "a:1", "b:2") == ""
+    )

@@ -19,9 +19,9 @@ from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_with_sequels
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors import dangers
-from runbook.supervisors.flags import Word, etcd_settings
+from runbook.supervisors.flags import Word, parse_etcd_settings
 from runbook.supervisors.static_pods import etcd_pod, manifest_files
-from runbook.supervisors.static_pods.pod_manifest import Elsewhere, StaticPod, manifest
+from runbook.supervisors.static_pods.pod_manifest import ReferencedValues, StaticPod, parse_manifest
 from tests.support import healthy_cluster
 from tests.support.etcd_settings import into_config_file, into_variables
 from tests.support.healthy_cluster import NODES, PLAN
@@ -41,7 +41,7 @@ def read(root: Path, pod: dict[str, Any]) -> StaticPod:
         done = subprocess.run(asks["m1"][0].unmasked_argv(), env=env, capture_output=True, text=True, check=False)
         return {"m1": [Result(done.returncode, done.stdout, done.stderr)]}
 
-    (name,) = found = manifest_files.files(
+    (name,) = found = manifest_files.parse_files(
         ask_with_sequels(ask, {"m1": [manifest_files.read_all(target)]})["m1"][0].out
     )
     parsed = found[name].pod
@@ -50,18 +50,20 @@ def read(root: Path, pod: dict[str, Any]) -> StaticPod:
 
 
 def same_as_kubeadms(pod: StaticPod) -> bool:
-    return not list(etcd_pod.unknown(pod)) and all(pod.flag(f) == manifest(KUBEADMS).flag(f) for f in dangers.NEEDED)
+    return not list(etcd_pod.describe_unclear_settings(pod)) and all(
+        pod.flag(f) == parse_manifest(KUBEADMS).flag(f) for f in dangers.NEEDED_ETCD_SETTINGS
+    )
 
 
 def test_a_configuration_file_overrides_flags_and_variables(tmp_path: Path) -> None:
     pod = yaml.safe_load(KUBEADMS)
     text = into_config_file(pod)
     pod["spec"]["containers"][0]["env"] = [{"name": "ETCD_NAME", "value": "ignored"}]
-    assert str(tmp_path / "etcd.conf.yml") in next(etcd_pod.unknown(read(tmp_path, pod)))
+    assert str(tmp_path / "etcd.conf.yml") in next(etcd_pod.describe_unclear_settings(read(tmp_path, pod)))
     (tmp_path / "etcd.conf.yml").write_text(text)
     assert same_as_kubeadms(read(tmp_path, pod))
     (tmp_path / "etcd.conf.yml").write_text(f"{text}force-new-cluster: yes\n")
-    assert list(etcd_pod.destroys(read(tmp_path, pod)))
+    assert list(etcd_pod.describe_destructive_settings(read(tmp_path, pod)))
 
 
 def test_a_new_directory_would_lack_a_configuration_file_that_is_in_the_old_one() -> None:
@@ -69,8 +71,8 @@ def test_a_new_directory_would_lack_a_configuration_file_that_is_in_the_old_one(
     config = into_config_file(pod)
     pod["spec"]["containers"][0]["command"] = ["etcd", "--config-file=/var/lib/etcd/etcd.yml"]
     text = yaml.safe_dump(pod)
-    file = manifest_files.File("etcd.yaml", "file", text, manifest(text, Elsewhere(config)))
-    (finding,) = HostPath().host(PLAN, NODES[0], {"etcd.yaml": file})
+    file = manifest_files.ManifestFile("etcd.yaml", "file", text, parse_manifest(text, ReferencedValues(config)))
+    (finding,) = HostPath().judge_host(PLAN, NODES[0], {"etcd.yaml": file})
     assert finding.severity is Severity.BLOCKS
     assert "/var/lib/etcd/etcd.yml" in finding.saw
 
@@ -87,7 +89,7 @@ def test_a_value_from_the_pods_fields_is_read_from_its_newest_container(tmp_path
     crictl = tmp_path / "crictl"
     crictl.write_text('#!/bin/sh\nif [ "$1" = ps ]; then echo new; echo old; else cat "$0.$4"; fi\n')
     crictl.chmod(0o755)
-    assert list(etcd_pod.unknown(read(tmp_path, pod)))
+    assert list(etcd_pod.describe_unclear_settings(read(tmp_path, pod)))
     process = {"env": ["OTHER_IP=10.9.9.9", "IP=10.0.1.10", "IP6=::1"]}
     (tmp_path / "crictl.new").write_text(json.dumps({"info": {"runtimeSpec": {"process": process}}}, indent=2))
     assert same_as_kubeadms(read(tmp_path, pod))
@@ -117,8 +119,8 @@ def test_a_value_from_the_pods_fields_is_read_from_its_newest_container(tmp_path
     ],
 )
 def test_the_files_keys(text: str, found: dict[str, str] | None) -> None:
-    settings = etcd_settings([], {"ETCD_CONFIG_FILE": Word("/c")}, text)
-    assert {name: it.value for name, it in settings.found.items()} == {"config-file": "/c", **(found or {})}
+    settings = parse_etcd_settings([], {"ETCD_CONFIG_FILE": Word("/c")}, text)
+    assert {name: it.value for name, it in settings.by_name.items()} == {"config-file": "/c", **(found or {})}
     assert bool(settings.faults) == (found is None)
 
 
@@ -126,7 +128,7 @@ def test_the_files_keys(text: str, found: dict[str, str] | None) -> None:
     ("variable", "value", "starts"), [("ETCD_NAME", "a", 0), ("ETCD_NAME", "", 0), ("ETCD_name", "b", 1)]
 )
 def test_etcd_does_not_start_with_a_flag_and_its_variable(variable: str, value: str, starts: int) -> None:
-    assert bool(etcd_settings([Word("--name=a")], {variable: Word(value)}).faults) != starts
+    assert bool(parse_etcd_settings([Word("--name=a")], {variable: Word(value)}).faults) != starts
 
 
 @pytest.mark.parametrize(

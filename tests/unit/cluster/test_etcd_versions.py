@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.cluster.etcd_versions import Version, better, faults, release
+from runbook.cluster.etcd_versions import Version, known_bugs, recommended_version, release_download
 from tests.support.golden import golden
 
 
@@ -21,21 +21,21 @@ from tests.support.golden import golden
     ids=str,
 )
 def test_known_faults(version: Version) -> None:
-    assert faults(version)
-    golden(*faults(version))
+    assert known_bugs(version)
+    golden(*known_bugs(version))
 
 
 @pytest.mark.parametrize("version", [(3, 5, 24), (3, 5, 26), (3, 6, 5), (3, 6, 16), (3, 7, 0), (3, 4, 34)])
 def test_no_known_fault(version: Version) -> None:
-    assert faults(version) == []
+    assert known_bugs(version) == []
 
 
 def test_each_fault_is_told_once_and_what_is_better_has_none() -> None:
-    assert len(faults((3, 5, 1), (3, 5, 2))) == len(set(faults((3, 5, 1)))) == 3
+    assert len(known_bugs((3, 5, 1), (3, 5, 2))) == len(set(known_bugs((3, 5, 1)))) == 3
     for version in ((3, 5, 1), (3, 6, 0), (3, 7, 0)):
-        assert faults(better(version)) == []
-        assert better(version)[:2] == version[:2]
-    assert better((3, 6, 0)) == (3, 6, 11)
+        assert known_bugs(recommended_version(version)) == []
+        assert recommended_version(version)[:2] == version[:2]
+    assert recommended_version((3, 6, 0)) == (3, 6, 11)
 
 
 @pytest.mark.parametrize(
@@ -47,10 +47,10 @@ def test_each_fault_is_told_once_and_what_is_better_has_none() -> None:
     ],
 )
 def test_a_release_without_known_faults_is_downloaded(version: Version, machine: str, name: str) -> None:
-    command, directory = release(version, machine)
+    command, directory = release_download(version, machine)
     assert directory == f"./{name}"
     assert f"/{name}.tar.gz" in command
 
 
 def test_there_is_no_release_for_every_machine() -> None:
-    assert release((3, 5, 26), "i686") == ("", "")
+    assert release_download((3, 5, 26), "i686") == ("", "")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.hosts.commands import read_only_script
 
@@ -29,7 +29,7 @@ users:
 
 def read(file, without):
     shown = 'read_kubeconfig "$1"; echo $cluster $server $trusts $embedded "${named:+file $named}"'
-    return run_here(read_only_script(f"{KUBECONFIG}\n{without}() {{ false; }}\n{shown}", str(file))).out.split()
+    return run_locally(read_only_script(f"{KUBECONFIG}\n{without}() {{ false; }}\n{shown}", str(file))).out.split()
 
 
 @pytest.mark.usefixtures("kubectl")

@@ -17,7 +17,7 @@ from tests.support.healthy_cluster import PLAN, hash_json
 
 def status(target: Target, *names: str, cluster: int = 0, twice: bool = False) -> Result:
     """``endpoint status -w json`` as etcdctl prints it where only these members are known to answer, exit code 0."""
-    planned, nodes = member_view.planned(target)
+    planned, nodes = member_view.planned_cluster(target)
     ids = [id_ for id_, node in nodes.items() if node.name in names] * (2 if twice else 1)
     listed = []
     for id_ in ids:
@@ -31,8 +31,8 @@ def test_who_does_not_answer_is_named() -> None:
     """A member that was never started has published no client URL: etcdctl does not ask it, and is content."""
     whole = plan(3)
     target = Target(whole, BOUND, whole.nodes[0])
-    assert member_view.endpoints(target, status(target, "m1", "m2", "m3")) == ""
-    one, two = (member_view.endpoints(target, status(target, *names)) for names in (["m1", "m2"], ["m2"]))
+    assert member_view.judge_endpoints(target, status(target, "m1", "m2", "m3")) == ""
+    one, two = (member_view.judge_endpoints(target, status(target, *names)) for names in (["m1", "m2"], ["m2"]))
     assert one.endswith(" m3")
     assert two.endswith(" m1, m3")
     golden(one, two)
@@ -43,7 +43,7 @@ def test_what_is_not_of_the_restored_cluster_is_told_by_its_ids() -> None:
     whole = plan(3)
     target = Target(whole, BOUND, whole.nodes[0])
     found = [
-        member_view.endpoints(target, s)
+        member_view.judge_endpoints(target, s)
         for s in (status(target, "m1", cluster=7), status(target, "m1", "m2", twice=True))
     ]
     assert all(found)
@@ -55,9 +55,9 @@ def test_a_member_may_advertise_several_urls() -> None:
     whole = plan(3)
     target = Target(whole, BOUND, whole.nodes[0])
     seen = status(target, "m1", "m2", "m3", twice=True)
-    assert member_view.endpoints(target, seen) == ""
-    assert member_view.endpoints(target, replace(seen, code=1, err="Failed to get the status of endpoint")) == ""
-    found = member_view.endpoints(target, replace(status(target, "m1", "m2", twice=True), code=1))
+    assert member_view.judge_endpoints(target, seen) == ""
+    assert member_view.judge_endpoints(target, replace(seen, code=1, err="Failed to get the status of endpoint")) == ""
+    found = member_view.judge_endpoints(target, replace(status(target, "m1", "m2", twice=True), code=1))
     assert " m3" in found
     golden(found.partition(": ")[0])
 
@@ -69,8 +69,8 @@ def test_hashes_of_several_urls(code: int) -> None:
 
     def judged(rows: list[object]) -> str:
         result = Result(code, json.dumps(rows), "Failed to get the hash of endpoint")
-        seen = member_view.told_hashes(target, result, result.out)
-        return "none" if seen is None else member_view.hashes(target, seen, "revision 9")
+        seen = member_view.parse_hashes(target, result, result.out)
+        return "none" if seen is None else member_view.judge_hashes(target, seen, "revision 9")
 
     assert judged(hashes * 2) == ""
     assert judged(hashes[:2] * 2) != ""

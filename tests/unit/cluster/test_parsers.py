@@ -35,7 +35,7 @@ def sample(name: str) -> str:
 
 @pytest.mark.parametrize("etcd", ETCD)
 def test_endpoint_status(etcd: str) -> None:
-    seen = parse.endpoint_status(sample(f"etcd-{etcd}-restored-endpoint-status.json"))
+    seen = parse.parse_endpoint_status(sample(f"etcd-{etcd}-restored-endpoint-status.json"))
     assert [s.endpoint for s in seen] == [f"http://127.0.0.1:2379{i}" for i in (2, 3, 1)]
     assert {s.cluster_id for s in seen} == {18055997876533442449}  # above 2^63: unsigned
     assert {s.revision for s in seen} == {1000000051}
@@ -47,7 +47,7 @@ def test_endpoint_status(etcd: str) -> None:
 
 @pytest.mark.parametrize("etcd", ETCD)
 def test_endpoint_status_without_a_quorum(etcd: str) -> None:
-    (seen,) = parse.endpoint_status(sample(f"etcd-{etcd}-noquorum-endpoint-status.json"))
+    (seen,) = parse.parse_endpoint_status(sample(f"etcd-{etcd}-noquorum-endpoint-status.json"))
     assert seen.leader == 0
     assert seen.errors == ("etcdserver: no leader",)
     assert seen.revision == 1000000051
@@ -55,28 +55,30 @@ def test_endpoint_status_without_a_quorum(etcd: str) -> None:
 
 @pytest.mark.parametrize("etcd", ETCD)
 def test_endpoint_status_tells_alarms_and_who_answers(etcd: str) -> None:
-    (full,) = parse.endpoint_status(sample(f"etcd-{etcd}-nospace-endpoint-status.json"))
+    (full,) = parse.parse_endpoint_status(sample(f"etcd-{etcd}-nospace-endpoint-status.json"))
     assert full.errors == ("memberID:13668033151171901709 alarm:NOSPACE",)
-    assert len(parse.endpoint_status(sample(f"etcd-{etcd}-onedown-endpoint-status.json"))) == 2
-    assert parse.endpoint_status("[]") == ()
+    assert len(parse.parse_endpoint_status(sample(f"etcd-{etcd}-onedown-endpoint-status.json"))) == 2
+    assert parse.parse_endpoint_status("[]") == ()
 
 
 @pytest.mark.parametrize(("etcd", "at"), [("3.5.16", None), ("3.6.5", 20)])
 def test_hashkv(etcd: str, at: int | None) -> None:
-    seen = parse.hashkv(sample(f"etcd-{etcd}-hashkv.json"))
+    seen = parse.parse_hashkv(sample(f"etcd-{etcd}-hashkv.json"))
     assert {(s.hash, s.revision, s.compact_revision, s.hash_revision) for s in seen} == {(657143564, 51, -1, at)}
     assert len({s.member_id for s in seen}) == 3
 
 
 @pytest.mark.parametrize("etcd", ETCD)
 def test_alarms(etcd: str) -> None:
-    assert parse.alarms(sample(f"etcd-{etcd}-alarm-empty.json")) == ()
-    assert parse.alarms(sample(f"etcd-{etcd}-alarm-nospace.json")) == (parse.Alarm(13668033151171901709, "NOSPACE"),)
+    assert parse.parse_alarms(sample(f"etcd-{etcd}-alarm-empty.json")) == ()
+    assert parse.parse_alarms(sample(f"etcd-{etcd}-alarm-nospace.json")) == (
+        parse.Alarm(13668033151171901709, "NOSPACE"),
+    )
 
 
 def test_snapshot_status() -> None:
-    old = parse.snapshot_status(sample("etcd-3.5.16-snapshot-status.json"))
-    new = parse.snapshot_status(sample("etcd-3.6.5-snapshot-status.json"))
+    old = parse.parse_snapshot_status(sample("etcd-3.5.16-snapshot-status.json"))
+    new = parse.parse_snapshot_status(sample("etcd-3.6.5-snapshot-status.json"))
     assert (old.revision, old.total_key, old.version) == (51, 58, None)  # 3.5 counts all buckets' entries
     assert (new.revision, new.total_key, new.version) == (51, 50, "3.6.0")
     assert old.total_size == new.total_size == 24576
@@ -85,7 +87,7 @@ def test_snapshot_status() -> None:
 @pytest.mark.parametrize("etcd", ETCD)
 @pytest.mark.parametrize(("when", "token"), [("", "tok1"), ("restored-", "newtok")])
 def test_ids_are_computed_as_etcd_computes_them(etcd: str, when: str, token: str) -> None:
-    seen = parse.member_list(sample(f"etcd-{etcd}-{when}member-list.json"))
+    seen = parse.parse_member_list(sample(f"etcd-{etcd}-{when}member-list.json"))
     ids = parse.member_ids({m.name: m.peer_urls for m in seen.members}, token)
     assert ids == {m.name: m.id for m in seen.members}
     assert parse.cluster_id(ids.values()) == seen.cluster_id
@@ -103,12 +105,12 @@ def test_ids_depend_on_token_and_urls_and_not_on_their_order() -> None:
 @pytest.mark.parametrize("etcd", ETCD)
 @pytest.mark.parametrize("tool", ["etcdctl", "etcdutl"])
 def test_version(etcd: str, tool: str) -> None:
-    assert parse.version(sample(f"etcd-{etcd}-{tool}-version.txt")) == tuple(map(int, etcd.split(".")))
+    assert parse.parse_version(sample(f"etcd-{etcd}-{tool}-version.txt")) == tuple(map(int, etcd.split(".")))
 
 
 def test_a_member_that_never_started_and_a_learner() -> None:
     text = '{"header":{"cluster_id":1},"members":[{"ID":7,"peerURLs":["https://x:2380"],"isLearner":true}]}'
-    (member,) = parse.member_list(text).members
+    (member,) = parse.parse_member_list(text).members
     assert (member.name, member.client_urls, member.is_learner) == ("", (), True)
 
 
@@ -116,7 +118,7 @@ def test_a_member_that_never_started_and_a_learner() -> None:
 
 
 def test_containers() -> None:
-    seen = crictl.containers(sample("crictl-ps.json"))
+    seen = crictl.parse_containers(sample("crictl-ps.json"))
     assert [(c.name, c.namespace, c.pod, c.state, c.running) for c in seen] == [
         ("etcd", "kube-system", "etcd-m1", "CONTAINER_RUNNING", True),
         ("etcd", "kube-system", "etcd-m1", "CONTAINER_EXITED", False),
@@ -129,18 +131,18 @@ def test_containers() -> None:
 
 @pytest.mark.parametrize("text", ['{"containers": []}', '{"containers": null}'])
 def test_no_containers(text: str) -> None:
-    assert crictl.containers(text) == ()
+    assert crictl.parse_containers(text) == ()
 
 
 @pytest.mark.parametrize("text", ["{}", "[]", '{"items": []}', '{"containers": {}}', ""])
 def test_what_is_no_list_of_containers_is_not_read_as_an_empty_one(text: str) -> None:
     with pytest.raises(ParseError):
-        crictl.containers(text)
+        crictl.parse_containers(text)
 
 
 def test_sandboxes() -> None:
     """A label or a name with "etcd" in it makes no control-plane pod of another."""
-    seen = crictl.sandboxes(sample("crictl-pods.json"))
+    seen = crictl.parse_sandboxes(sample("crictl-pods.json"))
     assert [(s.pod, s.namespace, s.component, s.state, s.ready) for s in seen] == [
         ("etcd-m1", "kube-system", "etcd", "SANDBOX_READY", True),
         ("etcd-m1", "kube-system", "etcd", "SANDBOX_NOTREADY", False),
@@ -148,19 +150,19 @@ def test_sandboxes() -> None:
         ("kube-apiserver-m1", "kube-system", "kube-apiserver", "SANDBOX_NOTREADY", False),
         ("etcd-m1", "monitoring", "", "SANDBOX_READY", True),
     ]
-    assert crictl.sandboxes('{"items": []}') == crictl.sandboxes('{"items": null}') == ()
-    (odd,) = crictl.sandboxes('{"items": [{"id": "1", "state": "SANDBOX_WHATEVER"}]}')
+    assert crictl.parse_sandboxes('{"items": []}') == crictl.parse_sandboxes('{"items": null}') == ()
+    (odd,) = crictl.parse_sandboxes('{"items": [{"id": "1", "state": "SANDBOX_WHATEVER"}]}')
     assert odd.ready, "whatever is not known to be stopped may start a container"
 
 
 @pytest.mark.parametrize("text", ["{}", "[]", '{"containers": []}', '{"items": {}}', "", '{"items": [{"id": "1"}]}'])
 def test_what_is_no_list_of_sandboxes_is_not_read_as_an_empty_one(text: str) -> None:
     with pytest.raises(ParseError):
-        crictl.sandboxes(text)
+        crictl.parse_sandboxes(text)
 
 
 def test_nodes() -> None:
-    seen = kubernetes.nodes(sample("kube-1.32-nodes.json"))
+    seen = kubernetes.parse_nodes(sample("kube-1.32-nodes.json"))
     assert [(n.name, n.ready, n.why, n.control_plane) for n in seen] == [
         ("m1", True, "", True),
         ("m2", True, "", True),
@@ -171,7 +173,7 @@ def test_nodes() -> None:
 
 
 def test_pods() -> None:
-    seen = {p.name: p for p in kubernetes.pods(sample("kube-1.32-pods.json"))}
+    seen = {p.name: p for p in kubernetes.parse_pods(sample("kube-1.32-pods.json"))}
     assert len(seen) == 14
     assert (seen["etcd-m1"].phase, seen["etcd-m1"].ready, seen["etcd-m1"].node) == ("Running", True, "m1")
     web = seen["web-0"]
@@ -180,20 +182,23 @@ def test_pods() -> None:
 
 
 def test_readyz() -> None:
-    assert kubernetes.readyz(sample("kubectl-1.32.4-readyz.err")) == ("etcd", "poststarthook/rbac/bootstrap-roles")
-    assert kubernetes.readyz("[+]ping ok\n[-]etcd failed: reason withheld\n") == ("etcd",)
-    assert kubernetes.readyz("[+]ping ok\n[+]etcd ok\nreadyz check passed\n") == ()
-    assert kubernetes.readyz("ok") == ()
+    assert kubernetes.parse_readyz(sample("kubectl-1.32.4-readyz.err")) == (
+        "etcd",
+        "poststarthook/rbac/bootstrap-roles",
+    )
+    assert kubernetes.parse_readyz("[+]ping ok\n[-]etcd failed: reason withheld\n") == ("etcd",)
+    assert kubernetes.parse_readyz("[+]ping ok\n[+]etcd ok\nreadyz check passed\n") == ()
+    assert kubernetes.parse_readyz("ok") == ()
     with pytest.raises(ParseError, match="refused"):
-        kubernetes.readyz(sample("kubectl-1.32.4-refused.err"))
+        kubernetes.parse_readyz(sample("kubectl-1.32.4-refused.err"))
 
 
 # --- manifests ---
 
 
 def test_etcd_manifest() -> None:
-    pod = pod_manifest.manifest(sample("kubeadm-1.30-etcd-m2.yaml"))
-    assert (pod.name, pod.namespace, pod.container) == ("etcd", "kube-system", "etcd")
+    pod = pod_manifest.parse_manifest(sample("kubeadm-1.30-etcd-m2.yaml"))
+    assert (pod.name, pod.namespace, pod.container_name) == ("etcd", "kube-system", "etcd")
     assert pod.flag("name") == "m2"
     assert pod.urls("initial-advertise-peer-urls") == ("https://10.0.1.11:2380",)
     assert (pod.data_dir, pod.wal_dir) == ("/var/lib/etcd", "")
@@ -208,7 +213,7 @@ def test_etcd_manifest() -> None:
 
 
 def test_apiserver_manifest() -> None:
-    pod = pod_manifest.manifest(sample("kubeadm-1.30-kube-apiserver-m1.yaml"))
+    pod = pod_manifest.parse_manifest(sample("kubeadm-1.30-kube-apiserver-m1.yaml"))
     assert pod.flag("secure-port") == "6443"
     assert pod.urls("etcd-servers") == ("https://127.0.0.1:2379",)
     assert pod.runs("kube-apiserver")
@@ -237,7 +242,7 @@ spec:
 
 
 def test_manifest_in_other_spellings() -> None:
-    pod = pod_manifest.manifest(POD)
+    pod = pod_manifest.parse_manifest(POD)
     assert pod.namespace == "default"
     assert {name: it.value for name, it in pod.settings.items()} == {
         "data-dir": "/data/member-of",
@@ -269,7 +274,7 @@ def test_manifest_in_other_spellings() -> None:
 )
 def test_no_manifest(text: str) -> None:
     with pytest.raises(ParseError) as caught:
-        pod_manifest.manifest(text)
+        pod_manifest.parse_manifest(text)
     golden("".join(str(caught.value).partition("YAML")[:2]))  # the rest is PyYAML's
 
 
@@ -279,7 +284,7 @@ def test_no_manifest(text: str) -> None:
 def test_certificate() -> None:
     """As another reader of it, openssl, sees it."""
     text = certificate("DNS:localhost, DNS:m1, IP Address:10.0.1.10, IP Address:::1")
-    cert = certificates.certificate(f"Certificate:\n  some words\n{text}{certificate()}")
+    cert = certificates.parse_certificate(f"Certificate:\n  some words\n{text}{certificate()}")
     assert cert.names == ("localhost", "m1", "10.0.1.10", "::1")
     argv = ["openssl", "x509", "-noout", "-subject", "-fingerprint", "-sha256", "-enddate"]
     seen = subprocess.run(argv, input=text, capture_output=True, text=True, check=True).stdout
@@ -287,7 +292,7 @@ def test_certificate() -> None:
     assert f"{cert.not_after:%H:%M:%S %Y} GMT" in seen
     assert cert.not_before < datetime.now(UTC) < cert.not_after
     assert (cert.subject, cert.issuer) == ("CN=m1", "CN=ca")
-    assert certificates.certificate(certificate()).names == ()
+    assert certificates.parse_certificate(certificate()).names == ()
 
 
 PEM = certificate()
@@ -298,27 +303,27 @@ PEM = certificate()
 )
 def test_no_certificate(bad: str) -> None:
     with pytest.raises(ParseError):
-        certificates.certificate(bad)
+        certificates.parse_certificate(bad)
 
 
 # --- nonsense ---
 
 PARSERS: dict[str, tuple[Callable[[str], Any], str]] = {
-    "containers": (crictl.containers, "crictl-ps.json"),
-    "sandboxes": (crictl.sandboxes, "crictl-pods.json"),
-    "endpoint_status": (parse.endpoint_status, "etcd-3.6.5-endpoint-status.json"),
-    "hashkv": (parse.hashkv, "etcd-3.6.5-hashkv.json"),
-    "member_list": (parse.member_list, "etcd-3.5.16-member-list.json"),
-    "alarms": (parse.alarms, "etcd-3.5.16-alarm-nospace.json"),
-    "snapshot_status": (parse.snapshot_status, "etcd-3.6.5-snapshot-status.json"),
-    "nodes": (kubernetes.nodes, "kube-1.32-nodes.json"),
-    "pods": (kubernetes.pods, "kube-1.32-pods.json"),
-    "manifest": (pod_manifest.manifest, "kubeadm-1.30-etcd-m1.yaml"),
+    "containers": (crictl.parse_containers, "crictl-ps.json"),
+    "sandboxes": (crictl.parse_sandboxes, "crictl-pods.json"),
+    "endpoint_status": (parse.parse_endpoint_status, "etcd-3.6.5-endpoint-status.json"),
+    "hashkv": (parse.parse_hashkv, "etcd-3.6.5-hashkv.json"),
+    "member_list": (parse.parse_member_list, "etcd-3.5.16-member-list.json"),
+    "alarms": (parse.parse_alarms, "etcd-3.5.16-alarm-nospace.json"),
+    "snapshot_status": (parse.parse_snapshot_status, "etcd-3.6.5-snapshot-status.json"),
+    "nodes": (kubernetes.parse_nodes, "kube-1.32-nodes.json"),
+    "pods": (kubernetes.parse_pods, "kube-1.32-pods.json"),
+    "manifest": (pod_manifest.parse_manifest, "kubeadm-1.30-etcd-m1.yaml"),
 }
 TEXTS: dict[str, tuple[Callable[[str], Any], str]] = {
     **PARSERS,
-    "readyz": (kubernetes.readyz, "kubectl-1.32.4-readyz.err"),
-    "version": (parse.version, "etcd-3.5.16-etcdctl-version.txt"),
+    "readyz": (kubernetes.parse_readyz, "kubectl-1.32.4-readyz.err"),
+    "version": (parse.parse_version, "etcd-3.5.16-etcdctl-version.txt"),
 }
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=5),
@@ -382,5 +387,5 @@ def test_numbers_of_more_than_64_bits_are_refused() -> None:
     good = sample("etcd-3.5.16-snapshot-status.json")
     for bad in (str(2**64), "-1", "1.0", '"x"', "true", "null"):
         with pytest.raises(ParseError, match="revision"):
-            parse.snapshot_status(good.replace('"revision":51', f'"revision":{bad}'))
-    assert parse.snapshot_status(good.replace('"revision":51', '"revision":"51"')).revision == 51
+            parse.parse_snapshot_status(good.replace('"revision":51', f'"revision":{bad}'))
+    assert parse.parse_snapshot_status(good.replace('"revision":51', '"revision":"51"')).revision == 51

@@ -71,16 +71,16 @@ class Host:
 
     def found(self) -> dict[str, tuple[str, str]]:
         before = sorted(self.root.rglob("*"))
-        found = tools.found(self.ask(tools.where(self.target)))
+        found = tools.parse_located(self.ask(tools.locate_question(self.target)))
         assert sorted(self.root.rglob("*")) == before, "a question changes nothing"
         return {name: (it.origin, it.version) for name, it in found.items()}
 
     def gather(self) -> Result:
-        Path(tools.directory(self.target)).mkdir(parents=True, exist_ok=True)
+        Path(tools.tools_directory(self.target)).mkdir(parents=True, exist_ok=True)
         return self.ask(tools.gather(self.target)[0])
 
     def staged(self, name: str) -> str:
-        return self.ask(Command((tools.staged(self.target, name), "version"))).out.strip()
+        return self.ask(Command((tools.staged_path(self.target, name), "version"))).out.strip()
 
 
 @pytest.fixture
@@ -154,7 +154,7 @@ def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host, own: 
     host.etcd_tools("packed/usr/local/bin", "3.5.24")
     assert host.found() == both("unopened", "")
     assert host.gather().ok
-    assert sorted(os.listdir(tools.directory(host.target))) == ["etcdctl", "etcdutl"]
+    assert sorted(os.listdir(tools.tools_directory(host.target))) == ["etcdctl", "etcdutl"]
     assert host.staged("etcdutl") == "etcdutl version: 3.5.24"
 
 
@@ -171,7 +171,7 @@ def test_a_question_to_etcd_starts_no_kubectl(host: Host, own: str, used: str) -
     host.program("bin/kubectl", ': > "$HOME/started"')
     host.etcd_tools("bin", own)
     host.container("dead", "3.5.24")
-    assert used in host.ask(Command((*tools.early(host.target, "etcdctl"), "version"))).out
+    assert used in host.ask(Command((*tools.early_argv(host.target, "etcdctl"), "version"))).out
     assert not (host.root / "started").exists()
 
 
@@ -181,7 +181,7 @@ def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_l
     host.etcd_tools("bin", "3.6.5")
     assert host.found() == both("unopened", "")
     assert "spec.tools.upload" in host.gather().err
-    assert os.listdir(tools.directory(host.target)) == []
+    assert os.listdir(tools.tools_directory(host.target)) == []
 
 
 @pytest.mark.parametrize("image", ["registry.example/etcd@sha256:ab", "registry.example/etcd:3.5.9-0"])
@@ -236,15 +236,15 @@ def test_only_what_is_not_uploaded_is_gathered(host: Host) -> None:
     target = replace(
         target, plan=replace(PLAN, tools=Tools(upload=host.root)), inputs=replace(target.inputs, crictl_sha256="ab")
     )
-    assert tools.of_hosts(target.plan, target.inputs) == tools.ETCD_TOOLS
-    assert tools.of_hosts(target.plan, replace(target.inputs, etcdutl_sha256="cd")) == ("etcdctl",)
+    assert tools.tools_from_hosts(target.plan, target.inputs) == tools.ETCD_TOOLS
+    assert tools.tools_from_hosts(target.plan, replace(target.inputs, etcdutl_sha256="cd")) == ("etcdctl",)
     host.program("run/tools/crictl", "echo uploaded")
     assert host.ask(tools.with_crictl(target, Command(("crictl",)))).out == "uploaded\n"
 
 
 def test_a_run_of_the_last_release_keeps_using_the_hosts_tools(host: Host) -> None:
     old = replace(host.target, inputs=tools.as_journalled(RunInputs(run="run"), {"etcdctl_sha256": ""}))
-    assert (tools.staged(old, "etcdutl"), tools.gather(old)) == ("etcdutl", [])
+    assert (tools.staged_path(old, "etcdutl"), tools.gather(old)) == ("etcdutl", [])
 
 
 def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
@@ -278,8 +278,8 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
         client_url, peer_url = (f"https://127.0.0.1:{server.getsockname()[1]}" for server in (own, peer))
         node = replace(host.target.node, client_urls=(client_url,), peer_urls=(peer_url,))
         target = Target(replace(PLAN, nodes=(node,)), RunInputs(), node)
-        members = clients.of_quorum(target, clients.etcdctl(target, "member", "list", early=True))
-        questions = (members, clients.early_nodes(target, "/nodes", 10))
+        members = clients.requiring_quorum(target, clients.etcdctl(target, "member", "list", early=True))
+        questions = (members, clients.early_nodes_question(target, "/nodes", 10))
         with socket.create_connection(peer.getsockname(), source_address=("127.0.0.1", 0)):
             last = [host.ask(question).out.split()[-1] for question in questions]
     assert last == (["--command-timeout=500ms", "--request-timeout=1s"] if hurried else ["list", "/nodes"])
@@ -304,7 +304,7 @@ def test_an_api_server_is_not_waited_for_if_its_etcd_has_no_node(host: Host, ans
     host.program("bin/etcdctl", f'case "$*" in version) echo "etcdctl version: 3.5.24" ;; {answers} esac')
     with socket.create_server(("127.0.0.1", 0)) as own:
         node = replace(host.target.node, client_urls=(f"https://127.0.0.1:{own.getsockname()[1]}",))
-        question = clients.early_nodes(Target(replace(PLAN, nodes=(node,)), RunInputs(), node), "/nodes", 10)
+        question = clients.early_nodes_question(Target(replace(PLAN, nodes=(node,)), RunInputs(), node), "/nodes", 10)
         result = host.ask(question)
         assert (result.out.split()[-1], has_timed_out(result)) == ("/nodes" if waits else "--request-timeout=2s", waits)
         if not waits:
@@ -316,14 +316,16 @@ def test_an_api_server_is_not_waited_for_if_its_etcd_has_no_node(host: Host, ans
 def test_only_an_api_server_that_may_reach_etcd_gets_more_time(host: Host, health: str, last: str) -> None:
     host.program("bin/ss", "exit 1")
     host.program("bin/kubectl", f'case "$*" in */readyz/etcd*) echo "{health}" >&2; exit 1 ;; esac; echo "$*"')
-    assert host.ask(with_longer_timeout(clients.early_nodes(host.target, "/nodes", 10))).out.split()[-1] == last
+    assert (
+        host.ask(with_longer_timeout(clients.early_nodes_question(host.target, "/nodes", 10))).out.split()[-1] == last
+    )
 
 
 def test_each_try_mounts_the_image_at_a_new_target(host: Host) -> None:
     host.program("bin/ctr", CTR)
     host.etcd_tools("packed/usr/local/bin", "3.5.24")
     assert host.gather().ok
-    Path(tools.staged(host.target, "etcdctl")).unlink()
+    Path(tools.staged_path(host.target, "etcdctl")).unlink()
     assert host.gather().ok
 
 
@@ -353,7 +355,7 @@ def test_etcdctl_is_found_once_for_a_connection_unless_it_vanishes(host: Host, m
 
     monkeypatch.setattr(remote_command, "_ask_with_retry", send)
     link = Link(Address("m1", "m1.invalid"))
-    question = Command((*tools.early(host.target, "etcdctl"), "member"))
+    question = Command((*tools.early_argv(host.target, "etcdctl"), "member"))
     host.container("dead", "3.5.24")
     assert "3.5.24" in remote_command.ask(link, [question])[0].out
     host.etcd_tools("bin", "3.6.5")  # a search would prefer this one
@@ -370,13 +372,13 @@ def test_another_process_with_the_same_id_gives_no_program(host: Host, later: in
     host.etcd_tools("bin", "3.6.5")
     born = int(Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[19])
     known = f"etcdctl\n{born - later}:/proc/{os.getpid()}/root{host.root}/inside/etcdctl"
-    assert used in host.ask(Command((*tools.early(host.target, "etcdctl")[:-1], known, "member"))).out
+    assert used in host.ask(Command((*tools.early_argv(host.target, "etcdctl")[:-1], known, "member"))).out
 
 
 def test_a_known_etcdutl_is_not_searched_for_until_it_is_gone(host: Host) -> None:
     host.container("c1", "3.5.24")
-    path = tools.found(host.ask(tools.where(host.target)))["etcdutl"].path
-    question = Command((*tools.early(host.target, "etcdutl", known_path=path), "snapshot"))
+    path = tools.parse_located(host.ask(tools.locate_question(host.target)))["etcdutl"].path
+    question = Command((*tools.early_argv(host.target, "etcdutl", known_path=path), "snapshot"))
     host.program("bin/ctr", "exit 1")
     assert "3.5.24" in host.ask(question).out
     Path(path).unlink()

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from runbook.demo.desk import Failed
+from runbook.demo.desk import DemoFailed
 from runbook.demo.narrator import Narrator
 from runbook.demo.story import PREFIX, Story
 
@@ -30,7 +30,7 @@ def test_one_member_with_wrong_data_fails_it(values, revision):
         SimpleNamespace(name="m2", says=answer(values, revision)),
     ]
     cluster = SimpleNamespace(hosts=hosts, desk=None, etcdctl=lambda host, *_: host.says)
-    with pytest.raises(Failed, match="m2") as failure:
+    with pytest.raises(DemoFailed, match="m2") as failure:
         Story(cluster, Narrator(io.StringIO())).prove("resume", RIGHT, above=10)
     assert (failure.value.code, failure.value.reference) == (1, "demo-failed")
 

@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 
 from runbook.demo import programs
-from runbook.lab.errors import Missing
+from runbook.lab.errors import MissingProgram
 
 
 def not_debian(_cache):
-    raise Missing("this is not Debian")
+    raise MissingProgram("this is not Debian")
 
 
 @pytest.fixture
@@ -59,7 +59,7 @@ def test_a_failed_download_is_named_and_leaves_nothing(fault, named, published, 
         (tmp_path / "kubectl").unlink()
     else:
         monkeypatch.setattr("platform.machine", lambda: "s390x")
-    with pytest.raises(Missing, match=named):
+    with pytest.raises(MissingProgram, match=named):
         programs.obtain(release, not_debian, tmp_path / "spare")
     assert [path.name for path in (tmp_path / "cache").iterdir()] == [".lock"]
 

@@ -25,7 +25,7 @@ from runbook.base import redaction
 from runbook.base.errors import UsageError
 from runbook.diagnose import ask_hosts, collect, questions, scripts
 from runbook.diagnose.archive import Archive
-from runbook.diagnose.manifest import Contents
+from runbook.diagnose.manifest import ArchiveContents
 from runbook.model.plan import Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from tests.fake.desk import Desk
@@ -51,7 +51,7 @@ class Hosts:
         self.closed = False
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        if any(frame.f_code is collect._facts.__code__ for frame, _ in traceback.walk_stack(sys._getframe())):
+        if any(frame.f_code is collect._collect_facts.__code__ for frame, _ in traceback.walk_stack(sys._getframe())):
             return {name: (Result(127, err="not found"),) * len(commands) for name, commands in asks.items()}
         assert len(asks) == 1, "each host is asked by itself"
         return {name: tuple(self._one(name, c) for c in commands) for name, commands in asks.items()}
@@ -174,7 +174,8 @@ def test_a_run_brings_its_journal_and_report(desk: Desk) -> None:
     assert manifest["run"] == run.id
     assert run.id in summary(out)
     assert (
-        run.id in questions.topics(Target(desk.plan, RunInputs(run.id), desk.plan.nodes[0]))[2].command.unmasked_argv()
+        run.id
+        in questions.list_topics(Target(desk.plan, RunInputs(run.id), desk.plan.nodes[0]))[2].command.unmasked_argv()
     )
 
 
@@ -202,10 +203,10 @@ def test_the_run_that_is_part_way_is_meant_before_one_that_is_not(desk: Desk) ->
 def test_a_worker_is_asked_what_it_can_tell() -> None:
     node = plan(1).nodes[0]
     worker = Worker("w 1/..", node.ssh, node.paths)
-    names = {t.name for t in questions.topics(Target(replace(plan(1), workers=(worker,)), RunInputs(), worker))}
+    names = {t.name for t in questions.list_topics(Target(replace(plan(1), workers=(worker,)), RunInputs(), worker))}
     assert names == {t for t in LISTED if t not in ("manifests", "encryption", "certificates", "apiserver-log")
                      and not t.startswith("etcd-") and t != "kubernetes"}  # fmt: skip
-    assert {t.name for t in questions.topics(Target(plan(1), RunInputs(), node))} == LISTED
+    assert {t.name for t in questions.list_topics(Target(plan(1), RunInputs(), node))} == LISTED
 
 
 # Hosts that are half dead.
@@ -516,14 +517,14 @@ def test_a_plan_needs_no_ending(desk: Desk) -> None:
 
 
 def test_at_worst_a_round_trip_takes_no_longer_than_all_have() -> None:
-    topics = questions.topics(Target(plan(3), RunInputs(), plan(3).nodes[0]))
+    topics = questions.list_topics(Target(plan(3), RunInputs(), plan(3).nodes[0]))
     while topics:
-        batch = ask_hosts._batch(topics)
-        assert len(batch) == 1 or sum(t.command.timeout for t in batch) <= ask_hosts.BATCH
+        batch = ask_hosts._next_batch(topics)
+        assert len(batch) == 1 or sum(t.command.timeout for t in batch) <= ask_hosts.BATCH_SECONDS
         assert all(t.command.timeout <= 14 for t in batch)
         topics = topics[len(batch) :]
 
 
 def test_a_silent_host_is_told_with_its_name_once() -> None:
-    contents = Contents("x", "y", "", hosts={"m1": "no route", "m2": "no answer"})
-    assert contents.missing() == ["m1: no route", "m2: no answer"]
+    contents = ArchiveContents("x", "y", "", hosts={"m1": "no route", "m2": "no answer"})
+    assert contents.list_missing() == ["m1: no route", "m2: no answer"]

@@ -69,8 +69,8 @@ def test_a_line_longer_than_that_is_left_out() -> None:
 
 def test_megabytes_take_no_time(shell: list[str]) -> None:
     began = sum(os.times()[2:4])
-    done = ran(shell, scripts.ONE, "sh", "-c", "seq 1000000 1900000", cap=questions.LOG)
-    assert len(done.stdout) > questions.LOG - 100
+    done = ran(shell, scripts.ONE, "sh", "-c", "seq 1000000 1900000", cap=questions.MAX_LOG_BYTES)
+    assert len(done.stdout) > questions.MAX_LOG_BYTES - 100
     assert done.stdout.endswith("1900000\n")
     assert sum(os.times()[2:4]) - began < 15, "seconds of CPU, which a busy machine does not prolong"
 
@@ -193,7 +193,7 @@ def test_what_the_commands_of_a_run_printed(tmp_path: Path, run: str) -> None:
 def test_nothing_that_is_asked_changes_anything() -> None:
     """No redirection into a file, and no program that writes: read-only is more than a word."""
     node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[0])
-    for topic in questions.topics(node):
+    for topic in questions.list_topics(node):
         assert not topic.command.changes
         text = str(topic.command.argv[2]).replace('kill -s USR1 "$$"', "")  # `must` ends only its own script
         bare = text.replace("2>&1", "").replace("2> /dev/null", "").replace("> /dev/null", "")
@@ -205,7 +205,7 @@ def test_nothing_that_is_asked_changes_anything() -> None:
 
 def test_what_is_asked_of_a_node_is_about_its_own_plan() -> None:
     node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[1])
-    asked = {t.name: t.command.unmasked_argv() for t in questions.topics(node)}
+    asked = {t.name: t.command.unmasked_argv() for t in questions.list_topics(node)}
     assert f"--endpoints={','.join(u for n in plan(3).nodes for u in n.client_urls)}" in asked["etcd-status"]
     assert f"--endpoints={','.join(plan(3).nodes[1].client_urls)}" in asked["etcd-members"]
     assert asked["restore"][-1] == "r-1"

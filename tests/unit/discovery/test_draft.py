@@ -15,13 +15,13 @@ import pytest
 
 from runbook.base.errors import HostLocked, Refused
 from runbook.cluster.etcd import member_ids
-from runbook.cluster.member_database import Written
-from runbook.discovery.draft import PUT_BACK
-from runbook.discovery.validation import judge, one_machine
+from runbook.cluster.member_database import StoredMember
+from runbook.discovery.draft import PUT_BACK_SCRIPT
+from runbook.discovery.validation import is_same_machine, make_draft
 from runbook.model.plan import ApiServer
 from runbook.model.step import Command, Result
 from runbook.planfile.load import PlanErrors
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.discovered_hosts import (
     IPS,
     Machine,
@@ -39,7 +39,7 @@ from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, RUN, certificate, nodes_json
 
 IDS = member_ids({node.name: node.peer_urls for node in PLAN.nodes}, RUN)
-SNAPSHOT = Source("file:///srv/etcd.db", "0" * 64, revision=4000)
+SNAPSHOT = SnapshotCandidate("file:///srv/etcd.db", "0" * 64, revision=4000)
 HALF: dict[str, Any] = {"living": ("m1", "m2")}
 DEAD: dict[str, Any] = {"api": False, "etcd": False}
 
@@ -134,13 +134,13 @@ def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
 
 @pytest.mark.parametrize(("snapshot", "bump"), [(4000, 1_000_000_000), (None, 1_000_000_000)])
 def test_the_usual_bump_where_it_is_enough(snapshot: int | None, bump: int) -> None:
-    assert drafted(cluster(), Source("x", revision=snapshot)).bump == bump
+    assert drafted(cluster(), SnapshotCandidate("x", revision=snapshot)).bump == bump
 
 
 @pytest.mark.parametrize("snapshot", [4000, None])
 def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | None) -> None:
     machines = cluster(**{name: {"revision": 1_000_005_000} for name in IPS})
-    draft = drafted(machines, Source("x", revision=snapshot))
+    draft = drafted(machines, SnapshotCandidate("x", revision=snapshot))
     assert (snapshot or 0) + draft.bump >= 2_000_005_000
     assert any("1000005000" in note for note in draft.notes("bump"))
 
@@ -149,7 +149,7 @@ def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | Non
     ("made", "snapshot", "secrets"), [(30, 4000, ["default/known"]), (30, None, []), (4500, 4000, [])]
 )
 def test_only_a_secret_that_must_be_in_the_snapshot(made: int, snapshot: int | None, secrets: list[str]) -> None:
-    draft = drafted(cluster(m1={"secrets": {"default/known": made}}), Source("x", revision=snapshot))
+    draft = drafted(cluster(m1={"secrets": {"default/known": made}}), SnapshotCandidate("x", revision=snapshot))
     assert draft.secrets == secrets
     assert draft.notes("secrets")
 
@@ -159,7 +159,7 @@ def test_a_living_member_that_no_host_holds() -> None:
     draft = drafted(machines)
     assert [node.name for node in draft.nodes] == ["m1", "m2"]
     golden(*having("https://10.0.1.12:2380", draft.warnings))
-    assert draft.missing == ["10.0.1.12"]
+    assert draft.missing_addresses == ["10.0.1.12"]
     text, _ = written(machines)
     assert text.count("# WARNING: DANGER: ") == 1
 
@@ -280,10 +280,10 @@ def test_hosts_without_tools() -> None:
 
 def test_what_a_restore_would_lack_is_named_with_its_package(tmp_path: Path) -> None:
     seen = seen_of(cluster(m2={"missing": "crictl\nss\n"}))
-    (warning,) = judge(seen, Source()).warnings
+    (warning,) = make_draft(seen, SnapshotCandidate()).warnings
     assert all(word in warning for word in ("m2", "cri-tools", "iproute2"))
     (tmp_path / "crictl").touch()
-    (warning,) = judge(seen, Source(), upload=str(tmp_path)).warnings
+    (warning,) = make_draft(seen, SnapshotCandidate(), upload=str(tmp_path)).warnings
     assert ("crictl" in warning, "iproute2" in warning) == (False, True)
 
 
@@ -406,7 +406,7 @@ def test_the_snapshot_names_a_host_of_which_nobody_else_knows() -> None:
     alone = drafted(machines)
     assert [node.name for node in alone.nodes] == ["m1", "m2"]
     golden(*having("--host 10.0.1.12", alone.warnings))
-    known = Source("file:///x.db", members=(Written("m3", ("https://10.0.1.12:2380",), ()),))
+    known = SnapshotCandidate("file:///x.db", members=(StoredMember("m3", ("https://10.0.1.12:2380",), ()),))
     draft = drafted(machines, known)
     assert [(node.name, node.client_urls) for node in draft.nodes][2] == ("m3", ("https://10.0.1.12:2379",))
 
@@ -414,7 +414,9 @@ def test_the_snapshot_names_a_host_of_which_nobody_else_knows() -> None:
 def test_a_member_that_began_anew_does_not_hide_the_others() -> None:
     """An empty data directory makes kubeadm's first node a healthy cluster of one, which lists itself alone."""
     lone: dict[str, Any] = {"plan": replace(PLAN, nodes=PLAN.nodes[:1]), "living": ("m1",)}
-    known = Source("file:///x.db", revision=4000, members=(Written("m3", ("https://10.0.1.12:2380",), ()),))
+    known = SnapshotCandidate(
+        "file:///x.db", revision=4000, members=(StoredMember("m3", ("https://10.0.1.12:2380",), ()),)
+    )
     draft = drafted(cluster(m1=lone, m2=DEAD, m3={"up": False}), known)
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
     golden(*having("m3 (10.0.1.12)", draft.warnings))
@@ -440,8 +442,8 @@ def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
     machines = cluster(m1=HALF, m2=HALF, m3={"up": False})
     seen = [*seen_of(machines)]
     seen[2] = replace(seen[2], place=replace(seen[2].place, name="cp9", host="cp9"))
-    assert [node.name for node in judge(seen, Source(), {"cp9": set()}).nodes] == ["m1", "m2"]
-    guessed = judge(seen, Source(), {"cp9": {"192.0.2.9"}})
+    assert [node.name for node in make_draft(seen, SnapshotCandidate(), {"cp9": set()}).nodes] == ["m1", "m2"]
+    guessed = make_draft(seen, SnapshotCandidate(), {"cp9": {"192.0.2.9"}})
     assert [node.name for node in guessed.nodes] == ["m1", "m2", "m3"]
     golden(*having("cp9", guessed.warnings))
 
@@ -461,7 +463,7 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
     draft = drafted(cluster(m1={"files": files, "more": more, "etcd": False}))
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
     golden(*having("/root/aside/etcd.yaml", draft.warnings))
-    (back,) = draft.put_back
+    (back,) = draft.put_back_commands
     assert back.startswith("ssh ")
     words = shlex.split(shlex.split(back)[-1])
     manifests = "/etc/kubernetes/manifests"
@@ -471,8 +473,8 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
         f"{manifests}/.etcd.yaml.part",
         f"{manifests}/etcd.yaml",
     ]
-    assert words == ["sh", "-c", PUT_BACK, *place]
-    assert drafted(cluster()).put_back == []
+    assert words == ["sh", "-c", PUT_BACK_SCRIPT, *place]
+    assert drafted(cluster()).put_back_commands == []
 
 
 # Odd hosts.
@@ -495,8 +497,8 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
 def test_when_two_words_mean_one_machine(differs: dict[str, str], *, one: bool) -> None:
     """One difference is enough, a machine-id is none; what nobody could read tells nothing."""
     (a,), (b,) = seen_of([Machine("m1")]), seen_of([Machine("m1", words=differs)])
-    assert one_machine(a, b) == one
-    assert one_machine(b, a) == one
+    assert is_same_machine(a, b) == one
+    assert is_same_machine(b, a) == one
 
 
 def test_two_machines_of_one_name_are_refused() -> None:

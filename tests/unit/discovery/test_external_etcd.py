@@ -47,7 +47,7 @@ def test_one_kind_of_host_is_not_enough(given: str) -> None:
     with pytest.raises(Refused) as caught:
         drafted(machines[given])
     assert caught.value.reference == "etcd-external"
-    golden(caught.value.message, caught.value.means, *caught.value.next)
+    golden(caught.value.message, caught.value.meaning, *caught.value.next)
 
 
 def test_an_etcd_under_systemd_is_named_as_that() -> None:
@@ -64,4 +64,4 @@ def test_a_control_plane_that_has_lost_its_files_is_no_external_etcd() -> None:
 def test_a_member_that_only_the_api_server_names_is_asked_for() -> None:
     alone = member("m1")
     alone.files = {"etcd.yaml": Machine("m1").files["etcd.yaml"]}
-    assert drafted([alone, api_host()]).missing == [IPS["m2"], IPS["m3"]]
+    assert drafted([alone, api_host()]).missing_addresses == [IPS["m2"], IPS["m3"]]

@@ -12,12 +12,18 @@ from runbook.discovery import failed_logins
 from runbook.hosts.remote_command import unanswered_result
 from runbook.model.plan import Node
 from runbook.model.step import Result
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.survey.facts import HostFacts
 from tests.support.discovered_hosts import setup_of
 
 DEAD = unanswered_result(HostFailure("no route"))
-ANSWERS = (Cause.KEY_UNKNOWN, Cause.KEY_CHANGED, Cause.LOGIN_REFUSED, Cause.SUDO_REFUSED, Cause.SSH_UNAVAILABLE)
+ANSWERS = (
+    HostFailureCause.KEY_UNKNOWN,
+    HostFailureCause.KEY_CHANGED,
+    HostFailureCause.LOGIN_REFUSED,
+    HostFailureCause.SUDO_REFUSED,
+    HostFailureCause.SSH_UNAVAILABLE,
+)
 
 
 def first(node, answer):
@@ -34,7 +40,7 @@ def first(node, answer):
 )
 def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
     seen = [first(Node(name, name, (), ()), one) for name, one in (("a", DEAD), ("b", result))]
-    error = failed_logins.refusal(seen, "runbook triage --host a --host b")
+    error = failed_logins.no_host_read_error(seen, "runbook triage --host a --host b")
     assert error.reference == reference
     assert ("--fresh-hosts" in str(error)) == ("no host answered" in str(error)) == (result is DEAD)
 
@@ -43,7 +49,7 @@ def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
     "typed", ["triage -o 'my plans' --deep --since 1h", "history --deleted", "diagnose -o a.tar.zst", "init -o a.yaml"]
 )
 def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, monkeypatch):
-    unknown = 2 * [unanswered_result(HostFailure("no entry", Cause.KEY_UNKNOWN))]
+    unknown = 2 * [unanswered_result(HostFailure("no entry", HostFailureCause.KEY_UNKNOWN))]
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("runbook.discovery.init.connect", lambda *_: io.StringIO())
     monkeypatch.setattr("runbook.discovery.surveying.survey", lambda _, places: (first(places[0], unknown[0]),))

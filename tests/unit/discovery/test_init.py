@@ -23,14 +23,14 @@ from click.testing import CliRunner
 
 from runbook.base.waits import WAITS
 from runbook.cli.main import cli
-from runbook.discovery.init import Request, ask_hosts
+from runbook.discovery.init import InitRequest, ask_hosts
 from runbook.discovery.plan_writer import render
 from runbook.hosts.upload import SourceError
 from runbook.model.plan import Ssh, StoreLocation
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.support.cron_backups import write
 from tests.support.discovered_hosts import Machine, Machines, cluster
 from tests.support.errors import next_steps
@@ -75,12 +75,12 @@ class Desk:
         (home / "etcd.db").chmod(0o600)
         everywhere(monkeypatch, "runbook.hosts.parallel.connect", self.connect)
         monkeypatch.setattr("runbook.discovery.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads))
-        monkeypatch.setattr("runbook.stores.schemes.host.HostFiles", self.store)
+        monkeypatch.setattr("runbook.stores.schemes.host.HostStore", self.store)
         monkeypatch.chdir(home)
 
-    def store(self, _, node: str, directory: str) -> Files:
+    def store(self, _, node: str, directory: str) -> LocalStore:
         """A host's files are below its name."""
-        files = Files(self.home / f"{node}{directory}")
+        files = LocalStore(self.home / f"{node}{directory}")
         files.url = f"host://{node}{directory}"
         return files
 
@@ -371,7 +371,7 @@ def test_a_cron_scripts_backup_on_a_host(desk: Desk, path: str, kind: str, url: 
 )
 def test_triage_goes_on_without_a_bad_snapshot(desk: Desk, word: str) -> None:
     write(desk.home, {"bad/a.db.gz": gzip.compress(DB.read_bytes())[:-50]})
-    seen, source = ask_hosts(Request(tuple(ALL[1::2]), Ssh(), word, verb="triage"))
+    seen, source = ask_hosts(InitRequest(tuple(ALL[1::2]), Ssh(), word, verb="triage"))
     assert (len(seen), source.url, word in source.damage) == (3, "", True)
 
 
@@ -424,9 +424,9 @@ def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(desk: Desk, url: str
 
 
 def test_the_snapshot_tells_its_members(desk: Desk) -> None:
-    from runbook.discovery.snapshot_argument import Named, source
+    from runbook.discovery.snapshot_argument import RequestedSnapshot, read_snapshot
 
-    members = source(Named(str(desk.home / "etcd.db"))).members
+    members = read_snapshot(RequestedSnapshot(str(desk.home / "etcd.db"))).members
     assert members
     assert all(w.name and w.peer_urls for w in members)
 
@@ -628,7 +628,7 @@ def test_a_wait_for_the_hosts_is_not_silent(desk: Desk, monkeypatch: pytest.Monk
 
     is_telling = threading.Event()
     monkeypatch.setattr("runbook.view.progress.waiting.WAITS", replace(WAITS, first_notice=0.0))
-    monkeypatch.setattr("runbook.stores.copying.progress.current", no_progress)
+    monkeypatch.setattr("runbook.stores.copying.progress.describe_current", no_progress)
     monkeypatch.setattr("runbook.discovery.init.connect", connect_after_a_notice)
     done = desk.init(*ALL, "--snapshot", "etcd.db")
     assert re.search(r", \d+ s\n", done.stderr)

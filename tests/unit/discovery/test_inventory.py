@@ -8,7 +8,7 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.discovery import worker_logins
-from runbook.discovery.named_hosts import Named, resolved
+from runbook.discovery.named_hosts import HostOptions, resolve_hosts
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import parse_targets
 from runbook.model.login_options import LoginOptions, host_options
@@ -69,7 +69,7 @@ def hosts(folder: Path, files: dict[str, str], **others) -> tuple[str, ...]:
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
-    return resolved(Named(inventory=folder / next(iter(files)), **others), LoginOptions(), print)
+    return resolve_hosts(HostOptions(inventory=folder / next(iter(files)), **others), LoginOptions(), print)
 
 
 @pytest.mark.parametrize(("files", "expected"), CASES)
@@ -87,7 +87,7 @@ def test_each_host_has_its_key_and_kubesprays_bastion(tmp_path):
 
 def test_a_worker_gets_its_own_login(tmp_path):
     words = hosts(tmp_path, {"hosts": "[etcd]\na\n[kube_node]\nw ip=10.0.1.20 ansible_user=u ansible_port=5\n"})
-    workers = worker_logins.configured([Worker("10.0.1.20"), Worker("10.0.1.21")], (), words)
+    workers = worker_logins.with_configured_logins([Worker("10.0.1.20"), Worker("10.0.1.21")], (), words)
     assert [(w.host, w.ssh.user, w.ssh.port) for w in workers] == [("10.0.1.20", "u", 5), ("10.0.1.21", "root", 22)]
 
 

@@ -43,7 +43,7 @@ def asked(root: Path, files: Mapping[str, str], script: str, *words: str, option
 
 def look(root: Path, files: Mapping[str, str], options: str = "") -> list[str]:
     signs = "|".join(f"ROOT{sign}" for sign in distributions.SIGNS)
-    return asked(root, files, setup.LOOK, signs, "ROOT/etc/kubernetes/manifests", options=options)
+    return asked(root, files, setup.READ_SETUP, signs, "ROOT/etc/kubernetes/manifests", options=options)
 
 
 def machine(root: Path, name: str, files: Mapping[str, str], options: str = "") -> Machine:
@@ -51,8 +51,8 @@ def machine(root: Path, name: str, files: Mapping[str, str], options: str = "") 
     return Machine(name, files={"other.yaml": "x"}, more=lines)
 
 
-def server(root: Path, files: Mapping[str, str], options: str = "") -> k3s_server.Server:
-    found = k3s_server.parsed(line.removeprefix("rancher ") for line in look(root, files, options))
+def server(root: Path, files: Mapping[str, str], options: str = "") -> k3s_server.K3sServer:
+    found = k3s_server.parse_server(line.removeprefix("rancher ") for line in look(root, files, options))
     assert found
     return found
 
@@ -108,7 +108,7 @@ def test_one_server_of_rke2_in_another_directory(tmp_path: Path) -> None:
 def test_without_etcd_there_is_no_order(files: Mapping[str, str], tmp_path: Path) -> None:
     error = refused(machine(tmp_path, "m1", files))
     assert error.by_hand == ()
-    golden(error.means)
+    golden(error.meaning)
 
 
 @pytest.mark.slow
@@ -149,8 +149,8 @@ def test_the_static_pods_of_rke2_are_not_taken_for_kubeadms(tmp_path: Path) -> N
         "proc/7/cmdline": f"kubelet\0--pod-manifest-path=ROOT/{pods}\0",
     }
     assert {"manifests /etc/kubernetes/manifests", "sign /etc/rancher/rke2"} <= set(look(tmp_path, files))
-    lines = asked(tmp_path, files, distribution.LOOK, f"ROOT/{pods}", "ROOT/etc/rancher/rke2")
-    assert distribution.refusal("\n".join(lines))
+    lines = asked(tmp_path, files, distribution.SIGNS_SCRIPT, f"ROOT/{pods}", "ROOT/etc/rancher/rke2")
+    assert distribution.find_refusal("\n".join(lines))
 
 
 def test_what_k3s_has_left_on_a_host_of_kubeadm_is_ignored(tmp_path: Path) -> None:

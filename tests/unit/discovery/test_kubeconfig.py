@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.discovery.named_hosts import Named, resolved
+from runbook.discovery.named_hosts import HostOptions, resolve_hosts
 from runbook.hosts import this_machine
 from runbook.model.login_options import LoginOptions, host_options
 
@@ -26,7 +26,7 @@ def options(tmp_path, monkeypatch):
 
     def of(text):
         (tmp_path / "config").write_text(text)
-        return host_options(resolved(Named(kubeconfig=tmp_path / "config"), LoginOptions(), print))
+        return host_options(resolve_hosts(HostOptions(kubeconfig=tmp_path / "config"), LoginOptions(), print))
 
     monkeypatch.setenv("NO_PROXY", "*")
     monkeypatch.setattr(http.client.HTTPSConnection, "connect", refuse)

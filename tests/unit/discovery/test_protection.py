@@ -9,7 +9,7 @@ import pytest
 from runbook.base import age_keys
 from runbook.model.plan import StoreLocation
 from runbook.planfile import load as planfile
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.errors import next_steps
 from tests.support.objects import answer, typed
 from tests.support.store import PUBLIC
@@ -98,7 +98,7 @@ def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(desk):
 
 
 def test_a_restore_plan_records_the_endpoint_too(desk, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.stored_snapshot.looked_up", lambda url, **_: Source(url))
+    monkeypatch.setattr("runbook.discovery.stored_snapshot.look_up", lambda url, **_: SnapshotCandidate(url))
     text = desk.init(*ALL, "--snapshot", "s3://backups/prod?latest=verified").stdout
     assert planfile.read(text.encode(), Path("p"))[0].snapshot.store == StoreLocation(
         "s3://backups/prod", ENDPOINT, "eu"

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from runbook.discovery.kubeconfig import hosts_in
+from runbook.discovery.kubeconfig import find_control_planes
 from runbook.discovery.proxy import from_environment
 from runbook.lab.pki import SERVER, Authority
 
@@ -77,5 +77,5 @@ def test_the_nodes_come_through_the_proxy(tmp_path, monkeypatch, proxy, own, var
     config = {"contexts": [{"name": "a", "context": {"cluster": "a"}}], "clusters": [{"name": "a", "cluster": cluster}]}
     (tmp_path / "config").write_text(json.dumps(config))
     said = []
-    assert hosts_in(tmp_path / "config", said.append) == [host]
+    assert find_control_planes(tmp_path / "config", said.append) == [host]
     assert (told in said[0], "hunter2" in said[0]) == (True, False)

@@ -16,7 +16,7 @@ from runbook.model.step import Result
 from runbook.sources.copies.search import SEARCH, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering import data, setup
-from runbook.survey.facts.setup import HostSetup, Stat
+from runbook.survey.facts.setup import FileStat, HostSetup
 from tests.support.discovered_hosts import Machine, seen_of, setup_of
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four
@@ -47,12 +47,12 @@ def sh(root: Path, text: str, *words: str) -> Result:
 def look(root: Path, signs: str = "") -> HostSetup:
     def answer(command):
         text, _, *words = command.argv[2:]
-        if text != setup.LOOK:
+        if text != setup.READ_SETUP:
             return sh(root, text, *words) if text == manifest_files.READ else Result(0)
         return sh(root, text.replace("$(id -u)", "0").replace("/run/systemd", f"{root}/run"), signs, *words[1:])
 
     found = setup_of(answer, Paths(manifests=f"{root}/etc/kubernetes/manifests"))
-    assert not found.silent
+    assert not found.why_silent
     return found
 
 
@@ -112,7 +112,7 @@ def test_without_any_config_kubeadms_own_place_is_looked_at(host: Path) -> None:
     assert not found.kubelet_config
     assert not found.manifests
     (host / "etc/kubernetes/manifests").rmdir()
-    assert look(host).unusable
+    assert look(host).why_unusable
 
 
 @pytest.mark.usefixtures("kubectl")
@@ -120,7 +120,7 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
     text = "clusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
     text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRETAA\n"
     (host / "etc/kubernetes/admin.conf").write_text(text)
-    assert "S3CRET" not in sh(host, setup.LOOK, "", str(host)).out
+    assert "S3CRET" not in sh(host, setup.READ_SETUP, "", str(host)).out
     found = look(host)
     assert (found.cluster_name, found.kubeconfig) == ("eu-1", f"{host}/etc/kubernetes/admin.conf")
 
@@ -135,7 +135,7 @@ def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> No
     (host / "var/lib/etcd/db").touch()
     found = look(host, f"{host}/root|{host}/nothing")
     assert found.config.moved_to == f"{host}/tmp/saved/etcd.yaml"
-    assert found.signs == (f"{host}/root",)
+    assert found.distribution_files == (f"{host}/root",)
     assert found.member
     assert found.member.flag("name") == "m1"
     (host / "etc/kubernetes/manifests/etcd.yaml").write_text(ETCD)
@@ -144,31 +144,33 @@ def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> No
 
 @pytest.mark.parametrize("out", ["", "garbage", "uid 0\n", "\x00\x01end\n", "end\n"])
 def test_what_is_no_answer(out: str) -> None:
-    assert setup_of(lambda _: Result(0, out)).silent
+    assert setup_of(lambda _: Result(0, out)).why_silent
 
 
 def test_a_manifest_put_aside_that_is_none() -> None:
     for text in ("é", "!!", base64.b64encode(b"kind: Pad").decode(), base64.b64encode(b"\xff").decode()):
         found = seen_of([Machine("w1", words={"stray-text": text})])[0].setup
-        assert not found.silent
+        assert not found.why_silent
         assert found.member is None
 
 
 def test_a_listing_that_was_cut_off_is_told() -> None:
-    said = {setup.LOOK: "uid 0\nuid 1\nmanifests /m\nend\n", manifest_files.READ: "file Zm9v\x1b[31m !!\n"}
+    said = {setup.READ_SETUP: "uid 0\nuid 1\nmanifests /m\nend\n", manifest_files.READ: "file Zm9v\x1b[31m !!\n"}
     found = setup_of(lambda command: Result(0, said.get(command.argv[2], "")))
-    assert not found.silent
-    golden(found.unusable)
+    assert not found.why_silent
+    golden(found.why_unusable)
 
 
 def test_manifests_that_were_not_read_in_time_are_not_missing() -> None:
     m1 = Machine("m1")
-    assert setup_of(lambda command: Result(124) if manifest_files.READ in command.argv else m1.answer(command)).silent
+    assert setup_of(
+        lambda command: Result(124) if manifest_files.READ in command.argv else m1.answer(command)
+    ).why_silent
 
 
 def test_who_owns_what(tmp_path: Path) -> None:
     paths = (str(tmp_path), f"{tmp_path}/none", str(DB))
-    found = data.stats(paths, sh(tmp_path, data.STAT, *paths))
+    found = data.parse_stats(paths, sh(tmp_path, data.STAT, *paths))
     own = tmp_path.stat()
     here, none, db = (found[p] for p in paths)
     assert here
@@ -180,8 +182,8 @@ def test_who_owns_what(tmp_path: Path) -> None:
 
 def test_lines_that_are_no_stat_are_left_out() -> None:
     result = Result(0, "0 0 700 r r 5 directory\nrubbish\n-\n")
-    assert data.stats(("/a", "/b", "/c"), result) == {
-        "/a": Stat(0, 0, "700", "r:r", "directory"),
+    assert data.parse_stats(("/a", "/b", "/c"), result) == {
+        "/a": FileStat(0, 0, "700", "r:r", "directory"),
         "/c": None,
     }
 
@@ -193,7 +195,9 @@ def test_the_newest_snapshots(tmp_path: Path) -> None:
         subprocess.run(["touch", "-d", f"@{1000 + number}", file], check=True)
     for name in ("dpkg.status.1.gz", "etcd 4.db.sha256", "backup.log"):
         (tmp_path / name).touch()
-    found = Listing.of(sh(tmp_path, SEARCH, *arguments("backups", places=[tmp_path, "/no/such/directory"]))).backups()
+    found = Listing.parse(
+        sh(tmp_path, SEARCH, *arguments("backups", places=[tmp_path, "/no/such/directory"]))
+    ).backups()
     assert found == [Hit(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
 
 
@@ -210,8 +214,8 @@ def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Pat
         (tmp_path / f"backup/etcd-{number}.db").touch()
     found = sh(tmp_path, SEARCH, *arguments("backups", places=[f"{tmp_path}/backup*"], most=40))
     found = Result(found.code, found.out.replace(f"{tmp_path}/", "/"))
-    assert Listing.of(found).broken_links == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
-    assert [one.path for one in Listing.of(found).every("more")] == ["/backup"]
+    assert Listing.parse(found).broken_links == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
+    assert [one.path for one in Listing.parse(found).hits_of_kind("more")] == ["/backup"]
 
 
 @pytest.mark.parametrize(
@@ -244,7 +248,7 @@ def missing_disks(host: Path, fstab: str, mounted: str, directory: str) -> list[
     (host / "etc/fstab").write_text(fstab)
     found = sh(host, SEARCH.replace("root=''", f"root='{host}'"), *arguments("backups", places=[directory]))
     assert found.ok
-    return [mount.point for mount in mounts.unmounted(found)]
+    return [mount.point for mount in mounts.parse_unmounted(found)]
 
 
 def test_the_scratch_disk_of_a_cloud_machine_is_not_missed(host: Path) -> None:
@@ -269,7 +273,7 @@ def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
 
 def test_a_database_names_its_members(tmp_path: Path) -> None:
     result = sh(tmp_path, member_database.NAMED, str(DB))
-    members = [w for line in result.out.splitlines() if (w := member_database.written(line))]
+    members = [w for line in result.out.splitlines() if (w := member_database.parse_member(line))]
     assert members
     assert all(url.startswith("http") for w in members for url in w.peer_urls)
     assert sh(tmp_path, member_database.NAMED, "/no/such/file").out == ""
@@ -279,7 +283,7 @@ def test_a_database_names_its_members(tmp_path: Path) -> None:
     "text", ["", "{}", "[]", '{"id":1,"peerURLs":["https://x:2380"]}', '{"name":"m1","peerURLs":[]}', '{"name":3}']
 )
 def test_members_without_a_name_or_a_place(text: str) -> None:
-    assert member_database.written(text) is None
+    assert member_database.parse_member(text) is None
 
 
 FIELDS = {
@@ -306,9 +310,9 @@ def test_names_of_secrets(tmp_path: Path) -> None:
     result = sh(tmp_path, data.SECRET_NAMES, str(etcdctl), "get", "/registry/secrets/", "--prefix")
     assert (tmp_path / "words").read_text() == "get /registry/secrets/ --prefix\n"
     assert "k8s" not in result.out
-    assert data.secret_names(result, "/registry") == {"default/known": 30, "prod/encrypted": 36}
+    assert data.parse_secret_names(result, "/registry") == {"default/known": 30, "prod/encrypted": 36}
     for bad in ("", "[]", "made 3x\n", "key a\n", "fades\n", "key a\nmade " + "9" * 5000):
-        assert data.secret_names(Result(0, bad), "/registry") == {}
+        assert data.parse_secret_names(Result(0, bad), "/registry") == {}
 
 
 def _any_etcdctl(path: Path) -> str:
@@ -380,7 +384,7 @@ def test_only_the_host_keys_that_sshd_uses_are_compared(host: Path) -> None:
 def test_the_cloud_configuration_of_kubeadm_on_azure_is_no_sign_of_aks(host: Path) -> None:
     (host / "etc/kubernetes/azure.json").touch()
     signs = "|".join(f"{host}{sign}" for sign in distributions.SIGNS)
-    assert not look(host, signs).signs
+    assert not look(host, signs).distribution_files
     (host / "opt/azure/containers").mkdir(parents=True)
-    found = [sign.removeprefix(str(host)) for sign in look(host, signs).signs]
-    assert [other.name for other in distributions.recognised(found)] == ["AKS"]
+    found = [sign.removeprefix(str(host)) for sign in look(host, signs).distribution_files]
+    assert [other.name for other in distributions.recognise(found)] == ["AKS"]

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.cluster import certificates
-from runbook.stores.cluster_names import distinct
+from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
 from tests.support.healthy_cluster import certificate
 from tests.support.objects import answer
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def desk(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    monkeypatch.setattr(units, "SYSTEM", tmp_path / "system")
-    units.SYSTEM.mkdir()
+    monkeypatch.setattr(units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
+    units.SYSTEM_UNIT_DIRECTORY.mkdir()
     return Desk(tmp_path, monkeypatch)
 
 
@@ -32,7 +32,7 @@ def with_ca(desk, name):
     pem = certificate(by=name)
     for machine in desk.machines:
         machine.pki = {"etcd/ca.crt": pem}
-    return certificates.certificate(pem).fingerprint
+    return certificates.parse_certificate(pem).fingerprint
 
 
 def name(desk, *words):
@@ -67,11 +67,11 @@ def test_every_kind_takes_a_name(desk, kind):
 @pytest.mark.parametrize("query", ["", "?latest", "?latest=verified", "?until=60"])
 def test_the_hosts_cas_find_the_cluster_in_a_shared_store(desk, query):
     shelf, ours = Shelf(desk.home / "store"), with_ca(desk, "ours")
-    shelf.put(cluster=distinct("kubernetes", ours), hours=5, fingerprints={"etcd/ca.crt": ours})
+    shelf.put(cluster=distinct_name("kubernetes", ours), hours=5, fingerprints={"etcd/ca.crt": ours})
     shelf.put(cluster="kubernetes", fingerprints={"etcd/ca.crt": "0" * 64})
     for machine in desk.machines:
         machine.etcd = machine.api = machine.db = False
-    assert name(desk, *ALL, "--snapshot", shelf.url + query) == distinct("kubernetes", ours)
+    assert name(desk, *ALL, "--snapshot", shelf.url + query) == distinct_name("kubernetes", ours)
 
 
 @pytest.mark.parametrize("first", ["a.yaml", 'a 100% "$x".yaml'])
@@ -84,7 +84,7 @@ def test_another_plans_units_are_refused(desk, first):
     guard = shlex.split(install.partition(" && ")[0])[1:]
     assert code(*guard) == 0
     for unit in Path("a").glob("*.service"):
-        (units.SYSTEM / unit.name).write_text(unit.read_text())
+        (units.SYSTEM_UNIT_DIRECTORY / unit.name).write_text(unit.read_text())
     assert code(*guard) == 3
     Path("link.yaml").symlink_to(first)
     for options in (["--systemd"], ["-o", "new"]):

@@ -13,7 +13,7 @@ from runbook.model.plan import RunsAs
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD
 from runbook.model.step import Command, Result
 from runbook.supervisors.systemd import scripts
-from runbook.supervisors.systemd.unit import units as units_in
+from runbook.supervisors.systemd.unit import parse_units as units_in
 from runbook.survey.discovering import units
 from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
 from tests.support.golden import golden
@@ -101,7 +101,7 @@ def test_the_outage_of_another_run_is_named() -> None:
 
 def test_one_host_names_the_others() -> None:
     draft = drafted([host("m1")])
-    assert draft.missing == [IPS["m2"], IPS["m3"]]
+    assert draft.missing_addresses == [IPS["m2"], IPS["m3"]]
     assert not [warning for warning in draft.warnings if "--etcd-servers=" in warning]
 
 
@@ -114,7 +114,7 @@ def test_a_control_plane_of_units() -> None:
 def test_a_wrong_port_in_etcd_servers_does_not_hide_the_unit(ca: str, unit: str) -> None:
     api = with_flags("kube-apiserver", SERVERS.replace(":2379", ":2399"), f"--etcd-cafile={ca}")
     found = units_in("".join(one.answer() for one in host("m1", api).units))
-    config = units.added(HostConfig(), found)
+    config = units.add_units(HostConfig(), found)
     assert (config.member.unit if config.member else "") == unit
     assert unit or units.has_unusable_member(found, config.api)
 
@@ -122,7 +122,7 @@ def test_a_wrong_port_in_etcd_servers_does_not_hide_the_unit(ca: str, unit: str)
 def refused(*machines: Machine) -> str:
     with pytest.raises(Refused) as caught:
         drafted(machines)
-    golden(caught.value.message, caught.value.means, *caught.value.next)
+    golden(caught.value.message, caught.value.meaning, *caught.value.next)
     return caught.value.reference
 
 

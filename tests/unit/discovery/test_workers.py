@@ -105,7 +105,7 @@ def test_nothing_is_downloaded_from_a_cluster_that_answers(desk):
 def test_a_slow_copy_does_not_hold_up_the_plan(desk, monkeypatch):
     over = threading.Event()
     set_waits(monkeypatch, stored_nodes=0.05)
-    monkeypatch.setattr(stored_nodes, "_on_host", lambda *_: over.wait())
+    monkeypatch.setattr(stored_nodes, "_read_on_host", lambda *_: over.wait())
     keeps(desk, 0, data("w1"), 10)
     try:
         assert workers(desk, "member://freshest") == []

@@ -6,14 +6,14 @@ import subprocess
 
 import pytest
 
-from runbook.discovery.surveying import missed_backups
+from runbook.discovery.surveying import describe_missed_backups
 from runbook.hosts.remote_script import CLEAN_SHELL
 from runbook.model.step import Result
-from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.copies.search import SEARCH, Listing
 from runbook.sources.opening import held_copy
-from runbook.sources.selection import newest_good
-from runbook.stores.files import Files
+from runbook.sources.selection import choose_foreign_backup
+from runbook.stores.files import LocalStore
 from runbook.stores.host import STRANGE_OWNER
 from tests.support.discovered_hosts import Machine, seen_of
 from tests.support.local_copies import arguments
@@ -72,13 +72,13 @@ def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change,
     assert [one.path for one in seen.backups.backups()] == ([] if blamed else [f"{tmp_path}/{FILE}"])
     if blamed:
         assert f"{blamed} " in seen.backups.backups(exposed=True)[0].exposed
-        assert f"host://m1{tmp_path}/{FILE}" in missed_backups([seen])[0]
+        assert f"host://m1{tmp_path}/{FILE}" in describe_missed_backups([seen])[0]
 
 
 @pytest.mark.slow
 def test_many_newer_files_of_others_hide_no_backup(tmp_path):
     prepare(tmp_path, f"touch -d @1 {FILE}; mkdir -m 777 backup/open; cd backup/open; seq 2001 | xargs touch")
-    assert [one.path for one in Listing.of(search(tmp_path)).backups()] == [f"{tmp_path}/{FILE}"]
+    assert [one.path for one in Listing.parse(search(tmp_path)).backups()] == [f"{tmp_path}/{FILE}"]
 
 
 def test_an_acl_counts(tmp_path):
@@ -89,7 +89,7 @@ def test_an_acl_counts(tmp_path):
         os.setxattr(tmp_path / FILE, "system.posix_acl_access", acl)
     except OSError:
         pytest.skip("this file system has no ACLs")
-    assert Listing.of(search(tmp_path)).every("file")[0].exposed
+    assert Listing.parse(search(tmp_path)).hits_of_kind("file")[0].exposed
 
 
 @pytest.mark.parametrize("separator", ["\n", "\r", "\t", "\u2028"])
@@ -97,17 +97,17 @@ def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
     prepare(tmp_path, "chmod o+w backup")
     (folder := tmp_path / f"backup/a{separator}1 1 ").mkdir()
     (folder / "etcd.db").touch()
-    assert [one.path for one in Listing.of(search(tmp_path)).every("file")] == [f"{tmp_path}/{FILE}"]
+    assert [one.path for one in Listing.parse(search(tmp_path)).hits_of_kind("file")] == [f"{tmp_path}/{FILE}"]
 
 
 @pytest.mark.parametrize("part", ["", "snap/db", "wal", "wal/0.wal"])
 def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
     prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
     prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
-    found = Listing.of(ask(SEARCH, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))
-    exposed = [one.path for one in found.every("data", "kept") if one.exposed]
+    found = Listing.parse(ask(SEARCH, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))
+    exposed = [one.path for one in found.hits_of_kind("data", "kept") if one.exposed]
     assert exposed == [f"{tmp_path}/etcd/old", f"{tmp_path}/runs/snapshot.db"]
-    assert f"{tmp_path}/runs/snapshot.db" in next(found.strangers("m1"))
+    assert f"{tmp_path}/runs/snapshot.db" in next(found.warn_of_untrusted("m1"))
 
 
 @pytest.mark.parametrize(
@@ -123,8 +123,8 @@ def test_in_a_named_place_only_a_strange_owner_warns(tmp_path, monkeypatch, chan
     prepare(tmp_path, change)
     (tmp_path / FILE).write_bytes(GOOD)
     monkeypatch.setenv("SUDO_UID", str(LOGIN))
-    store = Files(tmp_path / "backup/app")
-    _, chosen = newest_good(Shelf.of(store), None)
+    store = LocalStore(tmp_path / "backup/app")
+    _, chosen = choose_foreign_backup(StoreFiles.from_store(store), None)
     held_copy.release_all()
     assert [one.id for one in chosen.warnings()] == (["strange-owner"] if warns else [])
     assert ask(STRANGE_OWNER, store.path, "etcd.db", tmp_path / "etcd").out == (f"{OTHER}\n" if warns else "")

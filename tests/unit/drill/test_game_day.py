@@ -6,18 +6,18 @@ import pytest
 
 from runbook.drill.game_day import score
 from runbook.drill.game_day.desk import node_names
-from runbook.drill.game_day.faults import FAULTS, Scenario, scenario
-from runbook.drill.record import Record
+from runbook.drill.game_day.faults import FAULTS, Scenario, choose_scenario
+from runbook.drill.record import DrillRecord
 from tests.support.drills import Drills
 from tests.support.golden import golden
 
-RECORD = Record(print, "prod", snapshot={"name": "etcd.db"})
+RECORD = DrillRecord(print, "prod", snapshot={"name": "etcd.db"})
 GAME = Scenario(123456789, FAULTS[0], ("a", "b"), 20)
 
 
 def test_a_seed_repeats_its_game_and_all_faults_occur() -> None:
-    games = [scenario(seed, "abc") for seed in range(100)]
-    assert games == [scenario(seed, "abc") for seed in range(100)]
+    games = [choose_scenario(seed, "abc") for seed in range(100)]
+    assert games == [choose_scenario(seed, "abc") for seed in range(100)]
     assert {game.fault for game in games} == set(FAULTS)
 
 
@@ -28,16 +28,16 @@ def test_a_name_from_a_snapshot_is_not_trusted(name: str) -> None:
 
 def test_the_first_notice_and_the_last_decision_count() -> None:
     said = {5: "noticed", 30: "noticed", 35: "noticed", 40: "decided", 70: "decided", 75: "typed"}
-    entries = [score.Entry(at, "desk", kind, "runbook status") for at, kind in said.items()]
+    entries = [score.ShellReport(at, "desk", kind, "runbook status") for at, kind in said.items()]
     losses = {"objects": 50, "objects_lost": 0, "writes": 30, "writes_lost": 19}
-    sheet = score.sheet(RECORD, GAME, score.Timeline(19, 20, 100, entries, losses))
+    sheet = score.build_sheet(RECORD, GAME, score.Timeline(19, 20, 100, entries, losses))
     assert [sheet[f"{name}_seconds"] for name in ("notice", "decide", "restore")] == [10, 50, 80]
     assert sheet["false_alarms"] == 1
-    golden(score.text(sheet))
+    golden(score.format_sheet(sheet))
 
 
 def test_leaving_early_does_not_tell_the_fault() -> None:
-    sheet = score.sheet(RECORD, GAME, score.Timeline())
+    sheet = score.build_sheet(RECORD, GAME, score.Timeline())
     assert (sheet["fault"], sheet["recovered"]) == (None, False)
 
 

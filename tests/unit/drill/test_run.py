@@ -137,7 +137,7 @@ def test_a_random_choice_stays_in_its_window(drills: Drills, monkeypatch: pytest
 
 def tools(drills: Drills, **scripts: str) -> dict[str, str]:
     """The real programs, some behind a shell script that finds the real one in $real."""
-    folder, real = drills.home / "tools", programs.etcd(None, "3.5").path.parent
+    folder, real = drills.home / "tools", programs.find_etcd(None, "3.5").path.parent
     folder.mkdir()
     for name in ("etcd", "etcdctl", "etcdutl"):
         (folder / name).write_text(f'#!/bin/sh\nreal={real / name}\n{scripts.get(name, "")}\nexec "$real" "$@"\n')
@@ -184,7 +184,7 @@ def test_a_missing_program_is_no_verdict_on_the_backup(drills: Drills) -> None:
 
 def test_an_interrupted_drill_names_the_next_command(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
     drills.put()
-    monkeypatch.setattr(level_data, "prove", lambda *_: signal.raise_signal(signal.SIGINT))
+    monkeypatch.setattr(level_data, "run_level", lambda *_: signal.raise_signal(signal.SIGINT))
     (again,) = drills.run(code=130)["next"]
     assert again.startswith("runbook drill ")
 
@@ -237,7 +237,7 @@ def test_a_disk_that_may_have_newer_snapshots_gets_a_warning(drills: Drills, mon
 
 def test_a_killed_program_is_not_waited_for_forever(monkeypatch: pytest.MonkeyPatch) -> None:
     """A Ctrl-C inside Popen.wait can leave this lock taken."""
-    monkeypatch.setattr("runbook.drill.sandbox.KILLED", 0.1)
+    monkeypatch.setattr("runbook.drill.sandbox.KILL_TIMEOUT", 0.1)
     with sandbox() as box:
         process = box.start("sleep", ["sleep", "200"])
         process._waitpid_lock.acquire()
@@ -263,7 +263,7 @@ def test_etcd_uses_only_loopback_and_wants_a_certificate(drills: Drills) -> None
         rows = [line.split() for table in tables for line in table.read_text().splitlines()[1:]]
         assert {row[1].partition(":")[0] for row in rows if row[9] in inodes} == {"0100007F"}
         with sandbox() as stranger:
-            tls = stranger.credentials()
+            tls = stranger.create_credentials()
             tls.load_verify_locations(etcd.box.directory / "ca.crt")
             with pytest.raises(OSError):  # noqa: PT011 - an alert or a reset, whichever comes first
                 Client(etcd.url, tls).request("GET", "/version")
@@ -282,7 +282,7 @@ def test_a_killed_drill_leaves_nothing(drills: Drills, number: int) -> None:
 
 def test_the_next_drill_removes_only_what_a_dead_one_left(drills: Drills) -> None:
     with sandbox() as living:
-        living.credentials()
+        living.create_credentials()
         dead = drills.scratch / f"{PREFIX}{'0' * 12}"
         (dead / "data").mkdir(parents=True)
         with sandbox():

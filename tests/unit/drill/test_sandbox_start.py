@@ -16,7 +16,7 @@ def test_a_signal_before_the_janitor_runs(started, tmp_path, monkeypatch):
             raise SystemExit
         return allowed.pop()(*args, **options)
 
-    monkeypatch.setattr(sandbox.scratch, "place", lambda: tmp_path)
+    monkeypatch.setattr(sandbox.scratch, "directory", lambda: tmp_path)
     monkeypatch.setattr(subprocess, "Popen", popen)
     with pytest.raises(SystemExit), sandbox.sandbox():
         pass

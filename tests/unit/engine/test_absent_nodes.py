@@ -188,13 +188,13 @@ def test_halted_says_what_is_owed() -> None:
     life.session("forward", silent=GONE, without=GONE)
     life.session("forward", silent=GONE)
     assert isinstance(life.error, Halted)
-    golden(life.error.means)
+    golden(life.error.meaning)
     assert any(explanation.MASK_KUBELET in said for said in explanation.absent_node_notes(replay(life.lines)))
     assert life.error.next[0].startswith("runbook resume ")
     life.session("backward", silent=GONE)
     life.session("backward", silent=GONE)
     assert isinstance(life.error, Halted)
-    golden(life.error.means)
+    golden(life.error.meaning)
     assert life.error.next[0].startswith("runbook resume ")
 
 
@@ -260,7 +260,7 @@ def test_a_node_that_is_back_is_owed_the_last_checks_until_they_say_yes(found: F
         assert life.session("forward").startswith("Halted: m3 ")
         assert life.error
         assert life.error.reference == "absent-node-not-caught-up"
-        golden(life.error.means)
+        golden(life.error.meaning)
         assert lineages(life)[2] == lineages(life)[0]
         assert not any(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values())
     found["verify"].clear()

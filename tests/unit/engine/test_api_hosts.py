@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.members.recovery.later_writes import Later
+from runbook.members.recovery.later_writes import LaterWrites
 from runbook.model.plan import Recovery
 from runbook.model.states import StepState
 from runbook.procedures.replay import replay
@@ -80,9 +80,9 @@ def test_newer_writes_on_a_member_keep_the_api_servers_running(monkeypatch):
 
     def later_writes(_hosts, places, _account, _setup):
         assert list(places) == ["m1", "m2", "m3"]
-        return {"m2": Later(1)}
+        return {"m2": LaterWrites(1)}
 
-    monkeypatch.setattr("runbook.operate.consent.newer_writes.later_writes", later_writes)
+    monkeypatch.setattr("runbook.operate.consent.newer_writes.find_later_writes", later_writes)
     life.session("forward")
     assert (life.error.reference, replay(life.lines).outages) == ("newer-writes", [])
 

@@ -129,7 +129,7 @@ def test_the_changed_file_is_accepted_and_compared_with_from_then_on(what: str) 
     if what == "forward":
         assert m2.read(f"{SAVED}/etcd.yaml") == text
         assert m2.read(f"{SAVED}/etcd.yaml.1") == saved
-    assert "etcd.yaml" in status.text(status.document(life.lines, history), history)
+    assert "etcd.yaml" in status.format_status(status.document(life.lines, history), history)
     assert accepted["is"] in report.markdown(life.lines, history)
 
 

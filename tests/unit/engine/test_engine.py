@@ -47,8 +47,8 @@ def told(life: Life, kind: type[RunbookError], code: int) -> RunbookError:
     error = life.error
     assert type(error) is kind, error
     assert error.code == code
-    assert error.true
-    assert error.means
+    assert error.facts
+    assert error.meaning
     assert error.next
     return error
 
@@ -125,7 +125,7 @@ def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Find
     error = told(life, Unverified, 7)
     assert life.state == "unverified"
     golden(error)  # must not call the cluster verified anywhere
-    assert f"m2, m3: {host_facts.CLUSTER_UNVERIFIED.format(achieved='restored')}" in error.true
+    assert f"m2, m3: {host_facts.CLUSTER_UNVERIFIED.format(achieved='restored')}" in error.facts
     assert any("--accept" in command for command in error.next)
     assert not any(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values()), "it is unlocked"
     findings["verify"].clear()
@@ -141,7 +141,7 @@ def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     error = told(life, Halted, 4)
     assert "bumpRevision" in str(error)
     assert replay(life.lines).halted_from == "outage"
-    golden(re.sub(r"(?<=so far )\d[^)]*(?=\))", "<DURATION>", error.means))
+    golden(re.sub(r"(?<=so far )\d[^)]*(?=\))", "<DURATION>", error.meaning))
     assert life.session("backward") == "rolled-back"
     assert not life.faults(restored=False)
 
@@ -438,8 +438,8 @@ class Full(Journal):
             raise Halted(
                 f"{self.path}: the journal cannot be written",
                 reference="internal-error",
-                true="t",
-                means="m",
+                facts="t",
+                meaning="m",
                 next=("n",),
             )
         return super().append(event, fields, step=step, host=host)

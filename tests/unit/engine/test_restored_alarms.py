@@ -49,8 +49,8 @@ def test_an_alarm_that_stays_halts_at_once_and_resume_tries_again():
 
 
 def test_a_node_that_catches_up_does_not_disarm_corrupt():
-    target = Target(plan(), RunInputs(joining="m3"), plan().node("m3"))
-    reason = member_view.alarms(target, Result(0, '{"header": {}, "alarms": [{"alarm": 2}]}'))
+    target = Target(plan(), RunInputs(returning_node="m3"), plan().node("m3"))
+    reason = member_view.judge_alarms(target, Result(0, '{"header": {}, "alarms": [{"alarm": 2}]}'))
     assert reason.final
     assert reason.code != RESTORED_ALARM
 
@@ -58,7 +58,7 @@ def test_a_node_that_catches_up_does_not_disarm_corrupt():
 @pytest.mark.parametrize("error", ["auth: user not found", "auth: permission denied", "etcdserver: user name is empty"])
 def test_a_refused_login_is_final_and_has_a_whole_command(error):
     target = Target(plan(), RunInputs(), plan().node("m1"))
-    reason = member_view.total(member_view.members, target)(Result(1, err=error))
+    reason = member_view.bind_judge(member_view.judge_members, target)(Result(1, err=error))
     assert reason.final
     assert f"--endpoints={target.node.client_urls[0]} " in reason.text
     assert f"--key={target.node.paths.etcd_key} " in reason.text

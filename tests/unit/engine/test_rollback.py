@@ -83,7 +83,7 @@ def test_no_way_back_without_the_old_data(life: Life) -> None:
     assert life.error.by_hand[1:] == tuple(recover_old_data_lines(target))
     assert f"mv -T /WHERE/IT/IS/member {old}" in str(life.error)
     assert life.error.next[0].command == f"runbook rollback {RUN}"
-    golden(said, life.error.true, life.error.next[0].note, life.error.by_hand[0])
+    golden(said, life.error.facts, life.error.next[0].note, life.error.by_hand[0])
     after = life.tree()
     assert {h: after[h] for h in ("m1", "m3")} == {h: before[h] for h in ("m1", "m3")}
 
@@ -122,7 +122,7 @@ def test_a_rollback_that_is_stuck_prints_the_card(life: Life) -> None:
     assert f"By hand:\n  {where}\n  {commands[0]}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
     assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(life.error)
     history = replay(life.lines)
-    told = status.text(status.document(life.lines, history), history)
+    told = status.format_status(status.document(life.lines, history), history)
     assert all(line in told for line in life.error.by_hand), "whoever comes later sees it too"
     del m2.own_programs["mv"]
     m2.programs["mv"] = m2._mv

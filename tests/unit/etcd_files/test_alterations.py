@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from runbook.etcd_files.format.integrity import SnapshotDamaged, inspect_file
-from runbook.etcd_files.format.trailer import NotASnapshot, Proven
+from runbook.etcd_files.format.trailer import NotASnapshot, VerifyingStream
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
 
@@ -56,4 +56,4 @@ def test_no_repair_is_promised_without_evidence(content, reason, tmp_path):
 
 def test_a_stream_that_is_too_long_names_both_lengths():
     with pytest.raises(NotASnapshot, match=rf"{len(WHOLE) + 1}\D+{len(WHOLE)}$"):
-        list(Proven([WHOLE[:30], WHOLE[30:], b"\n"]))
+        list(VerifyingStream([WHOLE[:30], WHOLE[30:], b"\n"]))

@@ -62,11 +62,11 @@ def test_what_a_cluster_begins_with_is_told(auth: list[Entry], alarms: list[Entr
     data = database([1, 2], auth=auth, alarms=alarms)
     with opened(data) as fd:
         found = Database(fd, len(data))
-        assert (found.asks_for_a_login(), found.has_alarms()) == told
+        assert (found.has_auth_enabled(), found.has_alarms()) == told
     bare = database([1, 2], buckets=0)
     with opened(bare) as fd:
         found = Database(fd, len(bare))
-        assert (found.asks_for_a_login(), found.has_alarms()) == (False, False), "an etcd older than these buckets"
+        assert (found.has_auth_enabled(), found.has_alarms()) == (False, False), "an etcd older than these buckets"
 
 
 def test_a_tombstone_is_a_revision() -> None:
@@ -196,7 +196,7 @@ def test_damage_is_a_clean_error_or_no_harm(data: st.DataObject) -> None:
         raw = raw[: data.draw(st.integers(0, len(raw)))]
     with suppress(NotBolt):
         assert isinstance(last(bytes(raw)), int)
-    for ask in (Database.asks_for_a_login, Database.has_alarms):
+    for ask in (Database.has_auth_enabled, Database.has_alarms):
         with opened(bytes(raw)) as fd, suppress(NotBolt):
             assert isinstance(ask(Database(fd, len(raw))), bool)
 

@@ -42,7 +42,7 @@ SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
 def told(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_000) -> tally.Tally:
     with opened(data) as fd:
         database = Database(fd, len(data))
-        return tally.count_live(database, content._number(database, b"finishedCompactRev"), wanted, most)
+        return tally.count_live(database, content._read_meta_number(database, b"finishedCompactRev"), wanted, most)
 
 
 @pytest.mark.parametrize(
@@ -97,7 +97,7 @@ def test_live_keys_are_those_of_a_model(
     data = keyspace(compact(history, compacted), fan, page_size, {b"finishedCompactRev": revision(compacted)})
     found = told(data, frozenset([LONG, KEYS[0]]), most)
     kinds = Counter(map(kind_of, live))
-    assert {content.named(place.decode()): n for place, n in found.places.items()} == kinds
+    assert {content.kind_of_place(place.decode()): n for place, n in found.places.items()} == kinds
     assert {p.encode() for p in found.present} == live & {LONG, KEYS[0]}
 
 
@@ -140,7 +140,7 @@ def test_what_the_small_buckets_say(tmp_path: Path) -> None:
     found = read(path)
     assert (found.storage_version, found.cluster_version, found.compacted) == ("3.6.0", "3.6.0", 9)
     assert found.voters == ()
-    assert found.members == (content.Member("0c", "m3", ("https://c:2380",)),)
+    assert found.members == (content.SnapshotMember("0c", "m3", ("https://c:2380",)),)
 
 
 # --- values: only how they begin ---
@@ -302,7 +302,7 @@ def test_a_file_that_is_written_to_meanwhile(tmp_path: Path, monkeypatch: pytest
         return whole(*args)
 
     monkeypatch.setattr(content, "_content", slow)
-    with raises_golden(content.Changed):
+    with raises_golden(content.FileChanged):
         read(path)
 
 

@@ -62,7 +62,7 @@ def test_a_whole_one(snapshot: Path) -> None:
         has_alarms=False,
         world_readable=False,
     )
-    assert not list(flaws.of_file(facts))
+    assert not list(flaws.find_file_flaws(facts))
     assert told[-1] == len(WHOLE)
     assert told == sorted(told)
 
@@ -73,13 +73,13 @@ def test_a_raw_copy_only_where_the_plan_allows_it(snapshot: Path) -> None:
     facts = inspect_file(snapshot, allow_missing_trailer=True)
     assert (facts.has_trailer, facts.revision) == (False, 39)
     assert facts.sha256 == hashlib.sha256(BODY).hexdigest()
-    golden(*(flaw.text("FILE") for flaw in flaws.of_file(facts)))
+    golden(*(flaw.describe("FILE") for flaw in flaws.find_file_flaws(facts)))
 
 
 def test_what_will_halt_the_run_in_the_outage_is_told_before(snapshot: Path) -> None:
     body = database([5], auth=[(0, b"authEnabled", b"\1")], alarms=[(0, b"\x10\x01", b"")])
     snapshot.write_bytes(body + hashlib.sha256(body).digest())
-    login, alarm = (flaw.text("FILE") for flaw in flaws.of_file(inspect_file(snapshot)))
+    login, alarm = (flaw.describe("FILE") for flaw in flaws.find_file_flaws(inspect_file(snapshot)))
     golden(login, alarm)
 
 
@@ -92,7 +92,7 @@ def test_readable_by_all_is_warned_of(snapshot: Path) -> None:
     snapshot.chmod(0o644)
     facts = inspect_file(snapshot)
     assert facts.world_readable
-    assert any("chmod 600" in flaw.do for flaw in flaws.of_file(facts))
+    assert any("chmod 600" in flaw.do for flaw in flaws.find_file_flaws(facts))
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ def checked(token: str, data: bytes = PLAIN, code: int = 0) -> Any:
     assert PASSWORD not in done.output + Path("log").read_text()
     result = json.loads(done.stdout)
     if not code:  # the samples have a few keys, and no workload
-        result["warnings"] = [text for text in result["warnings"] if not text.endswith(flaws.OLDER)]
+        result["warnings"] = [text for text in result["warnings"] if not text.endswith(flaws.USE_OLDER_SNAPSHOT)]
     return result
 
 

@@ -8,16 +8,16 @@ import pytest
 
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.verification import verified_changes
-from runbook.etcd_files.wal.records import sparse
+from runbook.etcd_files.wal.records import encode_message
 from tests.support.snapshot_file import Writer, revision
 
 
 def put(main, key, created=None, version=1, sub=0, lease=0):
-    return 0, revision(main, sub), sparse(key, created or main, main, version, b"value", lease)
+    return 0, revision(main, sub), encode_message(key, created or main, main, version, b"value", lease)
 
 
 def delete(main, key):
-    return 0, revision(main, 0, True), sparse(key)
+    return 0, revision(main, 0, True), encode_message(key)
 
 
 WHOLE = [

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.summary import Log, Tail, commit_record, highest_revision
+from runbook.etcd_files.wal.summary import Log, LogTail, commit_record, highest_revision
 from runbook.etcd_files.wal.writes import Write
 from tests.examples import examples
 from tests.support.golden_errors import raises_golden
@@ -37,7 +37,7 @@ def test_what_a_log_says() -> None:
     assert (log.term, log.vote, log.commit, log.known_commit) == (2, NODE, 18, 18)
     assert log.voters == ids(NODE, 0xB2, 0xC3)
     assert log.learners == ids()
-    assert (log.tail, log.why) == (Tail.WHOLE, "")
+    assert (log.tail, log.why) == (LogTail.WHOLE, "")
     assert log.end.index == 20
     assert log.end.file == files.name
     assert log.end.offset == len(files.files[files.name])
@@ -56,13 +56,13 @@ def test_the_size_of_the_pieces_does_not_matter() -> None:
 
 def test_frames_are_etcds() -> None:
     """Eight bytes of length, the padding in the high byte, crc32c of the data after what came before."""
-    frame, crc = records.encoded(records.STATE, records.hard_state(2, 3, 4), 0)
+    frame, crc = records.encode_record(records.STATE, records.encode_hard_state(2, 3, 4), 0)
     assert crc == google_crc32c.value(b"\x08\x02\x10\x03\x18\x04")
     size, padding = records.frame_size(frame, 0)
     assert len(frame) == 8 + size + padding
     assert len(frame) % 8 == 0
     assert frame[7] == (0x80 | padding if padding else 0)
-    assert records.record(frame[8 : 8 + size]) == (records.STATE, crc, records.hard_state(2, 3, 4))
+    assert records.parse_record(frame[8 : 8 + size]) == (records.STATE, crc, records.encode_hard_state(2, 3, 4))
 
 
 # --- conflict, snapshots, members ---
@@ -148,7 +148,10 @@ def test_a_snapshot_of_an_old_etcd_does_not_name_the_members() -> None:
 
 def test_packed_members() -> None:
     files = grown(begun(), 2, 20)
-    files.add(records.SNAPSHOT, proto((1, 15), (2, 2), (3, proto((1, records.written(0xB2) + records.written(0xC3))))))
+    files.add(
+        records.SNAPSHOT,
+        proto((1, 15), (2, 2), (3, proto((1, records.encode_varint(0xB2) + records.encode_varint(0xC3))))),
+    )
     assert read(files.files).voters == ids(0xB2, 0xC3)
 
 
@@ -168,7 +171,7 @@ def test_a_tail_cut_off_at_every_byte_is_torn() -> None:
     for size in range(len(data) - 300, len(data)):
         log = read({files.name: data[:size]})
         assert log.end.offset <= size
-        assert log.tail is (Tail.WHOLE if log.end.offset == size else Tail.TORN), size
+        assert log.tail is (LogTail.WHOLE if log.end.offset == size else LogTail.TORN), size
         edges[log.end.offset] = log.last_index
         assert read({files.name: data[: log.end.offset]}).last_index == log.last_index
     assert len(edges) > 5
@@ -184,7 +187,7 @@ def test_a_tail_whose_last_sectors_are_zero_is_torn() -> None:
     for sectors in range(1, 9):
         end = (size // records.SECTOR + sectors) * records.SECTOR
         log = read({files.name: data[:end] + bytes(len(data) - end) + ZEROS})
-        assert (log.tail, log.last_index, log.end.offset) == (Tail.TORN, 40, size), sectors
+        assert (log.tail, log.last_index, log.end.offset) == (LogTail.TORN, 40, size), sectors
 
 
 @pytest.mark.slow
@@ -197,7 +200,7 @@ def test_each_flipped_bit_is_corruption_and_the_log_ends_before_it() -> None:
             bad = bytearray(data + ZEROS)
             bad[at] ^= 1 << bit
             log = read({files.name: bytes(bad)}, 1 << 16)
-            assert log.tail is Tail.CORRUPT, (at, bit, log)
+            assert log.tail is LogTail.CORRUPT, (at, bit, log)
             assert log.end.offset <= max(at, 16), "what is wrong in the first record shows at the second"
             assert log.last_index <= expected.last_index
 
@@ -213,13 +216,13 @@ def test_corruption_in_an_earlier_file_ends_the_log_there() -> None:
     bad = bytearray(files.files[first])
     bad[-100] ^= 4
     log = read({**files.files, first: bytes(bad)})
-    assert log.tail is Tail.CORRUPT
+    assert log.tail is LogTail.CORRUPT
     assert first in log.why
     assert log.end.file == first
-    assert log.beyond(log.end) == (second, files.name)
+    assert log.files_beyond(log.end) == (second, files.name)
     cut_off = files.files[first][:-20]
     log = read({**files.files, first: cut_off})
-    assert log.tail is Tail.CORRUPT, "only the last file can be torn"
+    assert log.tail is LogTail.CORRUPT, "only the last file can be torn"
 
 
 def test_a_missing_file_breaks_the_chain() -> None:
@@ -229,22 +232,22 @@ def test_a_missing_file_breaks_the_chain() -> None:
     grown(files.cut(61), 61, 70)
     del files.files[gone]
     log = read(files.files)
-    assert (log.tail, log.last_index) == (Tail.CORRUPT, 30)
-    assert log.beyond(log.end) == (files.name,)
+    assert (log.tail, log.last_index) == (LogTail.CORRUPT, 30)
+    assert log.files_beyond(log.end) == (files.name,)
 
 
 def test_an_empty_last_file_is_corruption() -> None:
     files = grown(begun(), 2, 30)
     last = f"{9:016x}-{31:016x}.wal"
     log = read({**files.files, last: ZEROS})
-    assert (log.tail, log.last_index, log.end.file) == (Tail.CORRUPT, 30, files.name)
-    assert log.beyond(log.end) == (last,)
+    assert (log.tail, log.last_index, log.end.file) == (LogTail.CORRUPT, 30, files.name)
+    assert log.files_beyond(log.end) == (last,)
 
 
 def test_data_behind_zeros_is_corruption() -> None:
     files, _ = whole()
     log = read({files.name: files.files[files.name] + bytes(64) + b"\x01" + ZEROS})
-    assert (log.tail, log.last_index) == (Tail.CORRUPT, 40)
+    assert (log.tail, log.last_index) == (LogTail.CORRUPT, 40)
 
 
 def test_files_of_another_member() -> None:
@@ -252,7 +255,7 @@ def test_files_of_another_member() -> None:
     files.node = 0xEE
     files.cut(31)
     log = read(files.files)
-    assert (log.tail, log.node_id) == (Tail.CORRUPT, NODE)
+    assert (log.tail, log.node_id) == (LogTail.CORRUPT, NODE)
 
 
 @pytest.mark.parametrize(
@@ -261,20 +264,20 @@ def test_files_of_another_member() -> None:
         (2**55).to_bytes(8, "little"),
         b"\xff" * 64,
         (16).to_bytes(8, "little") + b"\xff" * 16,
-        records.encoded(77, b"", 0)[0],
-        records.encoded(records.ENTRY, proto((2, 2), (3, 99)), 0)[0],
+        records.encode_record(77, b"", 0)[0],
+        records.encode_record(records.ENTRY, proto((2, 2), (3, 99)), 0)[0],
     ],
 )
 def test_garbage_at_the_end(garbage: bytes) -> None:
     files, expected = whole()
     log = read({files.name: files.files[files.name] + garbage + ZEROS})
-    assert (log.end, log.tail) == (expected.end, Tail.CORRUPT)
+    assert (log.end, log.tail) == (expected.end, LogTail.CORRUPT)
 
 
 def test_a_gap_between_entries() -> None:
     files = grown(begun(), 2, 10).entry(12, 2)
     log = read(files.files)
-    assert (log.tail, log.last_index) == (Tail.CORRUPT, 10)
+    assert (log.tail, log.last_index) == (LogTail.CORRUPT, 10)
 
 
 @settings(max_examples=examples(300), deadline=None)
@@ -294,7 +297,7 @@ def test_a_copy_ends_with_a_commit_of_its_last_entry() -> None:
     assert log.commit == 30
     data = files.files[files.name][: log.cut.offset] + commit_record(log)
     again = read({files.name: data})
-    assert (again.commit, again.last_index, again.term, again.vote, again.tail) == (40, 40, 2, NODE, Tail.WHOLE)
+    assert (again.commit, again.last_index, again.term, again.vote, again.tail) == (40, 40, 2, NODE, LogTail.WHOLE)
 
 
 def test_cutting_earlier_than_the_end() -> None:
@@ -305,10 +308,10 @@ def test_cutting_earlier_than_the_end() -> None:
         log = read(files.files, upto=upto)
         data = files.files[log.cut.file][: log.cut.offset] + commit_record(log)
         kept = {n: d for n, d in files.files.items() if n < log.cut.file} | {log.cut.file: data}
-        assert set(kept) | set(log.beyond(log.cut)) == set(files.files)
+        assert set(kept) | set(log.files_beyond(log.cut)) == set(files.files)
         assert (log.cut.file == first) == (upto <= 30)
         again = read(kept)
-        assert (again.last_index, again.commit, again.tail) == (upto, upto, Tail.WHOLE)
+        assert (again.last_index, again.commit, again.tail) == (upto, upto, LogTail.WHOLE)
 
 
 def test_cutting_where_an_entry_was_written_twice() -> None:
@@ -351,7 +354,7 @@ def test_the_highest_revision_that_a_log_allows() -> None:
     assert highest_revision(log, 5000, 90) == 5010
     assert highest_revision(log, 5000, 120) == 5000
     assert highest_revision(log, 1_000_005_000) == 1_000_005_100
-    assert highest_revision(dataclasses.replace(log, tail=Tail.CORRUPT), 5000) is None
+    assert highest_revision(dataclasses.replace(log, tail=LogTail.CORRUPT), 5000) is None
 
 
 # --- what is uncertain ---
@@ -389,5 +392,5 @@ def test_many_writes_are_counted_and_few_are_named() -> None:
 
 def test_another_record_never_passes_as_a_snapshot() -> None:
     """The checksum does not cover a record's type. Found by ``tests.bench.wal_fuzz``."""
-    for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.hard_state(2, 7, 1)):
-        assert read(begun().add(records.SNAPSHOT, data).files).tail is Tail.CORRUPT
+    for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.encode_hard_state(2, 7, 1)):
+        assert read(begun().add(records.SNAPSHOT, data).files).tail is LogTail.CORRUPT

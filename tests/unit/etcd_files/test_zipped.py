@@ -92,7 +92,7 @@ def test_verify_refuses_a_bad_zip_in_a_store(home: Path) -> None:
 
 def test_no_more_is_written_than_the_zip_declares(home: Path) -> None:
     (home / "s.zip").write_bytes(BAD["larger than declared"][1]())
-    with zipped.opened(home / "s.zip", "s.zip") as inside, scratch.room(0) as file:
+    with zipped.open_zip(home / "s.zip", "s.zip") as inside, scratch.create_file(0) as file:
         with pytest.raises(Refused):
             inside.unpack(file)
         assert file.tell() <= inside.size

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from selectolax.lexbor import LexborHTMLParser
 
 from runbook.base import sshsig
-from runbook.drill.evidence.signatures import NAMESPACE, signed_by
+from runbook.drill.evidence.signatures import NAMESPACE, find_principal
 from runbook.drill.record import Json
 from tests.bench.tampering import Signed
 from tests.support.drills import Drills
@@ -82,11 +82,11 @@ def test_the_limits_of_an_allowed_key_hold(drills: Drills, signed: Signed, limit
 
 
 def test_without_ssh_keygen_no_changed_bit_of_a_signature_passes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runbook.drill.evidence.signatures.signer", lambda *_: "")
+    monkeypatch.setattr("runbook.drill.evidence.signatures.find_signer", lambda *_: "")
     good, accepted = sshsig.sign(b"data", STRANGER, NAMESPACE), {STRANGER.public_key().public_bytes_raw(): "known"}
-    assert signed_by(b"data", good, b"", accepted) == "known"
+    assert find_principal(b"data", good, b"", accepted) == "known"
     for bit in range(8 * len(good)):
-        assert signed_by(b"data", (int.from_bytes(good) ^ 1 << bit).to_bytes(len(good)), b"", accepted) == ""
+        assert find_principal(b"data", (int.from_bytes(good) ^ 1 << bit).to_bytes(len(good)), b"", accepted) == ""
 
 
 def test_nothing_is_proven_without_evidence_or_without_keys(drills: Drills, signed: Signed) -> None:

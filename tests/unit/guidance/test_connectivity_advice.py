@@ -14,7 +14,7 @@ from runbook.hosts.login_errors import Unreachable
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, Ssh
 from runbook.model.step import Result, RunInputs
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from tests.fake.sessions import plan
 from tests.support.golden import golden
 
@@ -36,7 +36,7 @@ SCAN = "ssh-keyscan 10.0.1.10"
     ("trouble", "words"),
     [
         (
-            HostFailure("refused", Cause.LOGIN_REFUSED, "with: ssh true"),
+            HostFailure("refused", HostFailureCause.LOGIN_REFUSED, "with: ssh true"),
             (
                 "spec.ssh.identityFile",
                 "spec.ssh.user",
@@ -45,15 +45,23 @@ SCAN = "ssh-keyscan 10.0.1.10"
         ),
         (
             HostFailure(
-                "no entry", Cause.KEY_UNKNOWN, compare=f"{SCAN} | ssh-keygen -lf -", fix=f"{SCAN} >> /keys/known"
+                "no entry",
+                HostFailureCause.KEY_UNKNOWN,
+                compare=f"{SCAN} | ssh-keygen -lf -",
+                fix=f"{SCAN} >> /keys/known",
             ),
             ("spec.ssh.knownHostsFile", f"{SCAN} | ssh-keygen -lf -", f"{SCAN} >> /keys/known"),
         ),
         (
-            HostFailure("changed", Cause.KEY_CHANGED, compare=SCAN, fix=f"ssh-keygen -R x && {SCAN} >> /keys/known"),
+            HostFailure(
+                "changed", HostFailureCause.KEY_CHANGED, compare=SCAN, fix=f"ssh-keygen -R x && {SCAN} >> /keys/known"
+            ),
             ("ssh-keygen -R x",),
         ),
-        (HostFailure("certified", Cause.KEY_CERTIFIED, fix="ssh cat >> /keys/known"), ("ssh cat >> /keys/known",)),
+        (
+            HostFailure("certified", HostFailureCause.KEY_CERTIFIED, fix="ssh cat >> /keys/known"),
+            ("ssh cat >> /keys/known",),
+        ),
         (HostFailure("no answer", check="that the host is up"), ("check that the host is up", "ssh -i '/keys/my key'")),
     ],
     ids=lambda value: value.cause if isinstance(value, HostFailure) else "",
@@ -90,10 +98,10 @@ def test_a_minority_that_is_dead_can_be_left_out() -> None:
     told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), {**answers, "m3": dead})}
     assert not any("--without m" in do for do in told.values()), "two of three are no minority"
     golden(told[""])
-    refused = (Result(None, err="refused", trouble=HostFailure("refused", Cause.LOGIN_REFUSED)),)
+    refused = (Result(None, err="refused", trouble=HostFailure("refused", HostFailureCause.LOGIN_REFUSED)),)
     told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), {**answers, "m2": refused})}
     assert not any("--without" in do for do in told.values()), "it is alive, and its etcd may be"
-    unresolved = (Result(None, err="no name", trouble=HostFailure("no name", Cause.NAME_UNKNOWN)),)
+    unresolved = (Result(None, err="no name", trouble=HostFailure("no name", HostFailureCause.NAME_UNKNOWN)),)
     for unknown in ({**answers, "m2": unresolved}, dict.fromkeys(("m1", "m2", "m3"), unresolved)):
         told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), unknown)}
         assert not any("--without" in do for do in told.values()), "DNS is down here, or the plan is wrong"

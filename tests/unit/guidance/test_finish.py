@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from runbook.base.errors import Halted
-from runbook.base.text import stamp
+from runbook.base.text import format_timestamp
 from runbook.guidance import explanation
 from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
@@ -140,7 +140,7 @@ def test_a_cluster_that_serves_is_finished_and_said_to_have_served(nodes: int, *
     history = replay(life.lines)
     assert history.served_at == life.lines[-1]["at"]
     assert not history.failures_accepted
-    assert stamp(history.served_at) in explanation.describe_meaning(history)
+    assert format_timestamp(history.served_at) in explanation.describe_meaning(history)
 
 
 def test_a_silent_host_is_no_yes() -> None:
@@ -176,7 +176,7 @@ def test_a_cluster_that_was_dead_before_and_after_keeps_what_it_discarded() -> N
     """The discarded data is the only data there is that ever served."""
     life = rolled_back(broken=True)
     error = refused(life)
-    golden(error.means)
+    golden(error.meaning)
     life.session("finish", accept=True)
     assert replay(life.lines).closed
 

@@ -40,7 +40,7 @@ def error(world: World, *hosts: str, again: str = "") -> HostLocked:
     nodes = [Target(whole, RunInputs("mine"), node) for node in whole.nodes]
     saw = {host: host_lock.foreign_lock_reason(world.hosts[host].read(HOST_LOCK_PATH) or RAW) for host in hosts}
     return foreign_lock.host_locked_error(
-        FakeHosts(world, nodes, 1, Fuse()), nodes, saw, true="nothing was changed", again=again
+        FakeHosts(world, nodes, 1, Fuse()), nodes, saw, facts="nothing was changed", again=again
     )
 
 
@@ -54,7 +54,7 @@ def test_two_runs_hold_two_hosts(world: World) -> None:
         "runbook adopt --host root@10.0.1.12 --run test-2 --known-hosts-file '~/.ssh/known_hosts'",
     ]
     assert made.code == 6
-    assert made.true == "nothing was changed"
+    assert made.facts == "nothing was changed"
 
 
 def test_a_host_that_falls_silent_keeps_what_was_seen(world: World) -> None:

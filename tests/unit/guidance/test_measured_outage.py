@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.text import duration
 from runbook.guidance.measured_outage import FASTER_NEARBY_HINT
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import decision
 from runbook.view.preview import estimate
 from tests.unit.triage.sketches import cluster, situation
@@ -18,7 +18,7 @@ def seconds(text: str) -> list[int]:
 
 
 def of_triage(size: int, line: int = 0) -> str:
-    s = situation(cluster("wiped wiped wiped", snapshot=Source("file:///s.db", revision=5, size=size)))
+    s = situation(cluster("wiped wiped wiped", snapshot=SnapshotCandidate("file:///s.db", revision=5, size=size)))
     return decision.decide(replace(s, facts=replace(s.facts, line=line)))[0].outage
 
 
@@ -35,5 +35,5 @@ def test_triage_counts_one_compressed_upload_for_each_member() -> None:
 
 
 def test_a_copy_that_takes_minutes_begins_with_where_it_is_faster() -> None:
-    assert estimate.words(None, 2_000_000_000, 2e6).startswith(FASTER_NEARBY_HINT)
-    assert FASTER_NEARBY_HINT not in estimate.words(None, 2_000_000_000, 2e8)
+    assert estimate.describe_estimate(None, 2_000_000_000, 2e6).startswith(FASTER_NEARBY_HINT)
+    assert FASTER_NEARBY_HINT not in estimate.describe_estimate(None, 2_000_000_000, 2e8)

@@ -197,13 +197,13 @@ def test_every_state_has_its_three_sentences(
     what: str, past: RunHistory, means: tuple[str, ...], commands: tuple[str, ...]
 ) -> None:
     said = next_steps.describe_situation(past, RUN)
-    assert said["true"], what
-    assert all(word not in said["true"] for word in ("DONE", "FAILED", "BLOCKED", "UNDOING")), "words, not states"
+    assert said["facts"], what
+    assert all(word not in said["facts"] for word in ("DONE", "FAILED", "BLOCKED", "UNDOING")), "words, not states"
     for words in means:
-        assert words in said["means"]
-    steady_golden(said["means"])
+        assert words in said["meaning"]
+    steady_golden(said["meaning"])
     claims = {AS_IT_WAS, IN_PLACE, KEPT, EITHER, NO_WAY_BACK}
-    assert {claim for claim in claims if claim in said["means"]} == claims & set(means), said["means"]
+    assert {claim for claim in claims if claim in said["meaning"]} == claims & set(means), said["meaning"]
     assert run_commands.advised_commands(past, RUN) == tuple(_typed(command) for command in commands)
     assert all(c.startswith("runbook ") for c in said["next"])
     assert RunbookError("x", reference="internal-error", **said).next == said["next"]
@@ -243,9 +243,9 @@ def test_no_place_in_the_run_is_without_them(run_state: str, name: str, to: str)
             "m2": HostAnswer(ProbeVerdict.UNKNOWN),
         },
     )
-    assert "m1" in said["true"]
-    assert next_steps.SILENT_NOW_TEXT in said["true"]
-    assert said["means"]
+    assert "m1" in said["facts"]
+    assert next_steps.SILENT_NOW_TEXT in said["facts"]
+    assert said["meaning"]
     assert said["next"]
     assert all(command.startswith("runbook ") for command in said["next"])
 
@@ -268,7 +268,7 @@ def test_by_the_journal_alone_it_is_told_as_of_when_a_host_last_answered() -> No
     """What the engine of a lost laptop wrote down later, that it was refused, is no news of the hosts."""
     refused = [line("engine", 3600), line("superseded", 3601, adopt="runbook adopt --host root@m1")]
     history = at_step("SwapData", "UNKNOWN", "halted", {"m1": "yes", "m2": "unknown: lost", "m3": "yes"}, *refused)
-    heading, heard, silent = next_steps.describe_from_journal(history, RUN)["true"].splitlines()
+    heading, heard, silent = next_steps.describe_from_journal(history, RUN)["facts"].splitlines()
     assert "2026-04-09 14:00:50 UTC" in heading
     assert heard == f"m1, m3: {after('SwapData')}"
     assert silent.startswith(f"m2: {after('StopEtcd')}; ")
@@ -277,22 +277,22 @@ def test_by_the_journal_alone_it_is_told_as_of_when_a_host_last_answered() -> No
 
 def test_a_run_of_which_no_host_was_heard_is_told_as_of_the_journals_last_line() -> None:
     history = replay([line("run", 0, **HEADER), state(7, "planned", "halted")])
-    heading, facts = next_steps.describe_from_journal(history, RUN)["true"].splitlines()
+    heading, facts = next_steps.describe_from_journal(history, RUN)["facts"].splitlines()
     assert "2026-04-09 14:00:07 UTC" in heading
     assert facts == f"m1, m2, m3: {host_facts.UNTOUCHED}"
-    golden(heading, next_steps.describe_from_journal(replay([]), RUN)["true"])
+    golden(heading, next_steps.describe_from_journal(replay([]), RUN)["facts"])
 
 
 def test_what_is_true_is_told_host_by_host() -> None:
     history = at_step("SwapData", "UNKNOWN", "halted", {"m1": "yes", "m2": "unknown: lost", "m3": "yes"})
     said = next_steps.describe_situation(history, RUN)
-    assert said["true"].splitlines() == [
+    assert said["facts"].splitlines() == [
         f"m1, m3: {after('SwapData')}",
         f"m2: {after('StopEtcd')}; {next_steps.SILENT_NOW_TEXT}",
     ]
-    assert "m2" in said["means"]
+    assert "m2" in said["meaning"]
     assert [one.command for one in said["next"][:2]] == [f"runbook resume {RUN}", f"runbook resume {RUN} --plan {PLAN}"]
-    steady_golden(said["means"], *said["next"][:2])
+    steady_golden(said["meaning"], *said["next"][:2])
 
 
 def test_nothing_is_said_to_serve_that_the_run_has_not_seen_serve() -> None:
@@ -302,7 +302,7 @@ def test_nothing_is_said_to_serve_that_the_run_has_not_seen_serve() -> None:
     for name in before:
         for history in (at_step(name, "FAILED", "halted"), undone_down_to(name, "UNDOING", "rolling-back")):
             said = next_steps.describe_situation(history, RUN)
-            assert not re.search(r"\bserves?\b", said["true"] + said["means"]), said
+            assert not re.search(r"\bserves?\b", said["facts"] + said["meaning"]), said
 
 
 def test_a_rollback_asks_for_consent_from_the_first_api_server_on() -> None:

@@ -22,7 +22,7 @@ def check_out(directory: Path, source: str = "snapshot.db") -> Path:
 def test_relative_paths_are_compared_as_written(tmp_path: Path) -> None:
     approved = planfile.load(check_out(tmp_path / "first"))
     plan = apply_settings_file(approved, check_out(tmp_path / "second"), replay([]))
-    assert (plan.restore.snapshot.path, plan.tools.upload) == (
+    assert (plan.as_restore.snapshot.path, plan.tools.upload) == (
         tmp_path / "second/snapshot.db",
         tmp_path / "second/tools",
     )
@@ -32,6 +32,6 @@ def test_relative_paths_are_compared_as_written(tmp_path: Path) -> None:
 
 def test_the_approved_snapshot_stays_the_source_if_it_is_here(tmp_path: Path) -> None:
     approved = planfile.load(check_out(tmp_path / "first"))
-    approved.restore.snapshot.path.touch()
+    approved.as_restore.snapshot.path.touch()
     plan = apply_settings_file(approved, check_out(tmp_path / "second"), replay([]))
-    assert plan.restore.snapshot == approved.restore.snapshot
+    assert plan.as_restore.snapshot == approved.as_restore.snapshot

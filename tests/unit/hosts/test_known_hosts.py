@@ -16,7 +16,7 @@ from runbook.hosts.known_hosts import fingerprint, is_private_key, read_known_ke
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import Settings
 from runbook.model.plan import Ssh
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 
 ED = base64.b64encode(b"ed25519 key").decode()
 RSA = base64.b64encode(b"rsa key").decode()
@@ -142,7 +142,7 @@ def test_a_file_that_ssh_cannot_read_is_named_as_the_cause(tmp_path: Path, encod
 
     assert not hop().known_keys.keys, "both clients must trust the same keys"
     trouble = host_keys.describe_rejected_key(hop(), "ssh-ed25519", b"ed25519 key")
-    assert (trouble.cause, trouble.compare) == (Cause.SETTINGS, "")
+    assert (trouble.cause, trouble.compare) == (HostFailureCause.SETTINGS, "")
     assert str(file) in trouble.text
     file.write_text(f"m1 ssh-ed25519 {ED}\r\n")
     assert hop().known_keys.accepts(b"ed25519 key")

@@ -16,7 +16,7 @@ from runbook.hosts.login_errors import Retry
 from runbook.hosts.route import find_route
 from runbook.hosts.ssh_upload import direct_ssh_command
 from runbook.hosts.transport_choice import why_ssh_is_needed
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHxfsGZbC3kTqdt5Vq1Wm2qXg0NEkC6oJmC3L3Q0q0Xa"
 
@@ -129,14 +129,22 @@ def test_every_setting_that_is_not_known_to_work_without_ssh_needs_it(
 @pytest.mark.parametrize(
     ("log", "cause", "again"),
     [
-        ("ssh: Could not resolve hostname cp1: Name or service not known", Cause.NAME_UNKNOWN, Retry.LATER),
-        ("ssh: connect to host cp1 port 22: No route to host", Cause.UNREACHABLE, Retry.LATER),
-        ("ssh: connect to host cp1 port 22: Connection timed out", Cause.UNREACHABLE, Retry.LATER),
-        ("kex_exchange_identification: read: Connection reset by peer", Cause.SSH_UNAVAILABLE, Retry.AT_ONCE),
-        ("Received disconnect from cp1 port 22:2: Too many authentication failures", Cause.LOGIN_REFUSED, Retry.NEVER),
-        ("Unable to negotiate with cp1 port 22: no matching cipher found.", Cause.SETTINGS, Retry.NEVER),
+        ("ssh: Could not resolve hostname cp1: Name or service not known", HostFailureCause.NAME_UNKNOWN, Retry.LATER),
+        ("ssh: connect to host cp1 port 22: No route to host", HostFailureCause.UNREACHABLE, Retry.LATER),
+        ("ssh: connect to host cp1 port 22: Connection timed out", HostFailureCause.UNREACHABLE, Retry.LATER),
+        (
+            "kex_exchange_identification: read: Connection reset by peer",
+            HostFailureCause.SSH_UNAVAILABLE,
+            Retry.AT_ONCE,
+        ),
+        (
+            "Received disconnect from cp1 port 22:2: Too many authentication failures",
+            HostFailureCause.LOGIN_REFUSED,
+            Retry.NEVER,
+        ),
+        ("Unable to negotiate with cp1 port 22: no matching cipher found.", HostFailureCause.SETTINGS, Retry.NEVER),
     ],
 )
-def test_its_words_have_a_cause(there: Address, log: str, cause: Cause, again: Retry) -> None:
+def test_its_words_have_a_cause(there: Address, log: str, cause: HostFailureCause, again: Retry) -> None:
     error = ssh_errors.parse_login_failure(find_route(there)[0], "", f"{log}\r\n".encode(), b"")
     assert (error.trouble.cause, error.retry) == (cause, again)

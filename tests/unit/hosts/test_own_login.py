@@ -12,7 +12,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 
 SHELL = remote_script.shell_command(uses_sudo=False)
 
@@ -151,7 +151,7 @@ def test_refused_logins_are_repeated_only_after_a_pause(monkeypatch: pytest.Monk
         host = Host("refused", "refused")
         with pytest.raises(Unreachable) as raised:
             host.chosen()
-        assert (raised.value.trouble.cause, host.attempts) == (Cause.LOGIN_REFUSED, attempts)
+        assert (raised.value.trouble.cause, host.attempts) == (HostFailureCause.LOGIN_REFUSED, attempts)
     monkeypatch.setattr(connection.RefusalPause, "is_over", True)
     assert Host("refused", "key").chosen() == ("root", "ops root")
 

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.demo.hosts import OWN_PORTS, SSH, PlainHost
+from runbook.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
 from runbook.demo.story import plan_text
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
@@ -23,7 +23,7 @@ def in_the_shell(monkeypatch):
 
 
 def plan(tmp_path, pattern="^", replacement=""):
-    ports = {SSH: DEMO.port} | {port: port for port in OWN_PORTS}
+    ports = {SSH_PORT: DEMO.port} | {port: port for port in SERVICE_PORTS}
     text = plan_text([PlainHost("m1", DEMO.addresses[0], tmp_path / DEMO.directory / "m1", ports)])
     return read(re.sub(pattern, replacement, text).encode(), tmp_path / "plan.yaml")[0]
 

@@ -19,7 +19,9 @@ from tests.unit.hosts.test_scripts import pieces
 def test_a_host_that_was_locked_as_m2(tmp_path, monkeypatch, meant, records_nodes, runs):
     monkeypatch.setattr(host, "HOST_LOCK_PATH", str(tmp_path / "lock"))
     node = Node("m2", "cp2", (), (), paths=Paths(workspace=str(tmp_path)))
-    m2 = Target(Plan("prod", (node,)), RunInputs("prod-1", holder="ops@desk", records_nodes=records_nodes), node)
+    m2 = Target(
+        Plan("prod", (node,)), RunInputs("prod-1", user_at_machine="ops@desk", records_nodes=records_nodes), node
+    )
     target = replace(m2, host=replace(node, name=meant))
     for command in (host.make_run_dir(m2), host.lock(m2), host.lock(target), host.unlock(m2)):
         subprocess.run(command.unmasked_argv(), check=True)

@@ -16,7 +16,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.ssh_channel import SshChannel
 from runbook.model.plan import Ssh
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.support.healthy_cluster import PLAN
 
 SUDO = """#!/bin/sh
@@ -78,7 +78,7 @@ def test_a_refusal_is_not_tried_again(typed, cat, answers, wanted):
     for _ in range(2):
         with pytest.raises(Unreachable) as error:
             cat("a", wanted)
-        assert (error.value.trouble.cause, typed) == (Cause.SUDO_REFUSED, [])
+        assert (error.value.trouble.cause, typed) == (HostFailureCause.SUDO_REFUSED, [])
 
 
 def test_a_child_process_gets_the_password_with_its_ticket(typed, cat):

@@ -23,7 +23,7 @@ from runbook.hosts.upload import Delivery, deliver_in_subprocess
 from runbook.model.states import ProbeVerdict, answer_for_failure
 from runbook.model.step import Result
 from runbook.model.transport import Claim
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from tests.patience import patient
 from tests.support.golden_errors import raises_golden
 
@@ -206,7 +206,7 @@ def test_why_a_host_was_not_reached_comes_back_from_the_upload_process(file: Pat
     what = delivery(link, file)
     answer = answer_for_failure(deliver_in_subprocess(link, what, threading.Event()))
     assert answer.verdict is ProbeVerdict.UNKNOWN
-    assert [reason.code for reason in answer.reasons] == [Cause.KEY_UNKNOWN]
+    assert [reason.code for reason in answer.reasons] == [HostFailureCause.KEY_UNKNOWN]
 
 
 SENDER = """#!/bin/sh

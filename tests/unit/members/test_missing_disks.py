@@ -7,14 +7,14 @@ from datetime import UTC, datetime
 import pytest
 import yaml
 
-from runbook.backup.arguments import where
-from runbook.backup.listing import listed
+from runbook.backup.arguments import open_store_argument
+from runbook.backup.listing import list_store
 from runbook.backup.pruning import prune
 from runbook.cluster import mounts
 from runbook.lab.guest.kernel import started_at
-from runbook.members.followed.restoring import bases
+from runbook.members.followed.restoring import find_bases
 from runbook.stores.base import NO_DIRECTORY, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.lab.conftest import eventually
 from tests.support.mounts import unmounted_here
 from tests.support.store import SAMPLE
@@ -31,21 +31,24 @@ def test_a_reader_is_told_of_disks_around_it_and_a_writer_of_those_above(
     (tmp_path / "disk/etcd").mkdir(parents=True)
     (tmp_path / "link").symlink_to("disk/etcd")
     unmounted_here(monkeypatch, tmp_path, tmp_path / point)
-    store, fact = Files(tmp_path / path), f"on this machine, {tmp_path / point} is in /etc/fstab, but is not mounted"
+    store, fact = (
+        LocalStore(tmp_path / path),
+        f"on this machine, {tmp_path / point} is in /etc/fstab, but is not mounted",
+    )
     assert [text.startswith(fact) for text in store.missing_disks()] == ([True] if is_missed else [])
     assert [text.startswith(fact) for text in store.covering_disks()] == ([True] if covers else [])
 
 
 def test_a_mounted_disk_is_not_named(tmp_path, monkeypatch):
     table = unmounted_here(monkeypatch, tmp_path, tmp_path)
-    assert Files(tmp_path).covering_disks()
+    assert LocalStore(tmp_path).covering_disks()
     table.write_text(f"1 1 8:1 / {tmp_path} rw - nfs4 nas:/etcd rw\n")
-    assert (Files(tmp_path).missing_disks(), Files(tmp_path).covering_disks()) == ([], [])
+    assert (LocalStore(tmp_path).missing_disks(), LocalStore(tmp_path).covering_disks()) == ([], [])
 
 
 def test_a_machine_without_a_mount_table_names_no_disk(tmp_path, monkeypatch):
     unmounted_here(monkeypatch, tmp_path, tmp_path).unlink()
-    assert (Files(tmp_path).missing_disks(), Files(tmp_path).covering_disks()) == ([], [])
+    assert (LocalStore(tmp_path).missing_disks(), LocalStore(tmp_path).covering_disks()) == ([], [])
 
 
 @pytest.mark.parametrize(
@@ -64,13 +67,13 @@ def test_the_sandbox_of_a_service_is_not_taken_for_the_disk(tmp_path, monkeypatc
     """For ReadWritePaths, systemd binds the directory onto itself."""
     file = unmounted_here(monkeypatch, tmp_path, tmp_path, options)
     file.write_text(f"{table.format(tmp_path)} source rw\n1 0 8:1 / / ro - ext4 source rw\n")
-    assert bool(Files(tmp_path).covering_disks()) == is_named
+    assert bool(LocalStore(tmp_path).covering_disks()) == is_named
 
 
 def test_a_directory_that_is_missing_with_its_disk_is_not_to_be_created(tmp_path, monkeypatch):
     unmounted_here(monkeypatch, tmp_path, tmp_path / "nas")
-    store = Files(tmp_path / "nas/etcd")
-    for work in (store.trial, store.entries):
+    store = LocalStore(tmp_path / "nas/etcd")
+    for work in (store.require_writable, store.entries):
         with pytest.raises(StoreTrouble, match="nas is in /etc/fstab, but is not mounted") as raised:
             work()
         assert (raised.value.reason, raised.value.do) == (NO_DIRECTORY, "mount the disk")
@@ -79,7 +82,7 @@ def test_a_directory_that_is_missing_with_its_disk_is_not_to_be_created(tmp_path
 def test_an_empty_store_names_the_disk_to_a_restore_from_its_log(tmp_path, monkeypatch):
     unmounted_here(monkeypatch, tmp_path, tmp_path)
     with pytest.raises(StoreTrouble, match="is not mounted") as raised:
-        bases(Files(tmp_path), "", "")
+        find_bases(LocalStore(tmp_path), "", "")
     assert raised.value.do.startswith("mount the disk, and try again; or choose")
 
 
@@ -88,7 +91,7 @@ def test_the_list_names_the_disk(tmp_path, monkeypatch, files):
     unmounted_here(monkeypatch, tmp_path, tmp_path)
     for name in files:
         (tmp_path / name).write_bytes(SAMPLE.read_bytes())
-    document, _, warnings = listed(where(str(tmp_path), print), datetime.now(UTC))
+    document, _, warnings = list_store(open_store_argument(str(tmp_path), print), datetime.now(UTC))
     assert len(document["backups"]) == len(files)
     assert ["is not mounted" in text for text in warnings] == [True]
 
@@ -100,12 +103,12 @@ def test_prune_names_the_disk(tmp_path, monkeypatch):
     plan, told = tmp_path / "plan.yaml", []
     document = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "prod"}, "spec": spec}
     plan.write_text(yaml.safe_dump(document))
-    prune(where(str(plan), print), dry_run=True, confirm=print, tell=told.append)
+    prune(open_store_argument(str(plan), print), dry_run=True, confirm=print, tell=told.append)
     assert ["is not mounted" in text for text in told] == [True]
 
 
 def test_a_question_that_hangs_is_ended_and_keeps_what_it_has_found(tmp_path, monkeypatch):
-    monkeypatch.setattr(mounts, "SECONDS", 3)
+    monkeypatch.setattr(mounts, "TIMEOUT", 3)
     script = r"sleep 3600 & printf 'unmounted\t/%s\t/etc/fstab\tauto\n' $!; wait"
-    (found,) = mounts.unmounted_here(script, str(tmp_path))
+    (found,) = mounts.find_unmounted_locally(script, str(tmp_path))
     eventually("the shell's child has ended", lambda: not started_at(int(found.point.removeprefix("/"))))

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.etcd_files.format.bolt import Database
-from runbook.members.recovery.missing_writes import compare, writes_of
+from runbook.members.recovery.missing_writes import compare, read_writes
 from tests.support.snapshot_file import keyspace, opened, text
 
 OLD, SHARED, KEY, LEASE = b"/k/secrets/a/old", b"/k/secrets/a/shared", b"/k/secrets/a/b", b"/k/leases/a/b"
@@ -18,7 +18,7 @@ def compared(later, cluster, logged=()):
     data = keyspace([(n, *pair) for n, pair in enumerate([(OLD, b"v"), (KEY, b"v"), (SHARED, b"v"), *later], 2)])
     entries = SimpleNamespace(between=lambda *_: enumerate(text(4, text(1, key)) for key in logged))
     with opened(data) as fd:
-        writes = writes_of(Database(fd, len(data)), SimpleNamespace(entries=entries, log_end=(2, 9)))
+        writes = read_writes(Database(fd, len(data)), SimpleNamespace(entries=entries, log_end=(2, 9)))
         found = compare(writes, lambda key: {SHARED: 4, **cluster}.get(key, 0), b"/k")
     return found.missing, found.overwritten
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from runbook.members.remote_database import position_at_once
+from runbook.members.remote_database import ask_position
 from runbook.members.salvage import database
 from runbook.model.step import Result
 from tests.support.snapshot_file import keyspace
@@ -38,7 +38,5 @@ def test_a_salvage_notices_a_lost_block_within_a_page(db):
 
 @pytest.mark.slow
 def test_a_host_shows_its_position_with_one_question(db):
-    position = position_at_once(
-        lambda asked: Result(0, subprocess.check_output(asked.unmasked_argv(), text=True)), str(db)
-    )
+    position = ask_position(lambda asked: Result(0, subprocess.check_output(asked.unmasked_argv(), text=True)), str(db))
     assert position.revision == 4

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from runbook.members import remote_database
-from runbook.members.recovery.byte_sources import InAnswers
+from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.disks import Disk
-from runbook.members.remote_database import LENGTH
+from runbook.members.remote_database import PIECE_BYTES
 from runbook.model.step import Command, Result
 from tests.support.golden import golden
 from tests.support.snapshot_file import database, keyspace
@@ -19,7 +19,7 @@ from tests.unit.members.test_wal_remote import Local
 
 
 def read_database(hosts: Local, directory: str) -> Disk:
-    with contextlib.closing(Disk("m1", InAnswers(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
+    with contextlib.closing(Disk("m1", CommandSource(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
         disk.read_position()
     return disk
 
@@ -51,7 +51,7 @@ def test_what_was_applied_and_by_which_series(tmp_path: Path, pages: int) -> Non
 
 def test_of_a_large_file_only_some_pieces_are_read(tmp_path: Path) -> None:
     data = etcds(size=6000)
-    assert len(data) > 20 * LENGTH
+    assert len(data) > 20 * PIECE_BYTES
     hosts = Local()
     assert facts(hosts, laid(tmp_path, data)) == (77, "3.5")
     assert len(hosts.asked) <= 8
@@ -76,7 +76,13 @@ def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     "answer",
-    ["", "x\n", "9999999999999999\nAAAA", "5\nnot base64!", "4096\n" + base64.b64encode(bytes(LENGTH + 3)).decode()],
+    [
+        "",
+        "x\n",
+        "9999999999999999\nAAAA",
+        "5\nnot base64!",
+        "4096\n" + base64.b64encode(bytes(PIECE_BYTES + 3)).decode(),
+    ],
 )
 def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
@@ -86,6 +92,6 @@ def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
 
 
 def test_a_file_whose_pages_lead_everywhere_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_database, "MOST_PIECES", 1)
+    monkeypatch.setattr(remote_database, "MAX_PIECES", 1)
     found = read_database(Local(), laid(tmp_path, etcds(size=6000)))
     golden(found.why)

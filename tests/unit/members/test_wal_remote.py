@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.runner import run_here
-from runbook.etcd_files.wal.summary import Log, Tail
+from runbook.checks.runner import run_locally
+from runbook.etcd_files.wal.summary import Log, LogTail
 from runbook.members import remote_reader
 from runbook.members.recovery import byte_sources
 from runbook.members.remote_database import PIECE
@@ -92,7 +92,7 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
     assert a_log(found["m1"]) == read(files.files, 1 << 20)
     assert a_log(found["m2"]).last_index == 2
     pieces = [c for c in hosts.asked if c.argv[2] == PIECE]
-    assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 3 * byte_sources.AT_ONCE, (
+    assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 3 * byte_sources.PIECES_PER_ROUND_TRIP, (
         "preallocated zeros stay where they are"
     )
 
@@ -110,7 +110,7 @@ def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
 
 def test_a_size_that_is_a_multiple_of_the_piece(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = big(10, 100)
-    monkeypatch.setattr(byte_sources, "STRIDE", len(files.files[files.name]) // 2)
+    monkeypatch.setattr(byte_sources, "PIECE_BYTES", len(files.files[files.name]) // 2)
     log = a_log(scanned(Local(), laid(tmp_path, files.files, spare=0)))
     assert log.last_index == 10
 
@@ -184,7 +184,7 @@ def test_hostile_listings(tmp_path: Path) -> None:
 
 
 def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(byte_sources, "MOST_BYTES", 2 << 20)
+    monkeypatch.setattr(byte_sources, "MAX_FILE_BYTES", 2 << 20)
     found = scanned(Local(), laid(tmp_path, big().files))
     assert isinstance(found, str)
     golden(found)
@@ -206,7 +206,7 @@ def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> Non
         return result
 
     log = a_log(scanned(Local(meddle), place))
-    assert (log.first_index, log.last_index, log.tail) == (15, 40, Tail.WHOLE)
+    assert (log.first_index, log.last_index, log.tail) == (15, 40, LogTail.WHOLE)
 
 
 def test_the_log_ends_at_damage_and_later_files_are_not_read(tmp_path: Path) -> None:
@@ -215,8 +215,8 @@ def test_the_log_ends_at_damage_and_later_files_are_not_read(tmp_path: Path) -> 
     data = bytearray(files.files[names[1]])
     data[len(data) // 2] ^= 1
     log = a_log(scanned(Local(), laid(tmp_path, {**files.files, names[1]: bytes(data)})))
-    assert log.tail is Tail.CORRUPT
-    assert log.beyond(log.end) == (names[2],)
+    assert log.tail is LogTail.CORRUPT
+    assert log.files_beyond(log.end) == (names[2],)
 
 
 @pytest.mark.parametrize("has_gzip", [True, False])
@@ -226,10 +226,10 @@ def test_a_piece_is_compressed_if_the_host_can(tmp_path: Path, monkeypatch, has_
         (tmp_path / "gzip").write_text("#!/bin/sh\nexit 127\n")
         (tmp_path / "gzip").chmod(0o755)
         monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    text = run_here(remote_reader.command(remote_reader.PIECE, str(tmp_path), "log", "9", "100000")).out
-    assert (remote_reader.piece(text, "log"), len(text) < 2000) == (data[8:], has_gzip)
+    text = run_locally(remote_reader.command(remote_reader.PIECE, str(tmp_path), "log", "9", "100000")).out
+    assert (remote_reader.decode_piece(text, "log"), len(text) < 2000) == (data[8:], has_gzip)
     with pytest.raises(remote_reader.Unreadable):
-        remote_reader.piece(text, "log", 1000)
+        remote_reader.decode_piece(text, "log", 1000)
     if has_gzip:
         with pytest.raises(remote_reader.Unreadable):
-            remote_reader.piece(text[:-20], "log")
+            remote_reader.decode_piece(text[:-20], "log")

@@ -7,8 +7,8 @@ import shlex
 import pytest
 
 from runbook.etcd_files.format.object_names import matches
-from runbook.etcd_files.format.similar_names import similar
-from runbook.etcd_files.objects.decoding import table
+from runbook.etcd_files.format.similar_names import find_similar
+from runbook.etcd_files.objects.decoding import load_table
 from runbook.model import kinds
 from runbook.model.object_name import parse_object, parse_objects
 from runbook.model.recovery_url import parse_deleted_object, parse_recovery
@@ -85,7 +85,7 @@ def test_what_no_built_in_object_is_called() -> None:
 
 
 def test_each_kind_in_the_table_is_one_of_kubernetes() -> None:
-    known = {kinds.find_built_in(name.rpartition("/")[2].lower()) for name in table()["kinds"]}
+    known = {kinds.find_built_in(name.rpartition("/")[2].lower()) for name in load_table()["kinds"]}
     assert {*kinds.NAMESPACED, *kinds.CLUSTER_WIDE} - known == {"apiservices", "customresourcedefinitions"}
     for plural, others in (kinds.NAMESPACED | kinds.CLUSTER_WIDE).items():
         assert {kinds.find_built_in(word) for word in (plural, *others)} == {plural}
@@ -105,7 +105,7 @@ def test_each_kind_in_the_table_is_one_of_kubernetes() -> None:
 )
 def test_the_nearest_name_comes_first(typed: str, first: str) -> None:
     noise = [f"configmaps/team-{number % 7}/object-{number}" for number in range(100)]
-    found = similar(parse_object(typed), map(key, [*noise, *KEYS, *noise, *KEYS]))
+    found = find_similar(parse_object(typed), map(key, [*noise, *KEYS, *noise, *KEYS]))
     assert found[0] == first
     assert not set(found) & set(noise)
     assert len(found) == len(set(found))

@@ -16,7 +16,7 @@ def undo(self: Step, target: Target) -> Sequence[Action]:
 
 
 def define(**attributes: object) -> type[Step]:
-    return type("Toy", (Step,), {"phase": Phase.PREPARE, "after": "it was done", **attributes}, id="Toy")
+    return type("Toy", (Step,), {"phase": Phase.PREPARE, "state_when_done": "it was done", **attributes}, id="Toy")
 
 
 def test_an_undo_needs_a_text_for_the_preview() -> None:
@@ -31,10 +31,10 @@ def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:
     golden(caught.value)
 
 
-@pytest.mark.parametrize("name", ["phase", "after"])
+@pytest.mark.parametrize("name", ["phase", "state_when_done"])
 def test_what_every_step_must_say(name: str) -> None:
     with pytest.raises(TypeError, match=f"Toy .*{name}"):
-        type("Toy", (Step,), {key: "said" for key in ("phase", "after") if key != name}, id="Toy")
+        type("Toy", (Step,), {key: "said" for key in ("phase", "state_when_done") if key != name}, id="Toy")
 
 
 def test_the_id_is_stated_and_survives_a_new_name_of_the_class() -> None:

@@ -25,7 +25,7 @@ from runbook.hosts.settings import Settings
 from runbook.model.plan import Paths, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import HOST_LOCK_PATH, Claim, FileChunk
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.operate.adopt import host_copies as adopt
 from runbook.operate.adopt import journal_choice, takeover
 from runbook.operate.adopt.host_copies import (
@@ -236,7 +236,7 @@ def test_which_run() -> None:
         run_of({"m1": one}, "nope")
     with pytest.raises(Halted, match=":\n  m1: timed out") as caught:
         run_of({"m1": HostFailure("timed out")})
-    assert caught.value.means
+    assert caught.value.meaning
     golden(*(step.note for step in caught.value.next))
 
 
@@ -254,7 +254,7 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
         f"{again} --run {RUN}",
     ]
     assert "ssh-keyscan" not in caught.value.message
-    refused = HostFailure("login as root refused with the agent's keys", Cause.LOGIN_REFUSED)
+    refused = HostFailure("login as root refused with the agent's keys", HostFailureCause.LOGIN_REFUSED)
     with pytest.raises(Halted) as caught:
         run_of({"m1": refused}, RUN, "root@10.0.1.10")
     assert caught.value.next[0].startswith(f"{again} --identity-file FILE --run {RUN}   # ")

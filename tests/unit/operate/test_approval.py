@@ -71,9 +71,11 @@ def test_the_digest_of_a_point_in_time_covers_its_objects_and_not_its_file(tmp_p
     restore = checkout(tmp_path, {"snapshot": {"from": "member://m1?until=70"}})
 
     def digest(objects_sha256: str, file_sha256: str) -> str:
-        snapshot = replace(restore.plan.restore.snapshot, recovery_report=RecoveryReport(objects_sha256=objects_sha256))
+        snapshot = replace(
+            restore.plan.as_restore.snapshot, recovery_report=RecoveryReport(objects_sha256=objects_sha256)
+        )
         return approval.with_content_digest(
-            restore, replace(restore.plan.restore, snapshot=snapshot), file_sha256
+            restore, replace(restore.plan.as_restore, snapshot=snapshot), file_sha256
         ).digest
 
     assert digest("same", "whole") == digest("same", "compacted")

@@ -17,7 +17,7 @@ from runbook.base.text import size
 from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import RunInputs
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from runbook.operate.consent import prompt
 from runbook.operate.consent.guard import Guard
 from runbook.procedures.registry import RESTORE
@@ -121,23 +121,25 @@ def test_room_bytes_and_a_time_that_was_measured(desk: Desk, questions: list[str
     desk.type("run", str(desk.plan_path), code=2)
     assert all(part in questions[0] for part in ("12 GiB free", size(800 << 20), estimate.UNKNOWN))
     run = desk.restore()
-    earlier = estimate.measured(desk.plan)
+    earlier = estimate.find_earlier_timings(desk.plan)
     assert earlier
     assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
     assert earlier.seconds_for(1 << 20) is None
-    assert estimate.measured(replace(desk.plan, nodes=desk.plan.nodes[:1])) is None
+    assert estimate.find_earlier_timings(replace(desk.plan, nodes=desk.plan.nodes[:1])) is None
     desk.type("run", str(desk.plan_path), code=2)
-    said = estimate.words(earlier, 800 << 20)
+    said = estimate.describe_estimate(earlier, 800 << 20)
     assert said in " ".join(questions[1].split())
     assert said in desk.type("preview", "--check", str(desk.plan_path)).out
 
 
 def test_a_measured_rate_is_used_unless_an_earlier_run_is_similar() -> None:
     octets, rate = 800 << 20, 80 << 20
-    assert "10 s" in estimate.words(None, octets, rate)
-    earlier = estimate.Measured("earlier", octets, 9, 12)
-    assert estimate.words(earlier, octets, rate) == estimate.words(earlier, octets)
-    assert "40 s" in estimate.words(earlier, octets, rate // 4), "on a slow line, the earlier run says nothing"
+    assert "10 s" in estimate.describe_estimate(None, octets, rate)
+    earlier = estimate.RunTimings("earlier", octets, 9, 12)
+    assert estimate.describe_estimate(earlier, octets, rate) == estimate.describe_estimate(earlier, octets)
+    assert "40 s" in estimate.describe_estimate(earlier, octets, rate // 4), (
+        "on a slow line, the earlier run says nothing"
+    )
 
 
 def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: list[str]) -> None:
@@ -152,7 +154,7 @@ def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: 
 
 @pytest.mark.parametrize(("silent", "offered"), [(["m3"], True), (["m2", "m3"], False)])
 def test_a_dead_minority_may_be_left_out(desk: Desk, questions: list[str], silent: list[str], *, offered: bool) -> None:
-    dead = Cause.UNREACHABLE
+    dead = HostFailureCause.UNREACHABLE
     desk.findings["preflight"] = [
         Finding("Reachable", n, Severity.BLOCKS, "no answer", "boot", code=dead) for n in silent
     ]

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.running_keys import Living, revisions_at_stake
+from runbook.checks.preflight.running_keys import RunningKeys, revisions_at_stake
 from runbook.etcd_files.changes import Stamp
-from runbook.members.recovery.at_the_stop import Keys, compared
+from runbook.members.recovery.at_the_stop import LiveKeys, compare_keys
 from runbook.model.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.operate.consent.rule import Action, Responder, decide
 
@@ -69,11 +69,13 @@ def test_etcds_own_revision_decides_if_no_listing_was_whole(checksums, revision,
     ids=["a Node changes", "a Node joins anew", "a change", "a deletion"],
 )
 def test_which_writes_count(keys, is_written):
-    accepted = revisions_at_stake([Living(70, whole=True, keys={NODE: Stamp(6, 5), SECRET: Stamp(7, 7)})])
-    assert bool(revisions_at_stake([Living(90, whole=True, keys=keys)]).find_newer_data(accepted)) == is_written
+    accepted = revisions_at_stake([RunningKeys(70, is_complete=True, keys={NODE: Stamp(6, 5), SECRET: Stamp(7, 7)})])
+    assert (
+        bool(revisions_at_stake([RunningKeys(90, is_complete=True, keys=keys)]).find_newer_data(accepted)) == is_written
+    )
 
 
 def test_the_final_count_knows_the_objects_from_after_a_revision():
-    restored = Keys(10, {NODE: Stamp(6, 5)}, set())
-    loss = compared("m1", Keys(90, {NODE: Stamp(85, 5), SECRET: Stamp(80, 80)}, set()), restored)
+    restored = LiveKeys(10, {NODE: Stamp(6, 5)}, set())
+    loss = compare_keys("m1", LiveKeys(90, {NODE: Stamp(85, 5), SECRET: Stamp(80, 80)}, set()), restored)
     assert (loss.written_after(79), loss.written_after(80)) == ([SECRET], [])

@@ -5,7 +5,7 @@ import pytest
 from runbook.guidance import explanation, host_facts
 from runbook.model.step import Result
 from runbook.model.transport import NO_DIRECTORY
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from tests.fake.desk import Desk
@@ -28,7 +28,7 @@ def finish_while_m1_answers(desk, result, code):
 
 def test_nothing_is_removed_while_an_address_leads_to_another_node(desk):
     run = desk.restore()
-    finish_while_m1_answers(desk, Result(None, trouble=HostFailure("it is m2", Cause.OTHER_NODE)), 4)
+    finish_while_m1_answers(desk, Result(None, trouble=HostFailure("it is m2", HostFailureCause.OTHER_NODE)), 4)
     assert all(host.exists(f"{host.node.paths.workspace}/{run.id}") for host in desk.world.hosts.values())
     desk.type("resume", run.id, "--plan", str(desk.plan_path))
     desk.type("finish", run.id, "--yes")

@@ -14,5 +14,5 @@ from tests.unit.guidance.test_next_steps import HEADER, line
 @pytest.mark.parametrize("repair", [(), (Restart("m1", keep_history="m1"),)])
 def test_the_format_question_says_so(repair):
     history = replay([line("run", 0, **HEADER)])
-    plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, restore=PLAN)
+    plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, as_restore=PLAN)
     assert UNDO_FIRST in _format_question(plan, history)

@@ -161,7 +161,7 @@ def test_a_lock_brings_no_command_to_type(
     world.hosts["m3"].put(HOST_LOCK_PATH, json.dumps(lock))
     nodes = [Target(world.plan, RunInputs("mine"), node) for node in world.plan.nodes]
     saw = {"m3": foreign_lock_reason(json.dumps(lock))}
-    error = foreign_lock.host_locked_error(FakeHosts(world, nodes, 1, Fuse()), nodes, saw, true="nothing was changed")
+    error = foreign_lock.host_locked_error(FakeHosts(world, nodes, 1, Fuse()), nodes, saw, facts="nothing was changed")
     assert not any(EVIL in command for command in error.next)
     assert not any(line.strip().startswith((EVIL, "Type next:     curl")) for line in str(error).splitlines())
     answer = Result(0, f"\nlock {json.dumps(lock)}")

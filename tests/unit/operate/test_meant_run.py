@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.base.text import stamp
+from runbook.base.text import format_timestamp
 from runbook.guidance.outage import last_answer_time
 from runbook.model.finding import Finding, Severity
 from runbook.model.transport import HOST_LOCK_PATH
@@ -167,7 +167,9 @@ def test_an_earlier_refusal_does_not_count(team: Colleagues) -> None:
 def test_without_any_host_the_journals_decide(team: Colleagues) -> None:
     run = team.restore()
     silence_all_hosts(team)
-    assert stamp(last_answer_time(replay_run(run))) in " ".join(team.type("status", FILE, "--exit-code").out.split())
+    assert format_timestamp(last_answer_time(replay_run(run))) in " ".join(
+        team.type("status", FILE, "--exit-code").out.split()
+    )
     team.type("resume", FILE)
     team.type("status", FILE, "--from-hosts", code=4)
 

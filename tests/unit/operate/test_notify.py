@@ -24,7 +24,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
 from runbook.view.notify import notifier
-from runbook.view.notify.events import Events
+from runbook.view.notify.events import EventDetector
 from tests.fake.desk import Desk
 from tests.fake.hosts import EngineKilled, Fuse
 from tests.fake.world import FakeHost
@@ -224,7 +224,7 @@ def test_whatever_breaks_in_the_background_the_run_completes(
     elif broken == "post":
         monkeypatch.setattr(notifier, "post", fail)
     else:
-        monkeypatch.setattr(Events, "take", fail)
+        monkeypatch.setattr(EventDetector, "take", fail)
     run = desk.restore()
     assert hook.posts == []
     assert len(undelivered(run)) == (0 if broken == "events" else 2)
@@ -259,7 +259,7 @@ def test_other_webhooks_for_the_rest_of_a_run(desk: Desk, hook: Hook, monkeypatc
 
 
 def test_the_times_are_those_of_the_documents() -> None:
-    assert (WAITS.post, notifier.TRIES, WAITS.last_posts) == (5.0, 3, 5.0)
+    assert (WAITS.post, notifier.MAX_TRIES, WAITS.last_posts) == (5.0, 3, 5.0)
 
 
 def test_ctrl_c_ends_the_wait_and_nothing_else(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:

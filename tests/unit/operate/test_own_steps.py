@@ -25,9 +25,9 @@ from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.view.notify.events import Events
-from runbook.view.progress.layout import table
-from runbook.view.progress.plain import Plain
+from runbook.view.notify.events import EventDetector
+from runbook.view.progress.layout import build_table
+from runbook.view.progress.plain import PlainView
 from runbook.view.progress.tracker import Tracker
 from tests.fake.desk import PLAN, Desk
 from tests.fake.hosts import FakeHosts
@@ -151,7 +151,10 @@ def test_a_return_to_the_restored_data_lists_the_steps_and_runs_none(team: Team)
     questions: list[str] = []
 
     rollback.rollback(
-        run, rollback.RollbackOptions("restored", discard_writes=True), Plain(io.StringIO()), Consent(questions.append)
+        run,
+        rollback.RollbackOptions("restored", discard_writes=True),
+        PlainView(io.StringIO()),
+        Consent(questions.append),
     )
     assert "hold-argo" in questions[0]
     assert team.data == {SNAPSHOT}
@@ -431,7 +434,7 @@ def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
         assert "src=x" in text
         assert not any(part in text for part in ("hunter2", "\x1b", "x" * 2001))
     assert "<img" not in page
-    events = Events("fake", run.id, RESTORE.effects, ())
+    events = EventDetector("fake", run.id, RESTORE.effects, ())
     (post,) = filter(None, map(events.take, run.read_lines()))
     assert (post.event, "img" in json.dumps(post.document("generic"))) == ("halted", False)
 
@@ -449,7 +452,7 @@ def test_a_finished_local_step_gets_a_tick(team: Team) -> None:
     assert plan
     board = Tracker(plan, procedure_for_plan(plan), run.read_lines())
     screen = io.StringIO()
-    Console(file=screen, width=80).print(table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
+    Console(file=screen, width=80).print(build_table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
     (row,) = (row for row in screen.getvalue().splitlines() if "tell the team" in row)
     assert row.count("✓") == 1
 
@@ -461,7 +464,7 @@ def test_the_table_names_a_skipped_step_and_shows_no_pause_as_a_failure(team: Te
     assert plan
     board = Tracker(plan, procedure_for_plan(plan), run.read_lines())
     screen = io.StringIO()
-    Console(file=screen, width=80).print(table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
+    Console(file=screen, width=80).print(build_table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
     (row,) = (row for row in screen.getvalue().splitlines() if "smoke" in row)
     assert row.endswith("skipped")
     assert "✗" not in screen.getvalue()

@@ -15,7 +15,7 @@ from runbook.operate import run_header
 from runbook.operate.snapshots import snapshot_supply
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.unit.sources.test_foreign import GOOD, SHA256, plan_of
 
 
@@ -33,7 +33,7 @@ def plan(tmp_path, monkeypatch):
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(snapshot_supply, "host_connector", lambda *_: lambda _: Node())
-    monkeypatch.setattr(snapshot_supply, "open_store", lambda *_: Files(tmp_path))
+    monkeypatch.setattr(snapshot_supply, "open_store", lambda *_: LocalStore(tmp_path))
     return plan_of(f"host://m1{tmp_path}/etcd.db")
 
 

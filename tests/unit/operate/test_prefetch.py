@@ -22,7 +22,7 @@ def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> 
 
 def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.MonkeyPatch) -> None:
     def damaged(_: Plan) -> tuple[RunInputs, str]:
-        raise Refused("it is empty", reference="internal-error", true="t", means="m", next=("n",))
+        raise Refused("it is empty", reference="internal-error", facts="t", meaning="m", next=("n",))
 
     monkeypatch.setattr(run_inputs, "offline_inputs", damaged)
     with pytest.raises(Refused, match="it is empty"):

@@ -20,7 +20,7 @@ import pytest
 from runbook import __version__
 from runbook.base import age_keys, scratch
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Upload
@@ -28,7 +28,7 @@ from runbook.operate.planning import run_inputs
 from runbook.operate.snapshots import approved_data
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX
 from runbook.view.preview.collect import adds_content
 from tests.fake.desk import Desk, Typed
@@ -55,7 +55,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> Desk:
     """The plan takes the latest of the store; the identity is in a file of this machine."""
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
-    monkeypatch.delenv(age_keys.IDENTITY, raising=False)
+    monkeypatch.delenv(age_keys.IDENTITY_VARIABLE, raising=False)
     (tmp_path / "keys.txt").write_text(f"{IDENTITY}\n")
     real, for_checks = run_inputs.offline_inputs, run_inputs.inputs_for_checks  # before the desk replaces them
     desk = Desk(tmp_path, monkeypatch)
@@ -282,7 +282,7 @@ def test_a_silent_store_does_not_hold_up_a_rollback(desk, shelf, monkeypatch):
     put(shelf)
     paused(desk)
     has_ended = threading.Event()
-    monkeypatch.setattr(Files, "entries", lambda _: has_ended.wait() and [])
+    monkeypatch.setattr(LocalStore, "entries", lambda _: has_ended.wait() and [])
     set_waits(monkeypatch, source_proof=0.1)
     desk.type("rollback")
     has_ended.set()
@@ -293,8 +293,8 @@ def test_a_silent_store_does_not_hold_up_a_staged_run(desk, shelf, monkeypatch):
     put(shelf)
     paused(desk)
     has_resumed = threading.Event()
-    monkeypatch.setattr(Files, "entries", lambda _: has_resumed.wait() and [])
-    set_waits(monkeypatch, source_look=0.1)
+    monkeypatch.setattr(LocalStore, "entries", lambda _: has_resumed.wait() and [])
+    set_waits(monkeypatch, source_check=0.1)
     assert resume_warns(desk)
     has_resumed.set()
 
@@ -334,10 +334,10 @@ def test_the_way_to_the_store_may_change_meanwhile(desk: Desk, shelf: Shelf) -> 
 def test_the_environments_identity_is_stronger(desk: Desk, shelf: Shelf) -> None:
     put(shelf)
     (desk.home / "keys.txt").rename(desk.home / "elsewhere.txt")
-    desk.patch.setenv(age_keys.IDENTITY, str(desk.home / "elsewhere.txt"))
+    desk.patch.setenv(age_keys.IDENTITY_VARIABLE, str(desk.home / "elsewhere.txt"))
     desk.restore()
     takes(desk, f"{shelf.url}?latest=verified", "")
-    desk.patch.setenv(age_keys.IDENTITY, str(desk.home / "none.txt"))
+    desk.patch.setenv(age_keys.IDENTITY_VARIABLE, str(desk.home / "none.txt"))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
     assert f"{desk.home}/none.txt" in typed.err
 
@@ -404,7 +404,7 @@ def test_no_identity(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     takes(desk, f"{shelf.url}?latest=verified", "")
     typed = refused(desk, f"{shelf.url}/{name}", PUBLIC)
-    assert typed.next[0].startswith(f"export {age_keys.IDENTITY}=FILE")
+    assert typed.next[0].startswith(f"export {age_keys.IDENTITY_VARIABLE}=FILE")
 
 
 def test_another_identity(desk: Desk, shelf: Shelf) -> None:
@@ -456,7 +456,7 @@ def test_the_plans_sum_is_another(desk: Desk, shelf: Shelf) -> None:
 def test_where_nobody_could_log_in_nothing_is_fetched(desk: Desk, shelf: Shelf) -> None:
     put(shelf)
     (desk.home / "known").unlink()
-    desk.patch.setattr(scratch, "held", lambda *_: pytest.fail("the snapshot was fetched"))
+    desk.patch.setattr(scratch, "file_with_path", lambda *_: pytest.fail("the snapshot was fetched"))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
     assert "login-files-missing" in typed.err
     assert not all_runs()
@@ -528,7 +528,7 @@ def checks(desk: Desk, *others: Finding) -> None:
 
     def inspect(_: str, plan: Plan, inputs: RunInputs, *__: object, **___: object) -> list[Finding]:
         whole = SnapshotWhole()
-        return [*whole.judge(plan, inputs, Seen({}, {}, whole.look(plan, inputs))), *others]
+        return [*whole.judge(plan, inputs, SurveyAnswers({}, {}, whole.look(plan, inputs))), *others]
 
     everywhere(desk.patch, "runbook.checks.runner.inspect", inspect)
 
@@ -537,13 +537,13 @@ def test_who_waits_is_told_how_much_has_come(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     octets = next(e.size for e in shelf.store.entries() if e.name == name)
     set_waits(desk.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
-    read = Files.read
+    read = LocalStore.read
 
-    def slowly(self: Files, file: str) -> Iterator[bytes]:
+    def slowly(self: LocalStore, file: str) -> Iterator[bytes]:
         yield from read(self, file)
         time.sleep(0.5 if file == name else 0)
 
-    desk.patch.setattr(Files, "read", slowly)
+    desk.patch.setattr(LocalStore, "read", slowly)
     typed = desk.type("run", str(desk.plan_path), "--yes", "--output", "json")
     whole = f"{shelf.url}/{name}: all {octets / 1024:.0f} KiB "
     assert any(whole in line for line in typed.err.splitlines())

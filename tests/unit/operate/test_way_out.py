@@ -15,7 +15,7 @@ from runbook.model.command_lines import triage_command
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Snapshot, Tools
 from runbook.model.step import RunInputs, Target
-from runbook.model.trouble import Cause
+from runbook.model.trouble import HostFailureCause
 from runbook.operate.planning.preflight import advice_without_silent_nodes
 from runbook.operate.planning.run_inputs import exclude_nodes
 from tests.bench.cockpit import dead
@@ -33,7 +33,9 @@ ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
     ],
 )
 def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:
-    found = [Finding("Reachable", name, Severity.BLOCKS, "no answer", code=Cause.UNREACHABLE) for name in silent]
+    found = [
+        Finding("Reachable", name, Severity.BLOCKS, "no answer", code=HostFailureCause.UNREACHABLE) for name in silent
+    ]
     steps = advice_without_silent_nodes(replace(plan(), snapshot=ON_M1), BOUND, found)
     assert [step.command for step in steps] == commands
 
@@ -49,10 +51,10 @@ def test_uploaded_tools_save_a_member_s_data(tmp_path: Path, monkeypatch: pytest
     tools, brought = tmp_path / "my tools", tmp_path / "brought"
     tools.mkdir()
     (tools / "etcdctl").write_text('#!/bin/sh\necho "$@"\n')
-    monkeypatch.setattr(snapshot_integrity, "BROUGHT", str(brought))
+    monkeypatch.setattr(snapshot_integrity, "UPLOADED_ETCDCTL_PATH", str(brought))
     whole = replace(plan(), tools=Tools(upload=tools))
-    steps = snapshot_integrity.save_there(Target(whole, RunInputs(), whole.nodes[0]))
+    steps = snapshot_integrity.save_on_host_commands(Target(whole, RunInputs(), whole.nodes[0]))
     pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *steps])
     done = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
-    assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.NEWEST]
+    assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.SAVED_SNAPSHOT_PATH]
     assert not brought.exists()

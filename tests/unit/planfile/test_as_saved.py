@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.diagnose.subject import Subject, pieces
+from runbook.diagnose.subject import Subject, read_local_files
 from runbook.model.plan_digest import plan_digest
 from runbook.model.times import parse_time
 from runbook.planfile.load import PlanErrors, Problem, load, load_drill, pinned_differences, read, validate
@@ -41,7 +41,9 @@ def test_any_encoding_is_read(encoding: str, mark: str) -> None:
     text = f"{GOOD}# grün\n".replace("\n", "\r\n")
     plan, _ = read((mark + text).encode(encoding), FILE)
     assert plan == read(GOOD.encode(), FILE)[0]
-    assert [piece.text for piece in pieces(Subject(plan.name, plan))] == [text]  # as text, so that it is redacted
+    assert [piece.text for piece in read_local_files(Subject(plan.name, plan))] == [
+        text
+    ]  # as text, so that it is redacted
 
 
 @pytest.mark.parametrize("form", ["{}---", "{}---\n", "---\n{}---\n# end\n---\n\n", "# a\n---\n---\n{}...\n"])

@@ -29,7 +29,7 @@ spec:
 
 
 def plan(text: str = PLAN) -> model.RestorePlan:
-    return read(text.encode(), FILE)[0].restore
+    return read(text.encode(), FILE)[0].as_restore
 
 
 def error(text: str) -> tuple[str, str]:

@@ -85,7 +85,7 @@ def test_a_repair_has_no_snapshot() -> None:
     assert isinstance(made, RepairPlan)
     assert not hasattr(made, "snapshot")
     with pytest.raises(TypeError):
-        _ = made.restore
+        _ = made.as_restore
 
 
 def test_the_digest_has_the_verb_and_is_that_of_the_first_release_with_repairs() -> None:

@@ -17,7 +17,7 @@ from runbook.model.step import EMPTY_PROBE, Command, Step, Target
 from runbook.operate.nodes.absent_hosts import require_api_servers_stopped
 from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
 from runbook.runs.run_history import RunHistory
-from runbook.supervisors.base import Editor
+from runbook.supervisors.base import EditingSupervisor
 from runbook.supervisors.static_pods import blank_host
 from tests.fake.sessions import BOUND, plan
 from tests.support import repair_plans
@@ -69,9 +69,9 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
 
 @pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])
 def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    other, command = mock.create_autospec(Editor, instance=True), Command(("other",))
-    for name in Editor.__abstractmethods__:
-        returns = getattr(Editor, name).__annotations__["return"]
+    other, command = mock.create_autospec(EditingSupervisor, instance=True), Command(("other",))
+    for name in EditingSupervisor.__abstractmethods__:
+        returns = getattr(EditingSupervisor, name).__annotations__["return"]
         answers = {"Command": command, "Probe": EMPTY_PROBE}
         getattr(other, name).return_value = answers.get(
             returns, [command] if "Command" in returns or "Action" in returns else ["other"]

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from runbook.cluster import certificates
-from runbook.cluster.address_edits import Change
+from runbook.cluster.address_edits import AddressChange
 from runbook.lab.layout import make_hosts
 from runbook.lab.pki import ClusterPki
 from runbook.model.plan import Paths
@@ -24,7 +24,7 @@ from runbook.supervisors.kubeadm import addresses
 from tests.support.healthy_cluster import NODES, manifest
 from tests.support.repair_plans import plan
 
-MOVE = Change({"10.0.1.10": "10.0.2.10"})
+MOVE = AddressChange({"10.0.1.10": "10.0.2.10"})
 
 
 def ask(command: Command) -> Result:
@@ -63,18 +63,18 @@ def content(directory: Path) -> dict[Path, bytes]:
 
 def test_only_whole_addresses_change() -> None:
     others = "10.0.1.100 110.0.1.10 10.0.1.10.nip.io"
-    assert MOVE.in_text(f"//10.0.1.10:1 {others}") == f"//10.0.2.10:1 {others}"
-    assert Change({"fd::1": "fd::2"}).in_text("[fd::1]:1 fd::1:1 1:fd::1") == "[fd::2]:1 fd::1:1 1:fd::1"
+    assert MOVE.edit_text(f"//10.0.1.10:1 {others}") == f"//10.0.2.10:1 {others}"
+    assert AddressChange({"fd::1": "fd::2"}).edit_text("[fd::1]:1 fd::1:1 1:fd::1") == "[fd::2]:1 fd::1:1 1:fd::1"
 
 
 def test_a_manifest_keeps_only_its_issuer() -> None:
     issuer = "https://kubernetes.default.svc.cluster.local"
     api = manifest(NODES[0], "kube-apiserver")
-    assert addresses.in_manifest(MOVE, api.replace(issuer, "https://10.0.1.10")) == MOVE.in_text(api).replace(
+    assert addresses.edit_manifest(MOVE, api.replace(issuer, "https://10.0.1.10")) == MOVE.edit_text(api).replace(
         issuer, "https://10.0.1.10"
     )
     assert issuer in api
-    assert "10.0.1.10" not in addresses.in_manifest(MOVE, manifest(NODES[0], "etcd"))
+    assert "10.0.1.10" not in addresses.edit_manifest(MOVE, manifest(NODES[0], "etcd"))
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_a_manifest_keeps_only_its_issuer() -> None:
     ],
 )
 def test_the_server_of_a_kubeconfig(server: str, endpoint: str, own: str, wanted: str) -> None:
-    text = replace(MOVE, endpoint=endpoint).in_kubeconfig(
+    text = replace(MOVE, endpoint=endpoint).edit_kubeconfig(
         f"clusters: [{{cluster: {{server: 'https://{server}'}}}}]", own
     )
     assert yaml.safe_load(text)["clusters"][0]["cluster"]["server"] == f"https://{wanted}"
@@ -98,7 +98,7 @@ def test_kubeadms_settings_get_no_endpoint_unasked_and_keep_the_issuer() -> None
     issuer = {"name": "service-account-issuer", "value": "https://10.0.1.10"}
     text = yaml.safe_dump({"apiServer": {"certSANs": ["10.0.1.10"], "extraArgs": [issuer]}})
     wanted = {"apiServer": {"certSANs": ["10.0.2.10"], "extraArgs": [issuer]}}
-    assert yaml.safe_load(MOVE.in_cluster_configuration(text)) == wanted
+    assert yaml.safe_load(MOVE.edit_cluster_configuration(text)) == wanted
 
 
 def test_an_exchange_of_addresses_is_repeated_and_undone(tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ def test_an_exchange_of_addresses_is_repeated_and_undone(tmp_path: Path) -> None
     (link := tmp_path / "link").symlink_to(file := tmp_path / "a file")
     file.write_bytes(b"10.0.1.11 \xff 10.0.1.10")
     file.chmod(0o640)
-    each = {str(path): files.FileEdit(Change.in_text) for path in (link, file, tmp_path / "missing")}
+    each = {str(path): files.FileEdit(AddressChange.edit_text) for path in (link, file, tmp_path / "missing")}
     for back, wanted in ((False, b"10.0.1.10 \xff 10.0.1.11"), (True, file.read_bytes())):
         carry_out(2 * files.edit_files(target, each, f"{target.run_dir}/kept", undo=back))
         assert (file.read_bytes(), file.stat().st_mode & 0o777, link.is_symlink()) == (wanted, 0o640, True)
@@ -115,7 +115,7 @@ def test_an_exchange_of_addresses_is_repeated_and_undone(tmp_path: Path) -> None
 def test_an_undo_keeps_a_later_edit(tmp_path: Path) -> None:
     target, file = hosts(tmp_path, "readdress: m1, oldAddress: 10.9.9.9"), tmp_path / "file"
     file.write_text("v1 10.9.9.9")
-    each = {str(file): files.FileEdit(Change.in_text)}
+    each = {str(file): files.FileEdit(AddressChange.edit_text)}
     carry_out(files.edit_files(target, each, f"{target.run_dir}/kept"))
     file.write_text(file.read_text().replace("v1", "v2"))
     carry_out(files.edit_files(target, each, f"{target.run_dir}/kept", undo=True))
@@ -131,7 +131,7 @@ def test_certificates_gain_names_and_keep_their_keys(tmp_path: Path) -> None:
     carry_out([actions.sign_certificates(target)])
     for name, more in (("apiserver", ("fd00::5", "api.example")), ("etcd/peer", ("fd00::5",))):
         old, new = before[pki / f"{name}.crt"].decode(), (pki / f"{name}.crt").read_text()
-        assert {*certificates.certificate(new).names} == {*certificates.certificate(old).names, *more}
+        assert {*certificates.parse_certificate(new).names} == {*certificates.parse_certificate(old).names, *more}
         assert certificates.public_keys(new) == certificates.public_keys(old)
     carry_out([actions.restore_certificates(target, f"{target.run_dir}/done")])
     assert content(pki) == before
@@ -154,13 +154,13 @@ def test_new_pairs_have_the_hosts_names_and_the_donors_ca(tmp_path: Path) -> Non
     _, *issue = step.do(target)  # the first action asks the API server
     carry_out(2 * issue)
     peer, api, client = (
-        certificates.certificate((pki / f"{one}.crt").read_text())
+        certificates.parse_certificate((pki / f"{one}.crt").read_text())
         for one in ("etcd/peer", "apiserver", "apiserver-kubelet-client")
     )
     assert (peer.subject, {*peer.names}) == ("CN=m1", {"m1", "10.0.1.10", "localhost", "127.0.0.1", "::1"})
     assert {"m1", "10.0.1.10", "10.96.0.1", "kubernetes.default.svc.cluster.local"} <= {*api.names}
     assert client.subject == "CN=kube-apiserver-kubelet-client,O=kubeadm:cluster-admins"
-    assert certificates.issued((pki / "etcd/peer.crt").read_text(), (right / "etcd/ca.crt").read_text())
+    assert certificates.is_issued_by((pki / "etcd/peer.crt").read_text(), (right / "etcd/ca.crt").read_text())
     same = {
         name
         for name in ("ca.crt", "ca.key", "peer.key")

@@ -67,4 +67,4 @@ def test_any_passes_over_a_node_without_an_api_server() -> None:
 
 def test_the_preview_of_the_example_is_one_page() -> None:
     plan = load(EXAMPLE)
-    assert len(summary.render(plan, RunInputs(), procedure_for_plan(plan)).splitlines()) <= summary.PAGE
+    assert len(summary.render(plan, RunInputs(), procedure_for_plan(plan)).splitlines()) <= summary.PAGE_ROWS

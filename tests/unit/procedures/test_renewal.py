@@ -15,7 +15,7 @@ import pytest
 import yaml
 from cryptography import x509
 
-from runbook.checks.repair.walk import INTERRUPTS
+from runbook.checks.repair.walk import API_IS_INTERRUPTED
 from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
 from runbook.lab.pki import CLIENT, SERVER, Authority
 from runbook.model.repairs import repairs_for_journal
@@ -144,8 +144,8 @@ def test_the_mounts_of_all_static_pods_but_etcd_are_listed() -> None:
         for at, names in enumerate(["default vip-m1 a", "kube-system etcd-m1 etcd", "shop vip-m1 a", "default web a"])
     ]
     answer = f"{json.dumps({'containers': containers})}\n----\n{framed(four(NODES[0]) | {'vip.json': vip})}"
-    assert mounting_pods.listing(["etcd"], answer) == "c0 running default vip-m1 a /etc/k 8s/admin.conf\n"
-    assert not mounting_pods.listing(["etcd"], "").strip()
+    assert mounting_pods.list_mounts(["etcd"], answer) == "c0 running default vip-m1 a /etc/k 8s/admin.conf\n"
+    assert not mounting_pods.list_mounts(["etcd"], "").strip()
 
 
 def files_only():
@@ -178,4 +178,4 @@ def test_a_stopped_kubelet_or_runtime_leaves_no_pod_to_restart(stopped, tmp_path
 def test_only_a_renewal_that_stops_the_last_api_server_warns_of_it():
     answers = serving(1)
     for made, warns in ((plan("renewCertificates: m1"), True), (files_only(), False)):
-        assert any(INTERRUPTS in one.saw for one in quorum_findings(made, answers)) == warns
+        assert any(API_IS_INTERRUPTED in one.saw for one in quorum_findings(made, answers)) == warns

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.wal.source import Source
+from runbook.etcd_files.wal.source import ReplaySource
 from runbook.model.plan import IgnoredCheck
 from runbook.model.step import Target
 from runbook.procedures.etcd.source_snapshot import take_snapshot
@@ -27,7 +27,7 @@ def test_a_disk_that_looks_full(tmp_path: Path, option: str, entry: str, code: i
         (tmp_path / name).write_bytes(DATABASE)
     (tmp_path / "stat").write_text(STAT_OF_A_FULL_DISK)
     (tmp_path / "stat").chmod(0o755)
-    source = Source(
+    source = ReplaySource(
         data=str(tmp_path),
         wal="",
         work=f"{tmp_path}/work",

@@ -175,8 +175,8 @@ def test_any_other_damage_is_named(
             attempt(path)
         assert caught.value.code == 4
         assert f"{path}:{number}: " in str(caught.value)
-        assert caught.value.true
-        assert caught.value.means
+        assert caught.value.facts
+        assert caught.value.meaning
         assert "runbook adopt" in caught.value.next[0]
     assert path.read_bytes() == before, "a damaged journal is evidence: it stays as it is"
 
@@ -345,7 +345,7 @@ def test_a_full_disk_leaves_the_file_as_it_was(tmp_path: Path, monkeypatch: pyte
         book.append("begin", {"action": "rm"})
     monkeypatch.undo()
     assert (caught.value.code, path.read_bytes(), len(book.lines)) == (4, before, lines)
-    assert caught.value.true
+    assert caught.value.facts
     assert caught.value.next
     assert book.append("state", {"from": "preparing", "to": "halted"})["seq"] == 4
     book.close()

@@ -26,7 +26,7 @@ def until(directory: Path, hosts: set[str]) -> dict[str, str]:
 def test_silent_hosts_are_noted_while_a_command_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     silence = {"m1": 0.4, "m3": 22.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence_by_host", lambda: dict(silence))
-    set_waits(monkeypatch, silence_look=0.02)
+    set_waits(monkeypatch, silence_poll=0.02)
     (tmp_path / silent_hosts.FILE).write_text('{"m9": "2026-04-09T14:00:00+00:00"}')
     with silent_hosts.keep_updated(tmp_path, traffic.silent_hosts):
         since = until(tmp_path, {"m3"})["m3"]
@@ -45,7 +45,7 @@ def test_a_damaged_file_says_nothing(tmp_path: Path, text: str) -> None:
 def test_a_directory_that_is_gone_stops_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     looks, silence = threading.Semaphore(0), {"m3": 22.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence_by_host", lambda: looks.release() or dict(silence))
-    set_waits(monkeypatch, silence_look=0.01)
+    set_waits(monkeypatch, silence_poll=0.01)
     directory = tmp_path / "gone"
     with silent_hosts.keep_updated(directory, traffic.silent_hosts):
         for _ in range(2):  # the second look comes after the write that failed

@@ -21,7 +21,7 @@ from runbook.base.errors import Refused
 from runbook.cli.main import cli
 from runbook.discovery import snapshot_argument
 from runbook.drill import snapshot as drill_snapshot
-from runbook.drill.record import Record
+from runbook.drill.record import DrillRecord
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.fleet import worker
 from runbook.model.drill_plan import Drill
@@ -33,7 +33,7 @@ from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flaw, Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.stores import catalogue
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.support import cluster_data
 from tests.support.healthy_cluster import PLAN, findings
 from tests.support.snapshot_file import keyspace, snapshot
@@ -85,8 +85,8 @@ def undelete(file):
 
 
 def discover(file, *, for_triage):
-    named = snapshot_argument.named(str(file), str, for_triage=for_triage)
-    source = snapshot_argument.settled(snapshot_argument.source(named), (), for_triage=for_triage)
+    named = snapshot_argument.parse_snapshot_argument(str(file), str, for_triage=for_triage)
+    source = snapshot_argument.complete_snapshot(snapshot_argument.read_snapshot(named), (), for_triage=for_triage)
     return bool(source.url), source.damage
 
 
@@ -105,7 +105,9 @@ def drill_of(file):
 
 def drill(file):
     events = []
-    drill_snapshot.obtain(drill_of(file), Files(file.parent), [], Path("out").absolute(), Record(events.append))
+    drill_snapshot.obtain(
+        drill_of(file), LocalStore(file.parent), [], Path("out").absolute(), DrillRecord(events.append)
+    )
     return True, json.dumps(events)
 
 
@@ -119,7 +121,7 @@ def fleet(file):
 
 def saved(file):
     """The member sends this file."""
-    store, data, taking = Files(Path("out").absolute()), file.read_bytes(), MagicMock()
+    store, data, taking = LocalStore(Path("out").absolute()), file.read_bytes(), MagicMock()
     taking.__enter__.return_value = Mock(size=len(data), pieces=lambda: [data])
     backup = Mock(bundle=None, sign=None, recipients=(), compress=True)
     chosen = Mock(
@@ -127,20 +129,22 @@ def saved(file):
     )
     backup.name, chosen.target.name = "prod", "m1"
     answers = {
-        "Taking": taking,
+        "Capture": taking,
         "read_holder": None,
         "Link": None,
         "Address": None,
-        "_status": Mock(revision=9),
-        "_content": (None, {}, "-"),
+        "_parse_status": Mock(revision=9),
+        "_ask_for_content": (None, {}, "-"),
     }
     with pytest.MonkeyPatch.context() as patch:
         for name, answer in answers.items():
             patch.setattr(save, name, Mock(return_value=answer))
         try:
-            return True, " ".join(save._taken(backup, store, Baseline(), chosen, (), datetime.now(UTC), str)[1])
+            return True, " ".join(
+                save._capture_and_store(backup, store, Baseline(), chosen, (), datetime.now(UTC), str)[1]
+            )
         except (Refused, NotASnapshot) as error:
-            assert not any(item.good for item in catalogue.read(store, datetime.now(UTC)).items)
+            assert not any(item.is_good for item in catalogue.read(store, datetime.now(UTC)).items)
             return False, str(error)
 
 
@@ -212,7 +216,7 @@ def test_a_command_names_the_flaw_and_refuses_what_it_cannot_use(flaw, command):
 
 
 @each_command
-@pytest.mark.parametrize("rules", ["of_file", "of_content"])
+@pytest.mark.parametrize("rules", ["find_file_flaws", "find_content_flaws"])
 @pytest.mark.parametrize("stops", [None, Use.READ], ids=["warns", "stops"])
 def test_a_new_rule_reaches_the_command(stops, rules, command, monkeypatch):
     monkeypatch.setattr(flaws, rules, lambda *_, **__: [Flaw("mouldy", "it is mouldy", stops=stops)])

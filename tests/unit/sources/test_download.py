@@ -17,17 +17,17 @@ import pyrage
 import pytest
 
 from runbook.base import scratch
-from runbook.etcd_files.format.content import touched
+from runbook.etcd_files.format.content import file_attributes
 from runbook.etcd_files.format.integrity import inspect_once
 from runbook.etcd_files.format.reader import begin
 from runbook.hosts.upload import LocalFile, SourceError
 from runbook.sources.download import backup_of
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import Download, open_snapshot
-from runbook.sources.opening.stored import Coming, bring
-from runbook.sources.selection import Found
+from runbook.sources.opening.stored import DownloadProgress, download_plain
+from runbook.sources.selection import SelectedSnapshot
 from runbook.stores.base import StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar
 from tests.support.golden import golden
@@ -46,13 +46,15 @@ def private() -> Path:
     raise AssertionError("with /proc no named file is needed")
 
 
-def found(told: Sidecar) -> Found:
-    return Found(told.name, told, told.stored.size, told.taken)
+def found(told: Sidecar) -> SelectedSnapshot:
+    return SelectedSnapshot(told.name, told, told.stored.size, told.taken_at)
 
 
-def bring_into(shelf: Shelf, what: Found, file: IO[bytes], keys: tuple[object, ...] = (IDENTITY,)) -> Coming:
-    coming = Coming(f"fetching {what.name}", what.size)
-    bring(backup_of(shelf.store, what), keys, file, "here", coming, only_snapshots=False)
+def bring_into(
+    shelf: Shelf, what: SelectedSnapshot, file: IO[bytes], keys: tuple[object, ...] = (IDENTITY,)
+) -> DownloadProgress:
+    coming = DownloadProgress(f"fetching {what.name}", what.size)
+    download_plain(backup_of(shelf.store, what), keys, file, "here", coming, only_snapshots=False)
     return coming
 
 
@@ -60,37 +62,37 @@ def bring_into(shelf: Shelf, what: Found, file: IO[bytes], keys: tuple[object, .
 @pytest.mark.parametrize("compress", [True, False])
 def test_it_is_what_was_taken(shelf: Shelf, compress: bool, recipients: tuple[str, ...]) -> None:
     told = shelf.put(compress=compress, recipients=recipients, hours=7)
-    coming = Coming(f"fetching {told.name}", told.stored.size)
+    coming = DownloadProgress(f"fetching {told.name}", told.stored.size)
     with open_snapshot(backup_of(shelf.store, found(told)), Use.TRUST, download=Download([IDENTITY], coming)) as opened:
         path, facts = opened.path, opened.facts
         assert path.read_bytes() == SAMPLE.read_bytes()
-        assert path.stat().st_mtime == told.taken.timestamp()  # what tells its age, where no Lease does
+        assert path.stat().st_mtime == told.taken_at.timestamp()  # what tells its age, where no Lease does
         assert (facts.sha256, facts.revision, facts.world_readable) == (told.sha256, REVISION, False)
-        assert coming.came == told.stored.size
+        assert coming.received == told.stored.size
         assert str(coming) == f"fetching {told.name}: all {coming.size / 1024:.0f} KiB downloaded, verifying"
 
 
 def test_how_much_has_come() -> None:
-    coming = Coming("fetching it", 500 << 20)
+    coming = DownloadProgress("fetching it", 500 << 20)
     golden(coming)
-    coming.came = 120 << 20
+    coming.received = 120 << 20
     assert str(coming) == "fetching it: 120 of 500 MiB"
 
 
 def test_another_tools_plain_file(shelf: Shelf) -> None:
     data = SAMPLE.read_bytes()
     (shelf.path / "etcd.db").write_bytes(data)
-    with scratch.held(len(data), private) as (file, path):
-        bring_into(shelf, Found("etcd.db", None, len(data)), file)
+    with scratch.file_with_path(len(data), private) as (file, path):
+        bring_into(shelf, SelectedSnapshot("etcd.db", None, len(data)), file)
         assert path.read_bytes() == data
     for size in (len(data) - 1, len(data) + 1):
-        with scratch.held(size, private) as (file, _), raises_golden(Unsealable):
-            bring_into(shelf, Found("etcd.db", None, size), file)
+        with scratch.file_with_path(size, private) as (file, _), raises_golden(Unsealable):
+            bring_into(shelf, SelectedSnapshot("etcd.db", None, size), file)
 
 
 def test_the_copy_has_no_name_and_is_nobody_elses(shelf: Shelf, tmp_path: Path) -> None:
     told = shelf.put()
-    with scratch.held(told.size, private) as (file, path):
+    with scratch.file_with_path(told.size, private) as (file, path):
         bring_into(shelf, found(told), file)
         assert list((tmp_path / "tmp").iterdir()) == []
         seen = path.stat()
@@ -102,10 +104,10 @@ def test_the_copy_has_no_name_and_is_nobody_elses(shelf: Shelf, tmp_path: Path) 
 def test_whatever_needs_it_can_read_it_by_that_path(shelf: Shelf, tmp_path: Path) -> None:
     """The checks, the process that reads its content, and those that send it to the hosts."""
     told = shelf.put()
-    with scratch.held(told.size, private) as (file, path):
+    with scratch.file_with_path(told.size, private) as (file, path):
         bring_into(shelf, found(told), file)
         content = begin(path).result(60)
-        assert (content.revision, content.touched) == (REVISION, touched(path.stat()))
+        assert (content.revision, content.touched) == (REVISION, file_attributes(path.stat()))
         source = LocalFile(str(path), "s3://bucket/a.db")
         assert source.open() == told.size
         assert hashlib.sha256(b"".join(source.chunks(4096))).hexdigest() == told.sha256
@@ -122,7 +124,7 @@ def test_whatever_needs_it_can_read_it_by_that_path(shelf: Shelf, tmp_path: Path
 
 
 def test_messages_name_it_as_the_store_does(shelf: Shelf) -> None:
-    with scratch.held(10_000, private) as (file, path):
+    with scratch.file_with_path(10_000, private) as (file, path):
         file.write(b"x" * 9000)
         file.flush()
         with pytest.raises(Flawed) as caught:
@@ -156,36 +158,44 @@ def test_what_was_changed_in_the_store_does_not_pass(shelf: Shelf, damage: str) 
     else:
         path.unlink()
     kind = StoreTrouble if damage == "gone" else Unsealable
-    with scratch.held(told.size, private) as (file, _), pytest.raises(kind):
+    with scratch.file_with_path(told.size, private) as (file, _), pytest.raises(kind):
         bring_into(shelf, found(told), file)
 
 
 def test_a_sidecar_that_tells_of_another_file(shelf: Shelf) -> None:
     told = shelf.put()
     other = replace(told, sha256="f" * 64)
-    with scratch.held(told.size, private) as (file, _), raises_golden(Unsealable):
+    with scratch.file_with_path(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(other), file)
 
 
 def test_another_key(shelf: Shelf) -> None:
     told = shelf.put(recipients=(PUBLIC,))
     wrong = (pyrage.x25519.Identity.generate(),)
-    with scratch.held(told.size, private) as (file, _), raises_golden(Unsealable):
+    with scratch.file_with_path(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(told), file, wrong)
 
 
 def test_a_store_that_breaks_off(shelf: Shelf) -> None:
     told = shelf.put(recipients=(PUBLIC,))
 
-    class Broken(Files):
+    class Broken(LocalStore):
         def read(self, name: str) -> Iterator[bytes]:
             whole = b"".join(super().read(name))
             yield whole[: len(whole) // 2]
             raise StoreTrouble("the connection was lost", "try again")
 
-    with scratch.held(told.size, private) as (file, _), pytest.raises(StoreTrouble, match="the connection was lost"):
-        bring(
-            backup_of(Broken(shelf.path), found(told)), [IDENTITY], file, "here", Coming("it", 1), only_snapshots=False
+    with (
+        scratch.file_with_path(told.size, private) as (file, _),
+        pytest.raises(StoreTrouble, match="the connection was lost"),
+    ):
+        download_plain(
+            backup_of(Broken(shelf.path), found(told)),
+            [IDENTITY],
+            file,
+            "here",
+            DownloadProgress("it", 1),
+            only_snapshots=False,
         )
 
 
@@ -198,7 +208,7 @@ def test_a_full_disk_is_told_as_this_machines(shelf: Shelf) -> None:
 
 def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
-    with pytest.raises(OSError, match="TMPDIR"), scratch.held(1, private):
+    with pytest.raises(OSError, match="TMPDIR"), scratch.file_with_path(1, private):
         pass
 
 
@@ -212,11 +222,11 @@ def test_where_no_process_can_open_a_nameless_file_it_has_a_name(
     own = tmp_path / "state"
     own.mkdir()
     told = shelf.put()
-    with scratch.held(told.size, lambda: own) as (file, path):
+    with scratch.file_with_path(told.size, lambda: own) as (file, path):
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         bring_into(shelf, found(told), file)
         assert inspect_once(path).sha256 == told.sha256
-        with scratch.held(1, lambda: own):
+        with scratch.file_with_path(1, lambda: own):
             assert path.exists(), "another's is left alone while its process lives"
         assert [p.name for p in own.iterdir()] == [path.name]
     assert list(own.iterdir()) == []
@@ -224,7 +234,7 @@ def test_where_no_process_can_open_a_nameless_file_it_has_a_name(
 
 def test_where_children_may_not_look_it_has_a_name_too(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 1)
-    with scratch.held(1, lambda: tmp_path) as (_, path):
+    with scratch.file_with_path(1, lambda: tmp_path) as (_, path):
         assert path.parent == tmp_path
 
 
@@ -236,8 +246,8 @@ def test_what_a_power_cut_left_there_is_removed_by_the_next_command(
     program = (
         "import contextlib, sys, time\nfrom pathlib import Path\nfrom runbook.base import leftovers, scratch\n"
         "scratch.PROC = Path('/none')\n"
-        "leftovers.remover = contextlib.nullcontext\n"  # a power cut ends that process too
-        "with scratch.held(1, lambda: Path(sys.argv[1])) as (_, path):\n"
+        "leftovers.start_remover = contextlib.nullcontext\n"  # a power cut ends that process too
+        "with scratch.file_with_path(1, lambda: Path(sys.argv[1])) as (_, path):\n"
         "    path.write_text('Secrets')\n    print('there', flush=True)\n    time.sleep(60)\n"
     )
     with subprocess.Popen([sys.executable, "-c", program, own], stdout=subprocess.PIPE) as child:
@@ -246,7 +256,7 @@ def test_what_a_power_cut_left_there_is_removed_by_the_next_command(
         child.kill()
     assert len(list(own.iterdir())) == 1
     monkeypatch.setattr(scratch, "PROC", tmp_path / "none")
-    with scratch.held(1, lambda: own):
+    with scratch.file_with_path(1, lambda: own):
         assert len(list(own.iterdir())) == 1
     assert list(own.iterdir()) == []
 
@@ -255,7 +265,7 @@ def test_nothing_is_left_of_a_killed_process(tmp_path: Path) -> None:
     """And nobody can open it any more."""
     program = (
         "import time\nfrom runbook.base import scratch\n"
-        "with scratch.held(1, None) as (file, path):\n    print(path, flush=True)\n    time.sleep(60)\n"
+        "with scratch.file_with_path(1, None) as (file, path):\n    print(path, flush=True)\n    time.sleep(60)\n"
     )
     env = {**os.environ, "TMPDIR": str(tmp_path)}
     with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, env=env) as child:

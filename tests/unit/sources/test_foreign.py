@@ -24,8 +24,8 @@ from runbook.planfile import load as planfile
 from runbook.planfile.sources import route_through_store
 from runbook.sources.foreign import names, unpacking
 from runbook.stores import catalogue
-from runbook.stores.base import Entry
-from runbook.stores.files import Files
+from runbook.stores.base import StoreEntry
+from runbook.stores.files import LocalStore
 from tests.support import cluster_data
 from tests.support.cron_backups import PACKERS, at_revision, tar, write
 from tests.support.k3s import SAMPLES
@@ -104,8 +104,8 @@ def test_the_commands_that_read_a_snapshot(word, home):
 
 @pytest.mark.parametrize("form", ["cron", "cron/", "{url}/", "{url}?latest=verified", "{url}?latest", "cron?latest"])
 def test_the_newest_good_backup_is_chosen_and_travels_once(form, cron, monkeypatch):
-    read, asked = Files.read, []
-    monkeypatch.setattr(Files, "read", lambda store, name: asked.append(name) or read(store, name))
+    read, asked = LocalStore.read, []
+    monkeypatch.setattr(LocalStore, "read", lambda store, name: asked.append(name) or read(store, name))
     snapshot, revision = supplied(form.format(url=cron.as_uri()))
     assert (revision, snapshot.by_date) == (1000, f"{cron.as_uri()}/etcd-2026-04-09.db.gz")
     (warning,) = snapshot.warnings
@@ -122,8 +122,8 @@ def test_the_digest_does_not_depend_on_this_machines_files(cron):
 
 def test_prune_leaves_them_alone(cron):
     now = datetime.now(UTC)
-    verdicts = pruning.judge(catalogue.read(Files(cron), now), "etcd", RetentionCounts(last=1), now)
-    assert list(pruning.carry_out(Files(cron), verdicts)) == []
+    verdicts = pruning.decide(catalogue.read(LocalStore(cron), now), "etcd", RetentionCounts(last=1), now)
+    assert list(pruning.carry_out(LocalStore(cron), verdicts)) == []
 
 
 def test_a_time_chooses_an_older_one(cron):
@@ -196,7 +196,7 @@ def test_the_list_shows_revision_and_cluster_once_a_file_was_read(cron, monkeypa
         ]
 
     assert [revision for _, revision, _ in listed()] == [5000, 1000, 900]
-    monkeypatch.setattr("runbook.backup.other_backups.AT_ONCE", 0)
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
     assert listed() == []
     typed("verify", "cron/etcd-2026-04-09.db.gz")
     assert listed() == [("etcd-2026-04-09.db.gz", 1000, cluster_data.UID)]
@@ -235,7 +235,7 @@ def test_the_list_shows_revision_and_cluster_once_a_file_was_read(cron, monkeypa
     ],
 )
 def test_the_date_in_a_name(name, taken):
-    assert names.taken(Entry(name, 1, datetime(2026, 5, 1, 3, tzinfo=UTC))).isoformat() == f"{taken}+00:00"
+    assert names.time_taken(StoreEntry(name, 1, datetime(2026, 5, 1, 3, tzinfo=UTC))).isoformat() == f"{taken}+00:00"
 
 
 def test_nothing_is_unpacked_by_its_name(home):
@@ -393,7 +393,7 @@ def test_a_cut_log_file_beside_the_snapshot_does_no_harm(home):
 
 def test_the_damaged_entry_is_named():
     with pytest.raises(Refused, match=r"etc\.tgz"):
-        unpacking.small_files([tar({"etc.tgz": gzip.compress(tar({"ca.crt": b"x"}))[:-9]})], "a.tar")
+        unpacking.read_small_files([tar({"etc.tgz": gzip.compress(tar({"ca.crt": b"x"}))[:-9]})], "a.tar")
 
 
 def test_too_many_layers_are_not_called_empty(home):
@@ -419,7 +419,7 @@ def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
     def peak(entries):
         tracemalloc.start()
         try:
-            unpacking.small_files([*[entry.tobuf()] * entries, bytes(1024)], "a.tar")
+            unpacking.read_small_files([*[entry.tobuf()] * entries, bytes(1024)], "a.tar")
             return tracemalloc.get_traced_memory()[1]
         finally:
             tracemalloc.stop()
@@ -457,10 +457,10 @@ def test_an_empty_compressed_log_does_not_spoil_its_archive(home):
 
 @pytest.mark.parametrize("start", [b"", tar({"a": b"b"})], ids=["files", "archives"])
 def test_the_limit_covers_what_compressed_entries_unpack_to(start, monkeypatch):
-    monkeypatch.setattr(unpacking, "LIMIT", 4 << 20)
+    monkeypatch.setattr(unpacking, "MAX_UNPACKED_BYTES", 4 << 20)
     entries = dict.fromkeys("abcdefgh", gzip.compress(start.ljust(1 << 20, b"\0")))
     with pytest.raises(Refused) as caught:
-        unpacking.small_files([tar(entries)], "a.tar")
+        unpacking.read_small_files([tar(entries)], "a.tar")
     assert caught.value.reference == "archive-too-large"
 
 

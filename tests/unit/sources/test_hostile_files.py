@@ -17,11 +17,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
+from runbook.base.untrusted import (
+    ParseError,
+    Untrusted,
+    brief,
+    from_json,
+    from_yaml,
+    load,
+    number,
+    parse_digits,
+    short_repr,
+)
 from runbook.checks.asking import Survey
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.preflight import running_keys
-from runbook.checks.preflight.disk_space import Sizes
+from runbook.checks.preflight.disk_space import SnapshotSizes
 from runbook.checks.surveyed import LookingCheck, Surveyed, is_slow
 from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.hosts import remote_command
@@ -36,7 +46,7 @@ from runbook.sources.opening import on_node
 from runbook.stores.sidecar import NoSidecar, Sidecar
 from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
-from runbook.survey.discovering.data import stats
+from runbook.survey.discovering.data import parse_stats
 from runbook.survey.facts import Facts
 from tests.examples import examples
 from tests.fake.sessions import plan
@@ -103,14 +113,14 @@ BOMBS = {
 def test_a_hostile_manifest_is_refused_quickly(text: str) -> None:
     def work() -> None:
         with pytest.raises(ParseError) as refused:
-            pod_manifest.manifest(text)
+            pod_manifest.parse_manifest(text)
         assert len(str(refused.value)) < 1000
 
     cheaply(work, seconds=5)
 
 
 def test_a_manifest_with_a_few_aliases_is_read() -> None:
-    pod = pod_manifest.manifest(POD + "  - name: &n etcd\n    command: [*n, --name=m1]\n    image: *n\n")
+    pod = pod_manifest.parse_manifest(POD + "  - name: &n etcd\n    command: [*n, --name=m1]\n    image: *n\n")
     assert pod.command == ("etcd", "--name=m1")
     assert from_yaml("a: &a [1, 2]\nb: [*a, *a]") == {"a": ["1", "2"], "b": [["1", "2"], ["1", "2"]]}
 
@@ -128,17 +138,19 @@ JSONS = {
 }
 READERS: dict[str, Callable[[str], Any]] = {
     "from_json": lambda text: from_json(text, "x"),
-    "member list": etcd.member_list,
-    "alarms": etcd.alarms,
-    "endpoint status": etcd.endpoint_status,
-    "hashkv": etcd.hashkv,
-    "snapshot status": etcd.snapshot_status,
-    "nodes": kubernetes.nodes,
-    "pods": kubernetes.pods,
-    "containers": crictl.containers,
-    "sandboxes": crictl.sandboxes,
+    "member list": etcd.parse_member_list,
+    "alarms": etcd.parse_alarms,
+    "endpoint status": etcd.parse_endpoint_status,
+    "hashkv": etcd.parse_hashkv,
+    "snapshot status": etcd.parse_snapshot_status,
+    "nodes": kubernetes.parse_nodes,
+    "pods": kubernetes.parse_pods,
+    "containers": crictl.parse_containers,
+    "sandboxes": crictl.parse_sandboxes,
     "sidecar": Sidecar.from_json,
-    "last words": lambda text: container_logs.of("etcd", f"{text}{log_lines.CUT}{text[:100_000]}"),
+    "last words": lambda text: container_logs.describe_last_exit(
+        "etcd", f"{text}{log_lines.SEPARATOR}{text[:100_000]}"
+    ),
 }
 
 
@@ -168,7 +180,7 @@ def test_a_value_is_shown_in_one_short_line_whatever_it_is() -> None:
     for _ in range(12):
         bomb = [bomb] * 10
     for value in (ring, bomb, "x" * 10_000_000, {"a": ring}, list(range(10**6)), None):
-        assert len(cheaply(partial(shown, value))) <= 120
+        assert len(cheaply(partial(short_repr, value))) <= 120
     assert len(cheaply(lambda: brief("x y " * 10_000_000))) <= 120
     with pytest.raises(ParseError):
         Untrusted({"a": bomb}, "x").text("a")
@@ -178,12 +190,12 @@ def test_a_value_is_shown_in_one_short_line_whatever_it_is() -> None:
 
 @given(st.text(alphabet="0123456789-+_² ٣\n", max_size=30))
 def test_a_whole_number_is_digits_and_nothing_else(text: str) -> None:
-    found = whole(text)
+    found = parse_digits(text)
     if found is not None:
         assert str(found).zfill(len(text)) == text
-    assert whole("9" * 20) is None
-    assert whole(NINES) is None
-    assert whole("0" * 19) == 0
+    assert parse_digits("9" * 20) is None
+    assert parse_digits(NINES) is None
+    assert parse_digits("0" * 19) == 0
 
 
 def test_an_exit_code_that_is_none_is_unknown() -> None:
@@ -194,12 +206,12 @@ def test_an_exit_code_that_is_none_is_unknown() -> None:
 
 def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
     for text in (NINES, "²", "٣", "-", "", "1" * 25):
-        assert stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
-        assert Listing.of(Result(0, f"file {text} {text} /x")).every("file") == []
-        assert list(key_listing.objects([f"pods {text} {text} x"])) == []
-        assert running_keys.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
+        assert parse_stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
+        assert Listing.parse(Result(0, f"file {text} {text} /x")).hits_of_kind("file") == []
+        assert list(key_listing.listed_objects([f"pods {text} {text} x"])) == []
+        assert running_keys.parse_live_keys(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
         with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
-            on_node._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
+            on_node._parse_stat(f"{text} {text} {text} {text} {text} {text} x\nabc")
 
 
 def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
@@ -250,7 +262,7 @@ def judges_itself(checks, nodes, reply):
         assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
         answers = survey.answers(check)
         answers[""] = ()
-        answers.looked = Sizes(1000) if check.id() in ("DiskSpace", "Quota", "WayBack") else None
+        answers.look_result = SnapshotSizes(1000) if check.id() in ("DiskSpace", "Quota", "WayBack") else None
         assert all(len(finding.saw) < 5000 for finding in check.judge(made, inputs, answers))
 
 
@@ -337,7 +349,7 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
         except (ParseError, NoSidecar):
             continue
     with contextlib.suppress(ParseError):
-        pod_manifest.manifest(text)
+        pod_manifest.parse_manifest(text)
 
 
 @pytest.mark.parametrize("name", ["x" * 256, "ä" * 130, "a/" + "x" * 300 + ".db", "/".join(["x" * 250] * 5)])

@@ -17,14 +17,14 @@ from pathlib import Path
 import pytest
 
 from runbook.base import scratch
-from runbook.etcd_files.format.content import read, touched
+from runbook.etcd_files.format.content import file_attributes, read
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.upload import SourceError
 from runbook.model.step import Command, Result
 from runbook.sources.opening import flaws, held_copy, on_node
 from runbook.sources.opening.flaws import Flawed
-from runbook.sources.opening.on_node import There, begin_there
+from runbook.sources.opening.on_node import HostSnapshot, begin_fetch
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
 
@@ -55,7 +55,7 @@ class Host:
         if self.dies:
             self.silent = True
             raise SourceError(f"{path} on m2 (127.0.0.1:22): {len(data) // 2} of {len(data)} bytes arrived")
-        with scratch.own_disk(scratch.place()):
+        with scratch.naming_local_errors(scratch.directory()):
             out.write(data)
 
 
@@ -70,26 +70,30 @@ def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
 
 
 @pytest.fixture
-def there(tmp_path: Path) -> There:
+def there(tmp_path: Path) -> HostSnapshot:
     path = tmp_path / "a b; $(id).db"
     path.write_bytes(SAMPLE.read_bytes())
     path.chmod(0o600)
-    return There(ADDRESS.to_json(), str(path), WANTED)
+    return HostSnapshot(ADDRESS.to_json(), str(path), WANTED)
 
 
-def test_it_is_what_it_would_be_on_this_machine(host: Host, there: There) -> None:
+def test_it_is_what_it_would_be_on_this_machine(host: Host, there: HostSnapshot) -> None:
     path = Path(there.path)
     found = on_node.fetch(there)
     assert found.facts.sha256 == hashlib.sha256(path.read_bytes()).hexdigest()
-    assert (found.facts.size, found.facts.revision, tuple(flaws.of_file(found.facts))) == (path.stat().st_size, 51, ())
+    assert (found.facts.size, found.facts.revision, tuple(flaws.find_file_flaws(found.facts))) == (
+        path.stat().st_size,
+        51,
+        (),
+    )
     plain = read(path, WANTED)
     assert plain.present
     assert replace(found.content, touched=()) == replace(plain, touched=())
     # its date is what tells how old it is, and its size is compared
-    assert found.content.touched[:4] == touched(path.stat())[:4]
+    assert found.content.touched[:4] == file_attributes(path.stat())[:4]
 
 
-def test_it_is_fetched_again_only_after_a_change(host: Host, there: There) -> None:
+def test_it_is_fetched_again_only_after_a_change(host: Host, there: HostSnapshot) -> None:
     first, host.streamed = on_node.fetch(there), False
     assert (on_node.fetch(there), host.streamed) == (first, False)
     assert held_copy.path_of(first.facts.sha256).read_bytes() == SAMPLE.read_bytes()
@@ -98,13 +102,13 @@ def test_it_is_fetched_again_only_after_a_change(host: Host, there: There) -> No
     assert host.streamed
 
 
-def test_a_file_that_everybody_may_read_there_is_told(host: Host, there: There) -> None:
+def test_a_file_that_everybody_may_read_there_is_told(host: Host, there: HostSnapshot) -> None:
     Path(there.path).chmod(0o604)
-    (told,) = flaws.of_file(on_node.fetch(there).facts)
+    (told,) = flaws.find_file_flaws(on_node.fetch(there).facts)
     assert "chmod 600" in told.do
 
 
-def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: There, tmp_path: Path) -> None:
+def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
     copies: list[os.stat_result] = []
 
     def look() -> None:
@@ -124,9 +128,9 @@ def test_where_no_place_is_named_it_lies_on_a_disk(monkeypatch: pytest.MonkeyPat
     monkeypatch.delenv("TMPDIR", raising=False)
     asked: list[str] = []
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: asked.append(dir))
-    scratch.room(1)
+    scratch.create_file(1)
     monkeypatch.setattr(os, "access", lambda *_: False)
-    scratch.room(1)
+    scratch.create_file(1)
     assert asked == ["/var/tmp", tempfile.gettempdir()]
 
 
@@ -147,7 +151,7 @@ def flipped(data: bytes) -> bytes:
     ids=["flipped", "no trailer", "cut as a raw copy", "cut short", "another file", "empty"],
 )
 def test_what_is_not_whole_is_not_read(
-    host: Host, there: There, change: Callable[[bytes], bytes], streamed: bool
+    host: Host, there: HostSnapshot, change: Callable[[bytes], bytes], streamed: bool
 ) -> None:
     path = Path(there.path)
     path.write_bytes(change(path.read_bytes()))
@@ -157,21 +161,21 @@ def test_what_is_not_whole_is_not_read(
     assert host.streamed == streamed
 
 
-def test_a_raw_copy_where_the_plan_allows_it(host: Host, there: There) -> None:
+def test_a_raw_copy_where_the_plan_allows_it(host: Host, there: HostSnapshot) -> None:
     path = Path(there.path)
     path.write_bytes(path.read_bytes()[:-32])
     found = on_node.fetch(replace(there, allow_missing_trailer=True))
-    assert [flaw.id for flaw in flaws.of_file(found.facts)] == ["no-trailer"]
+    assert [flaw.id for flaw in flaws.find_file_flaws(found.facts)] == ["no-trailer"]
 
 
-def test_the_plans_sum_is_that_of_what_came_over(host: Host, there: There) -> None:
+def test_the_plans_sum_is_that_of_what_came_over(host: Host, there: HostSnapshot) -> None:
     sha256 = hashlib.sha256(Path(there.path).read_bytes()).hexdigest()
     assert on_node.fetch(replace(there, sha256=sha256.upper())).facts.sha256 == sha256
     with raises_golden(Flawed, match=f"{sha256}.*ffff"):
         on_node.fetch(replace(there, sha256="f" * 64))
 
 
-def test_what_is_not_there_or_not_complete_is_not_fetched(host: Host, there: There, tmp_path: Path) -> None:
+def test_what_is_not_there_or_not_complete_is_not_fetched(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe.db")
     for name in ("none.db", "tmp", "pipe.db"):
         with raises_golden(Flawed):
@@ -181,7 +185,7 @@ def test_what_is_not_there_or_not_complete_is_not_fetched(host: Host, there: The
     assert not host.streamed
 
 
-def test_a_damaged_tree_below_a_right_checksum(host: Host, there: There) -> None:
+def test_a_damaged_tree_below_a_right_checksum(host: Host, there: HostSnapshot) -> None:
     raw = bytearray(keyspace([(i, b"/registry/pods/a/b", b"v") for i in range(2, 9)]))
     raw[raw.index(b"/registry/pods") - 2] = 0x12
     Path(there.path).write_bytes(snapshot(bytes(raw)))
@@ -190,7 +194,7 @@ def test_a_damaged_tree_below_a_right_checksum(host: Host, there: There) -> None
 
 
 @pytest.mark.parametrize("how", ["written", "appended", "replaced", "removed", "written, and lost"])
-def test_a_file_that_changes_meanwhile(host: Host, there: There, tmp_path: Path, how: str) -> None:
+def test_a_file_that_changes_meanwhile(host: Host, there: HostSnapshot, tmp_path: Path, how: str) -> None:
     path = Path(there.path)
     data = path.read_bytes()
 
@@ -210,12 +214,12 @@ def test_a_file_that_changes_meanwhile(host: Host, there: There, tmp_path: Path,
         on_node.fetch(there)
 
 
-def test_another_mode_is_no_other_content(host: Host, there: There) -> None:
+def test_another_mode_is_no_other_content(host: Host, there: HostSnapshot) -> None:
     host.meanwhile = lambda: Path(there.path).chmod(0o640)
     assert on_node.fetch(there).facts.size == Path(there.path).stat().st_size
 
 
-def test_where_nobody_can_say_whether_it_changed(host: Host, there: There) -> None:
+def test_where_nobody_can_say_whether_it_changed(host: Host, there: HostSnapshot) -> None:
     def silence() -> None:
         host.silent = True
 
@@ -225,7 +229,7 @@ def test_where_nobody_can_say_whether_it_changed(host: Host, there: There) -> No
 
 
 def test_a_full_disk_of_this_machine_is_told_as_its_own(
-    host: Host, there: There, monkeypatch: pytest.MonkeyPatch
+    host: Host, there: HostSnapshot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     full = open("/dev/full", "wb", buffering=0)  # noqa: SIM115 # closed by whom it is given to
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: full)
@@ -233,14 +237,16 @@ def test_a_full_disk_of_this_machine_is_told_as_its_own(
         on_node.fetch(there)
 
 
-def test_a_link_that_dies_half_way(host: Host, there: There, tmp_path: Path) -> None:
+def test_a_link_that_dies_half_way(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
     host.dies = True
     with pytest.raises(TimeoutError, match=r"on m2 \(127.0.0.1:22\): \d+ of \d+ bytes arrived"):
         on_node.fetch(there)
     assert list((tmp_path / "tmp").iterdir()) == []
 
 
-def test_no_room_is_told_before_anything_comes(host: Host, there: There, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_room_is_told_before_anything_comes(
+    host: Host, there: HostSnapshot, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
     with raises_golden(OSError, match="TMPDIR", mask=r"[\d,.]+(?= MiB)"):
         on_node.fetch(there)
@@ -251,14 +257,14 @@ def test_no_room_is_told_before_anything_comes(host: Host, there: There, monkeyp
 
 
 def test_a_date_without_fractions_is_the_seconds_end() -> None:
-    assert on_node._parsed("600 1 2 3 4 5 2026-04-09 14:00:00.250000000 +0000\nx\n")[0][3] == 4_250_000_000
-    assert on_node._parsed("600 1 2 3 4 5 2026-04-09 14:00:00\nx")[0][3] == 4_999_999_999
+    assert on_node._parse_stat("600 1 2 3 4 5 2026-04-09 14:00:00.250000000 +0000\nx\n")[0][3] == 4_250_000_000
+    assert on_node._parse_stat("600 1 2 3 4 5 2026-04-09 14:00:00\nx")[0][3] == 4_999_999_999
     with raises_golden(OSError):
-        on_node._parsed("stat: usage")
+        on_node._parse_stat("stat: usage")
 
 
 @pytest.fixture
-def mute(tmp_path: Path) -> Iterator[There]:
+def mute(tmp_path: Path) -> Iterator[HostSnapshot]:
     """A host that takes connections and says nothing; its key is known."""
     with socket.socket() as server:
         server.bind(("127.0.0.1", 0))
@@ -268,14 +274,14 @@ def mute(tmp_path: Path) -> Iterator[There]:
         key = "AAAAC3NzaC1lZDI1NTE5AAAA" + "IOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
         known.write_text(f"[127.0.0.1]:{port} ssh-ed25519 {key}\n")
         address = replace(ADDRESS, port=port, known_hosts_file=str(known), connect_timeout=60.0)
-        yield There(address.to_json(), "/opt/etcd.db")
+        yield HostSnapshot(address.to_json(), "/opt/etcd.db")
 
 
 @pytest.mark.slow
-def test_a_host_that_cannot_be_reached_is_named(mute: There) -> None:
+def test_a_host_that_cannot_be_reached_is_named(mute: HostSnapshot) -> None:
     one = replace(mute, address=replace(Address.from_json(mute.address), connect_timeout=0.5).to_json())
-    first = begin_there(one)
-    assert begin_there(one) is first  # while it is under way
+    first = begin_fetch(one)
+    assert begin_fetch(one) is first  # while it is under way
     with pytest.raises(OSError, match=r"^m2 \(127\.0\.0\.1:\d+\): "):
         first.result(30)
-    assert begin_there(one) is not first  # whether it is still the same there, nobody knows here
+    assert begin_fetch(one) is not first  # whether it is still the same there, nobody knows here

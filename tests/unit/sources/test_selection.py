@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.backup.pruning import judge
+from runbook.backup.pruning import decide
 from runbook.model.retention import RetentionCounts
 from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.selection import Found, NoneFits, aged, find
+from runbook.sources.selection import NoneFits, SelectedSnapshot, describe_age, find
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
@@ -30,11 +30,11 @@ def shelf(tmp_path: Path) -> Shelf:
     return Shelf(tmp_path / "store")
 
 
-def latest(shelf: Shelf, cluster: str = "") -> Found:
+def latest(shelf: Shelf, cluster: str = "") -> SelectedSnapshot:
     return find(shelf.store, SnapshotReference(shelf.url, latest="verified"), NOW, cluster)
 
 
-def at(shelf: Shelf, hours: float) -> Found:
+def at(shelf: Shelf, hours: float) -> SelectedSnapshot:
     moment = (NOW - timedelta(hours=hours)).isoformat()
     return find(shelf.store, SnapshotReference(shelf.url, at=moment), NOW)
 
@@ -174,7 +174,7 @@ def test_a_sidecar_that_is_anothers(shelf: Shelf) -> None:
         find(shelf.store, SnapshotReference(shelf.url, other.name), NOW)
 
 
-class Flaky(Files):
+class Flaky(LocalStore):
     """Withholds one file."""
 
     withheld = ""
@@ -196,12 +196,12 @@ def test_a_store_that_withholds_a_sidecar_does_not_make_an_older_one_the_newest(
 
 def test_a_store_that_is_not_there(tmp_path: Path) -> None:
     with pytest.raises(StoreTrouble, match="No such file"):
-        find(Files(tmp_path / "none"), SnapshotReference("file:///none", latest="verified"), NOW)
+        find(LocalStore(tmp_path / "none"), SnapshotReference("file:///none", latest="verified"), NOW)
 
 
 def test_sidecars_are_read_side_by_side_where_a_store_takes_that(shelf: Shelf) -> None:
-    class Slow(Files):
-        at_once = 4
+    class Slow(LocalStore):
+        parallel_requests = 4
         all_in = threading.Barrier(4)
 
         def read(self, name: str) -> Iterator[bytes]:
@@ -226,7 +226,7 @@ def test_a_newer_programs_sidecar_is_understood(shelf: Shelf) -> None:
 
 
 def test_how_old() -> None:
-    golden(*(f"{hours} hours: {aged(NOW - timedelta(hours=hours), NOW)}" for hours in (0.5, 60, 100, -2)))
+    golden(*(f"{hours} hours: {describe_age(NOW - timedelta(hours=hours), NOW)}" for hours in (0.5, 60, 100, -2)))
 
 
 def test_two_of_the_same_second(shelf: Shelf) -> None:
@@ -240,4 +240,4 @@ def test_prune_keeps_the_one_of_a_second_that_latest_takes(shelf: Shelf, newer) 
     shelf.write(replace(wanted, revision=wanted.revision + 1))
     listed = catalogue.read(shelf.store, NOW)
     assert latest(shelf).name == listed.items[0].name == wanted.name
-    assert [one.name for one in judge(listed, "prod", RetentionCounts(last=1), NOW).kept] == [wanted.name]
+    assert [one.name for one in decide(listed, "prod", RetentionCounts(last=1), NOW).kept] == [wanted.name]

@@ -6,15 +6,15 @@ import pytest
 
 from runbook.backup import pruning
 from runbook.members import choice_warnings
-from runbook.members.followed.restoring import bases
+from runbook.members.followed.restoring import find_bases
 from runbook.model.retention import RetentionCounts
 from runbook.model.snapshot_url import SnapshotReference
 from runbook.sources.selection import find
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 from runbook.stores.sidecar import SUFFIX, segment_name
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.mock_store import RESET, error, impatient, serving
 from tests.support.objects import answer
 from tests.support.snapshot_file import keyspace, snapshot
@@ -46,7 +46,10 @@ def mock(monkeypatch, tmp_path):
 def stored(mock, *hours, cluster="prod"):
     """Snapshots of these ages. The younger, the higher its revision."""
     store = mock.open()
-    return [ship(store, [GOOD], Facts(cluster, NOW - timedelta(hours=age), 100 - 10 * age)).name for age in hours]
+    return [
+        upload_snapshot(store, [GOOD], SnapshotMetadata(cluster, NOW - timedelta(hours=age), 100 - 10 * age)).name
+        for age in hours
+    ]
 
 
 def spoil(mock, fault, *names):
@@ -64,15 +67,15 @@ def test_an_old_sidecar(mock, scheme, fault, reason):
     mock.files["prod-20200101t000000z-abcd.db.json"] = b"without a snapshot"
     spoil(mock, fault, old, "prod-2020")
     store, place = mock.open(scheme), mock.place(scheme)
-    assert chosen(store) == bases(store, "", "")[0].sidecar.name == new
+    assert chosen(store) == find_bases(store, "", "")[0].sidecar.name == new
     assert chosen(store, "2026-04-09T11:30:00Z") == oldest
     with pytest.raises(StoreTrouble) as caught:
         chosen(store, "2026-04-09T12:30:00Z")
     assert (caught.value.reason, old in caught.value.what, oldest in caught.value.do) == (reason, True, True)
     listed = answer("list", place.url, "--endpoint", place.endpoint)
     assert {one["name"]: one["good"] for one in listed["snapshots"]} == {new: True, old: False, oldest: True}
-    judged = pruning.judge(catalogue.read(store, NOW), "prod", RetentionCounts(last=1), NOW)
-    assert ([verdict.name for verdict in judged.goes], judged.unreadable) == ([oldest], (old,))
+    judged = pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(last=1), NOW)
+    assert ([verdict.name for verdict in judged.to_remove], judged.unreadable) == ([oldest], (old,))
 
 
 @FAULTS
@@ -80,7 +83,7 @@ def test_the_newest_sidecar(mock, scheme, fault, reason):
     old, new = stored(mock, 2, 1)
     spoil(mock, fault, new)
     store = mock.open(scheme)
-    for work in (lambda: chosen(store), lambda: bases(store, "", "")):
+    for work in (lambda: chosen(store), lambda: find_bases(store, "", "")):
         with pytest.raises(StoreTrouble) as caught:
             work()
         assert (caught.value.reason, new in caught.value.what) == (reason, True)
@@ -92,8 +95,8 @@ def test_a_point_in_time_whose_base_is_unreadable(mock, until):
     _, old, new = stored(mock, 3, 2, 1)
     spoil(mock, ARCHIVED, old)
     with pytest.raises(StoreTrouble, match=old):
-        bases(mock.open(), "", until)
-    assert bases(mock.open(), "", "95")[0].sidecar.name == new
+        find_bases(mock.open(), "", until)
+    assert find_bases(mock.open(), "", "95")[0].sidecar.name == new
 
 
 def test_another_cluster_s_snapshot_is_no_substitute(mock):
@@ -105,7 +108,7 @@ def test_another_cluster_s_snapshot_is_no_substitute(mock):
 
 
 def test_a_store_that_stops_answering_is_not_asked_for_every_sidecar(mock, monkeypatch):
-    monkeypatch.setattr(Objects, "at_once", 2)
+    monkeypatch.setattr(ObjectStorage, "parallel_requests", 2)
     new, *old = stored(mock, *range(1, 8))
     spoil(mock, error(503, "SlowDown"), *old)
     mock.requests.clear()
@@ -119,8 +122,11 @@ def test_an_archived_log_of_an_old_base(mock):
     spoil(mock, ARCHIVED, segment_name(old, 0))
     store = mock.open()
     found = find(store, SnapshotReference(store.url), NOW)
-    assert (found.name, list(choice_warnings.about(store, SnapshotReference(store.url), found))) == (new, [])
-    assert bases(store, "", "")[0].sidecar.name == new
+    assert (found.name, list(choice_warnings.find_choice_warnings(store, SnapshotReference(store.url), found))) == (
+        new,
+        [],
+    )
+    assert find_bases(store, "", "")[0].sidecar.name == new
 
 
 @pytest.mark.parametrize("sidecar", [None, b"{"])
@@ -136,13 +142,13 @@ def test_a_newer_snapshot_without_a_valid_sidecar_is_named(mock, sidecar):
         reference = SnapshotReference(store.url, at=at)
         found = find(store, reference, NOW, "prod")
         assert found.name == old
-        return [(one.id, new in one.saw) for one in choice_warnings.about(store, reference, found)]
+        return [(one.id, new in one.saw) for one in choice_warnings.find_choice_warnings(store, reference, found)]
 
     assert warnings() == [("newer-faulty", True)]
     assert warnings("2026-04-09T12:30:00Z") == []
     for until in ("", "2026-04-09T13:30:00Z", "95", "before-delete:namespace/shop"):
-        assert [item.name for item in bases(store, "prod", until)[0].faulty] == [new]
-    assert not bases(store, "prod", "2026-04-09T12:30:00Z")[0].faulty
+        assert [item.name for item in find_bases(store, "prod", until)[0].faulty] == [new]
+    assert not find_bases(store, "prod", "2026-04-09T12:30:00Z")[0].faulty
 
 
 def test_a_disk_that_is_not_mounted_is_named_beside_snapshots_of_runbook(mock, monkeypatch):
@@ -151,7 +157,7 @@ def test_a_disk_that_is_not_mounted_is_named_beside_snapshots_of_runbook(mock, m
     monkeypatch.setattr(store, "missing_disks", lambda: ["the disk"])
     reference = SnapshotReference(store.url)
     for warnings in (
-        choice_warnings.about(store, reference, find(store, reference, NOW)),
-        bases(store, "", "")[0].warnings,
+        choice_warnings.find_choice_warnings(store, reference, find(store, reference, NOW)),
+        find_bases(store, "", "")[0].warnings,
     ):
         assert [(one.id, one.saw) for one in warnings] == [("folders-unsearched", "the disk")]

@@ -16,7 +16,7 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from runbook.backup import pruning
-from runbook.backup.arguments import Source, StoreLocation
+from runbook.backup.arguments import SnapshotRequest, StoreLocation
 from runbook.backup.verify import verify
 from runbook.etcd_files.format import content
 from runbook.lab.layout import Host
@@ -25,12 +25,12 @@ from runbook.lab.pki import ClusterPki
 from runbook.model.bundle import Bundle, File
 from runbook.model.retention import RetentionCounts
 from runbook.stores import bundles, catalogue
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar, StoredBundle, signed_payload
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from runbook.supervisors.kubeadm import fit
-from runbook.supervisors.kubeadm.stored import read_completed
+from runbook.supervisors.kubeadm.stored_bundle import read_completed
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import IDENTITY, NOW, PUBLIC
 
@@ -53,10 +53,10 @@ def files_of_a_cluster() -> dict[str, bytes]:
 
 
 OURS, OTHERS = files_of_a_cluster(), files_of_a_cluster()
-TRUSTS = {key: OURS[f"pki/{name}.crt"].decode() for name, key in fit.TRUSTED.items()}
+TRUSTS = {key: OURS[f"pki/{name}.crt"].decode() for name, key in fit.PUBLISHED_CAS.items()}
 PUBLISHED = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": TRUSTS}).encode()
 ENCRYPTED = b"k8s:enc:aesgcm:v1:one:" + bytes(12) + AESGCM(KEY).encrypt(bytes(12), b"{}", SECRET)
-DATA = snapshot(keyspace([(7, b"/registry" + fit.PUBLISHED.encode(), PUBLISHED), (8, SECRET, ENCRYPTED)]))
+DATA = snapshot(keyspace([(7, b"/registry" + fit.PUBLISHED_CAS_KEY.encode(), PUBLISHED), (8, SECRET, ENCRYPTED)]))
 
 
 def bundle(changed: dict[str, bytes] | None = None) -> Bundle:
@@ -65,16 +65,16 @@ def bundle(changed: dict[str, bytes] | None = None) -> Bundle:
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Files:
-    return Files(tmp_path)
+def store(tmp_path: Path) -> LocalStore:
+    return LocalStore(tmp_path)
 
 
-def put(store: Files, hours: int, bundled: bool = True, cluster: str = "prod") -> Sidecar:
-    facts = Facts(cluster, NOW - timedelta(hours=hours), 8)
-    return ship(store, [DATA], facts, [PUBLIC], bundle=bundle() if bundled else None)
+def put(store: LocalStore, hours: int, bundled: bool = True, cluster: str = "prod") -> Sidecar:
+    facts = SnapshotMetadata(cluster, NOW - timedelta(hours=hours), 8)
+    return upload_snapshot(store, [DATA], facts, [PUBLIC], bundle=bundle() if bundled else None)
 
 
-def test_only_the_age_key_opens_a_bundle(store: Files, tmp_path: Path) -> None:
+def test_only_the_age_key_opens_a_bundle(store: LocalStore, tmp_path: Path) -> None:
     stored = put(store, 1).bundle
     assert bundles.read(store, stored, [IDENTITY]) == replace(bundle(), name=stored.name)
     line = OURS["pki/ca.key"].splitlines()[1]
@@ -84,7 +84,7 @@ def test_only_the_age_key_opens_a_bundle(store: Files, tmp_path: Path) -> None:
         bundles.read(store, stored, [pyrage.x25519.Identity.generate()])
 
 
-def test_anyone_can_encrypt_so_the_sidecar_binds_the_bundle(store: Files, tmp_path: Path) -> None:
+def test_anyone_can_encrypt_so_the_sidecar_binds_the_bundle(store: LocalStore, tmp_path: Path) -> None:
     sidecar = put(store, 1)
     (tmp_path / sidecar.bundle.name).unlink()
     with pytest.raises(Unsealable, match="missing"):
@@ -98,41 +98,43 @@ def test_anyone_can_encrypt_so_the_sidecar_binds_the_bundle(store: Files, tmp_pa
 @pytest.mark.parametrize(
     "file", [File("/etc/../root/x", b""), File("/etc/a b", b""), File("/etc/x", b"", 0o4755)], ids=str
 )
-def test_a_bundle_with_an_unsafe_file_is_refused(store: Files, file: File) -> None:
+def test_a_bundle_with_an_unsafe_file_is_refused(store: LocalStore, file: File) -> None:
     stored = bundles.write(store, "s.db", replace(bundle(), files=(file,)), [PUBLIC])
     with pytest.raises(Unsealable, match="is not a bundle"):
         bundles.read(store, stored, [IDENTITY])
 
 
-def test_a_bundle_with_endless_headers_is_refused(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_bundle_with_endless_headers_is_refused(store: LocalStore, monkeypatch: pytest.MonkeyPatch) -> None:
     name = tarfile.TarInfo("name")
     name.type = tarfile.GNUTYPE_LONGNAME
-    monkeypatch.setattr(bundles, "_archive", lambda _: name.tobuf(tarfile.GNU_FORMAT) * 2000)
+    monkeypatch.setattr(bundles, "_build_archive", lambda _: name.tobuf(tarfile.GNU_FORMAT) * 2000)
     stored = bundles.write(store, "s.db", bundle(), [PUBLIC])
     with pytest.raises(Unsealable, match="is not a bundle"):
         bundles.read(store, stored, [IDENTITY])
 
 
-def test_age_and_tar_open_a_bundle_without_runbook(store: Files) -> None:
+def test_age_and_tar_open_a_bundle_without_runbook(store: LocalStore) -> None:
     stored: StoredBundle = put(store, 1).bundle
     plain = pyrage.decrypt(store.read_small(stored.name, stored.size), [IDENTITY])
     with tarfile.open(fileobj=io.BytesIO(plain)) as archive:
         assert archive.extractfile(f"files{TOP}/pki/ca.key").read() == OURS["pki/ca.key"]
 
 
-def test_a_snapshot_without_a_bundle_gets_the_nearest_of_its_cluster(store: Files) -> None:
+def test_a_snapshot_without_a_bundle_gets_the_nearest_of_its_cluster(store: LocalStore) -> None:
     bare = put(store, 5, bundled=False)
     put(store, 5, cluster="other")
     with pytest.raises(bundles.NoBundle):
-        bundles.nearest(store, bare)
+        bundles.find_nearest(store, bare)
     _, near = put(store, 9), put(store, 3)
-    assert bundles.nearest(store, bare) == near.bundle
+    assert bundles.find_nearest(store, bare) == near.bundle
 
 
-def test_a_bundle_is_pruned_with_its_snapshot_but_the_newest_one_stays(store: Files, tmp_path: Path) -> None:
+def test_a_bundle_is_pruned_with_its_snapshot_but_the_newest_one_stays(store: LocalStore, tmp_path: Path) -> None:
     old, last_bundled, newest = put(store, 3), put(store, 2), put(store, 1, bundled=False)
     list(
-        pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW))
+        pruning.carry_out(
+            store, pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
+        )
     )
     left = [
         [file for file in tmp_path.iterdir() if file.name.startswith(one.name)] for one in (old, last_bundled, newest)
@@ -153,25 +155,25 @@ FAULTS = {
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_bundle_is_compared_with_the_snapshot(fault: str, tmp_path: Path) -> None:
     (file := tmp_path / "s.db").write_bytes(DATA)
-    found = fit.judge(bundle(FAULTS[fault]), file, content.read(file))
+    found = fit.compare_with_snapshot(bundle(FAULTS[fault]), file, content.read(file))
     assert (found.faults, found.unproven) == ((fault,) if fault else (), ())
 
 
-def put_without_keys(store: Files, hours: int, complete: bool | None, changed: dict | None = None) -> Sidecar:
+def put_without_keys(store: LocalStore, hours: int, complete: bool | None, changed: dict | None = None) -> Sidecar:
     """0.3.0 did not record whether a bundle is complete."""
     files = tuple(file for file in bundle(changed).files if file.path != f"{TOP}/pki/keys.yaml")
-    facts = Facts("prod", NOW - timedelta(hours=hours), 8)
-    return ship(store, [DATA], facts, [PUBLIC], bundle=replace(bundle(), files=files, complete=complete))
+    facts = SnapshotMetadata("prod", NOW - timedelta(hours=hours), 8)
+    return upload_snapshot(store, [DATA], facts, [PUBLIC], bundle=replace(bundle(), files=files, complete=complete))
 
 
-def verified(store: Files, sidecar: Sidecar) -> dict:
-    source = Source(f"{store.url}/{sidecar.name}", StoreLocation(store.url), None, [IDENTITY], print)
+def verified(store: LocalStore, sidecar: Sidecar) -> dict:
+    source = SnapshotRequest(f"{store.url}/{sidecar.name}", StoreLocation(store.url), None, [IDENTITY], print)
     return verify(source, print).document()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("state", ["complete", "incomplete", "damaged"])
-def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: Files, tmp_path: Path, state: str) -> None:
+def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: LocalStore, tmp_path: Path, state: str) -> None:
     sidecar = put_without_keys(store, 1, None) if state == "incomplete" else put(store, 1)
     if state == "damaged":
         (tmp_path / sidecar.bundle.name).write_text("x")
@@ -179,23 +181,25 @@ def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: Files, tmp_
     assert (found["bundle"]["state"], bool(found["warnings"])) == (state, state != "complete")
     assert ("keys.yaml" in str(found["bundle"]["lacks"])) == (state == "incomplete")
     (item,) = catalogue.read(store, NOW).items
-    assert (item.good, item.sidecar.bundle.complete) == (True, state == "complete")
+    assert (item.is_good, item.sidecar.bundle.complete) == (True, state == "complete")
     assert signed_payload(item.sidecar) == signed_payload(sidecar)
 
 
-def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: Files, tmp_path: Path) -> None:
+def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: LocalStore, tmp_path: Path) -> None:
     sidecar = put(store, 1)
     os.truncate(tmp_path / sidecar.bundle.name, 10_000_000_000)
     assert verified(store, sidecar)["bundle"]["state"] == "damaged"
     (tmp_path / sidecar.bundle.name).unlink()
 
 
-def test_the_last_complete_bundle_outlasts_pruning_and_completes_a_later_one(store: Files) -> None:
+def test_the_last_complete_bundle_outlasts_pruning_and_completes_a_later_one(store: LocalStore) -> None:
     whole, _ = put(store, 9), put_without_keys(store, 2, False)
     newest = put_without_keys(store, 1, False, {"pki/sa.pub": b"newer"})
-    assert bundles.nearest(store, replace(newest, bundle=None)) == whole.bundle
+    assert bundles.find_nearest(store, replace(newest, bundle=None)) == whole.bundle
     list(
-        pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW))
+        pruning.carry_out(
+            store, pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
+        )
     )
     found = read_completed(store, newest, newest.bundle, [IDENTITY])
     assert (found.content(f"{TOP}/pki/keys.yaml"), found.content(f"{TOP}/pki/sa.pub")) == (keys(), b"newer")

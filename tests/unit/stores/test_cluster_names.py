@@ -33,7 +33,7 @@ def test_the_newest_of_both_names_wins(shelf, names):
     newest = shelf.put(cluster=names[1], hours=5, **OURS).name
     assert {latest(shelf, name) for name in (*names, "", "any")} == {newest}
     theirs = shelf.put(cluster="kubernetes-bbbbbb", **THEIRS)
-    by_hosts = cluster_names.of_hosts(catalogue.read(shelf.store, NOW).items, OURS["fingerprints"])
+    by_hosts = cluster_names.find_name_by_cas(catalogue.read(shelf.store, NOW).items, OURS["fingerprints"])
     assert {latest(shelf, name) for name in (*names, by_hosts)} == {newest}
     assert latest(shelf, theirs.cluster) == theirs.name
     with pytest.raises(NoneFits):
@@ -44,8 +44,8 @@ def test_the_new_name_finds_snapshots_that_all_have_the_old_one(shelf):
     ours = shelf.put(cluster=OLD, hours=9, **OURS).name
     shelf.put(cluster="staging", **THEIRS)
     listed = catalogue.read(shelf.store, NOW)
-    assert latest(shelf, NEW) == Baseline.of(listed, NEW).reference.name == ours
-    assert Baseline.of(listed, "kubernetes-bbbbbb").reference is None
+    assert latest(shelf, NEW) == Baseline.from_catalogue(listed, NEW).reference.name == ours
+    assert Baseline.from_catalogue(listed, "kubernetes-bbbbbb").reference is None
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_a_cluster_that_only_resembles_ours_stays_apart(shelf, name, differs):
     for hours in (9, 1):
         shelf.put(cluster=name, hours=hours, **OURS | differs)
     assert latest(shelf, OLD) == ours
-    assert cluster_names.of_hosts(catalogue.read(shelf.store, NOW).items, OURS["fingerprints"]) == ""
+    assert cluster_names.find_name_by_cas(catalogue.read(shelf.store, NOW).items, OURS["fingerprints"]) == ""
 
 
 @pytest.mark.parametrize(("ends", "best"), [({OLD: 90}, OLD), ({OLD: 90, NEW: 60}, OLD), ({OLD: 90, NEW: 90}, NEW)])
@@ -69,4 +69,4 @@ def test_the_log_that_goes_furthest_wins(shelf, monkeypatch, ends, best):
             shelf.store.write(name := segment_name(base.name, 0), [b"log"])
             headers[name] = SimpleNamespace(revision=ends[base.cluster], at=NOW.timestamp())
     monkeypatch.setattr(segment, "newest_header", lambda _, names: headers[names[-1]])
-    assert {restoring.bases(shelf.store, name, "")[0].sidecar.cluster for name in (OLD, NEW)} == {best}
+    assert {restoring.find_bases(shelf.store, name, "")[0].sidecar.cluster for name in (OLD, NEW)} == {best}

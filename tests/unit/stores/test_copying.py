@@ -18,7 +18,7 @@ from runbook.cli.finish import finish
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import HostDisk
 from runbook.stores.copying import boot_key, progress, shared_copy, wire
-from runbook.stores.copying.host_files import AtHand
+from runbook.stores.copying.host_files import LocalParts
 from tests.support.shell_host import EQUIPMENT, ShellHost, target
 
 pytestmark = pytest.mark.slow
@@ -51,7 +51,7 @@ def fetch(host, *, keep=True) -> int:
 
 
 def kept():
-    return sorted(shared_copy.place().glob("*/*"))
+    return sorted(shared_copy.copies_directory().glob("*/*"))
 
 
 @every_host
@@ -66,7 +66,7 @@ def test_a_copy_continues_where_the_connection_was_lost(host):
 @pytest.mark.parametrize("host", ["all", "no-python"], indirect=True)
 def test_the_next_command_fetches_only_what_has_changed(host):
     fetch(host)
-    assert str(shared_copy.place()) in host.said[0]
+    assert str(shared_copy.copies_directory()) in host.said[0]
     assert fetch(host) < 30_000
     before = host.file.stat()
     with host.file.open("r+b") as file:
@@ -77,7 +77,7 @@ def test_the_next_command_fetches_only_what_has_changed(host):
 
 def test_the_copy_is_private_and_useless_without_its_key(host):
     fetch(host)
-    (directory,) = shared_copy.place().iterdir()
+    (directory,) = shared_copy.copies_directory().iterdir()
     key = boot_key.read(directory.suffix[1:])
     assert len(kept()) == 6
     assert not any(path.stat().st_mode & 0o077 for path in (directory.parent, directory, *kept()))
@@ -96,12 +96,12 @@ def test_a_damaged_copy_is_fetched_again(host):
 
 def test_a_later_command_keeps_the_copy_and_its_removal_destroys_the_key(host):
     fetch(host)
-    (directory,) = shared_copy.place().iterdir()
+    (directory,) = shared_copy.copies_directory().iterdir()
     with shared_copy.keeping(host.said.append) as later:
         later.discard()
     assert kept()
     shared_copy.remove_fetched()
-    assert (shared_copy.place().exists(), boot_key.read(directory.suffix[1:])) == (False, None)
+    assert (shared_copy.copies_directory().exists(), boot_key.read(directory.suffix[1:])) == (False, None)
 
 
 def test_a_copy_that_no_command_needs_is_removed_in_silence(host):
@@ -138,7 +138,7 @@ def test_no_byte_before_the_final_zeros_is_left_out(host, last):
 def test_parts_that_are_at_hand_do_not_travel(host):
     (file,) = host.files.measure([str(host.file)])
     with tempfile.TemporaryFile() as out:
-        host.files.copy(file, out, AtHand([(5000, len(DATA) - 6000, 0)], lambda at, n: DATA[5000 + at :][:n]))
+        host.files.copy(file, out, LocalParts([(5000, len(DATA) - 6000, 0)], lambda at, n: DATA[5000 + at :][:n]))
         assert os.pread(out.fileno(), len(DATA), 0) == DATA
     assert host.spent() < 80_000
 
@@ -166,22 +166,22 @@ def test_a_running_members_snapshot_comes_without_base64(host, most):
 @pytest.mark.parametrize("answer", [b"Welcome!", b"\x1f\x8bnonsense, and more", b"(nonsense, and more", b"=abc", b""])
 def test_a_damaged_answer_is_no_data(answer):
     with pytest.raises(SourceError):
-        list(wire.unpacked([answer], bytes.fromhex))
+        list(wire.unpack([answer], bytes.fromhex))
 
 
 def test_a_long_copy_shows_bytes_rate_and_time_left(monkeypatch):
     now = [0.0]
     monkeypatch.setattr(progress, "time", type("Clock", (), {"monotonic": lambda: now[0]}))
-    with progress.shown("m3", 500 * MB) as copy:
-        copy.reached(MB)
+    with progress.track("m3", 500 * MB) as copy:
+        copy.advance_to(MB)
         assert not progress.advice()
         now[0] = 4
-        copy.reached(21 * MB)
-        assert progress.current() == "copying from m3: 21 of 500 MiB, 5 MiB/s, 1 min 36 s left"
+        copy.advance_to(21 * MB)
+        assert progress.describe_current() == "copying from m3: 21 of 500 MiB, 5 MiB/s, 1 min 36 s left"
         assert "bastion" in progress.advice()
-        copy.reached(400 * MB)
+        copy.advance_to(400 * MB)
         assert not progress.advice()
-    assert not progress.current()
+    assert not progress.describe_current()
 
 
 def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(host):
@@ -191,14 +191,14 @@ def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(h
     shared_copy.hold("moment", "7", "a-run")
     assert shared_copy.keep_whole("moment", "7", b"newer", host.file)
     CliRunner().invoke(finish, ["--yes"])
-    (directory,) = shared_copy.place().iterdir()
+    (directory,) = shared_copy.copies_directory().iterdir()
     assert not any(DATA[:64] in path.read_bytes() or path.stat().st_mode & 0o077 for path in directory.iterdir())
-    assert b"".join(shared_copy.whole("moment", "a-run")) == b"about" + host.file.read_bytes()
+    assert b"".join(shared_copy.read_whole("moment", "a-run")) == b"about" + host.file.read_bytes()
     assert not shared_copy.keep_whole("moment", "7", b"fails", host.file.parent)
     shared_copy.release("a-run")
-    assert next(shared_copy.whole("moment", "7")) == b"newer"
+    assert next(shared_copy.read_whole("moment", "7")) == b"newer"
     CliRunner().invoke(finish, ["--yes"])
-    assert not shared_copy.place().exists()
+    assert not shared_copy.copies_directory().exists()
 
 
 def test_an_earlier_measure_does_not_change_the_next(host) -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 
@@ -20,15 +20,15 @@ NAME = "a-20260409t140000z-3f2a.db"
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Files:
-    return Files(tmp_path)
+def store(tmp_path: Path) -> LocalStore:
+    return LocalStore(tmp_path)
 
 
-def names(store: Files) -> list[str]:
+def names(store: LocalStore) -> list[str]:
     return sorted(os.listdir(store.path))
 
 
-def test_what_is_written_is_read_and_private(store: Files) -> None:
+def test_what_is_written_is_read_and_private(store: LocalStore) -> None:
     before = os.umask(0)
     try:
         store.write(NAME, [b"ab", b"", b"c" * 3_000_000])
@@ -40,17 +40,17 @@ def test_what_is_written_is_read_and_private(store: Files) -> None:
     assert names(store) == [NAME]
 
 
-def test_a_name_that_is_taken(store: Files) -> None:
+def test_a_name_that_is_taken(store: LocalStore) -> None:
     store.write(NAME, [b"old"])
     with raises_golden(AlreadyThere):
         store.write(NAME, [b"new"])
     assert b"".join(store.read(NAME)) == b"old"
-    store.write(NAME, [b"new"], over=True)
+    store.write(NAME, [b"new"], overwrite=True)
     assert b"".join(store.read(NAME)) == b"new"
     assert names(store) == [NAME]
 
 
-def test_a_source_that_breaks_leaves_nothing(store: Files) -> None:
+def test_a_source_that_breaks_leaves_nothing(store: LocalStore) -> None:
     def broken() -> Iterator[bytes]:
         yield b"x" * 100
         raise ConnectionError("the link is lost")
@@ -60,20 +60,20 @@ def test_a_source_that_breaks_leaves_nothing(store: Files) -> None:
     assert names(store) == []
 
 
-def test_what_is_not_there(store: Files) -> None:
+def test_what_is_not_there(store: LocalStore) -> None:
     with pytest.raises(NotThere, match=NAME):
         list(store.read(NAME))
     store.remove(NAME)
 
 
-def test_removed(store: Files) -> None:
+def test_removed(store: LocalStore) -> None:
     store.write(NAME, [b"x"])
     store.remove(NAME)
     assert names(store) == []
 
 
 def test_a_directory_that_is_not_there_is_not_made(tmp_path: Path) -> None:
-    store = Files(tmp_path / "not-mounted")
+    store = LocalStore(tmp_path / "not-mounted")
     for work in (store.entries, lambda: store.write(NAME, [b"x"]), lambda: store.remove(NAME)):
         with raises_golden(StoreTrouble):
             work()
@@ -81,19 +81,19 @@ def test_a_directory_that_is_not_there_is_not_made(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../b", "a/../../b", "/etc/passwd"])
-def test_names_that_lead_elsewhere(store: Files, name: str) -> None:
+def test_names_that_lead_elsewhere(store: LocalStore, name: str) -> None:
     for work in (lambda: list(store.read(name)), lambda: store.remove(name)):
         with raises_golden(ValueError):
             work()
 
 
-def test_nothing_is_removed_from_a_folder(store: Files) -> None:
+def test_nothing_is_removed_from_a_folder(store: LocalStore) -> None:
     """Other tools' backups may be read there."""
     with raises_golden(ValueError):
         store.remove("a/b")
 
 
-def test_links_and_directories_are_not_files_of_it(store: Files, tmp_path: Path) -> None:
+def test_links_and_directories_are_not_files_of_it(store: LocalStore, tmp_path: Path) -> None:
     (store.path / "link.db").symlink_to("/etc/passwd")
     (store.path / "dir.db").mkdir()
     assert store.entries() == []
@@ -101,7 +101,7 @@ def test_links_and_directories_are_not_files_of_it(store: Files, tmp_path: Path)
         list(store.read("link.db"))
 
 
-def test_a_full_disk(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk(store: LocalStore, monkeypatch: pytest.MonkeyPatch) -> None:
     """Any write beyond the limit on a file's size fails as one on a full disk does; the real one is in the lab."""
 
     def full(_: int, __: object) -> int:
@@ -114,7 +114,7 @@ def test_a_full_disk(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
     assert names(store) == []
 
 
-def test_more_than_a_sidecar_has(store: Files) -> None:
+def test_more_than_a_sidecar_has(store: LocalStore) -> None:
     store.write(NAME, [b"x" * 100])
     assert store.read_small(NAME, 100) == b"x" * 100
     with raises_golden(StoreTrouble):
@@ -124,17 +124,17 @@ def test_more_than_a_sidecar_has(store: Files) -> None:
 WRITER = """
 import sys, time
 from pathlib import Path
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 def slow():
     yield b"x" * 100_000
     print("begun", flush=True)
     time.sleep(60)
     yield b"y"
-Files(Path(sys.argv[1])).write(sys.argv[2], slow())
+LocalStore(Path(sys.argv[1])).write(sys.argv[2], slow())
 """
 
 
-def test_a_writer_that_is_killed_leaves_what_the_next_one_removes(store: Files) -> None:
+def test_a_writer_that_is_killed_leaves_what_the_next_one_removes(store: LocalStore) -> None:
     """And one that lives is left alone."""
     command = [sys.executable, "-c", WRITER, str(store.path)]
     with (
@@ -157,25 +157,27 @@ def test_a_writer_that_is_killed_leaves_what_the_next_one_removes(store: Files) 
             living.kill()
 
 
-def test_a_trial_of_writing_leaves_nothing(store: Files) -> None:
-    store.trial()
+def test_a_trial_of_writing_leaves_nothing(store: LocalStore) -> None:
+    store.require_writable()
     assert names(store) == []
     (store.path / f".{NAME}.0123abcd.part").write_bytes(b"of a writer that was killed")
-    store.trial()
+    store.require_writable()
     assert names(store) == []
     store.write(NAME, [b"x"])
 
 
-def test_a_trial_finds_out_what_a_writer_would(store: Files, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_trial_finds_out_what_a_writer_would(
+    store: LocalStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with raises_golden(StoreTrouble):
-        Files(tmp_path / "not-mounted").trial()
+        LocalStore(tmp_path / "not-mounted").require_writable()
 
     def no_links(*_: object, **__: object) -> None:
         raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
     monkeypatch.setattr(os, "link", no_links)
     with raises_golden(StoreTrouble):
-        store.trial()
+        store.require_writable()
     assert names(store) == []
 
 
@@ -184,7 +186,7 @@ def test_a_trial_finds_out_what_a_writer_would(store: Files, tmp_path: Path, mon
 def test_a_trial_on_such_a_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""
     mounted = 'mount -t tmpfs -o "$1" none "$2" && exec "$3" -c "$4" "$2"'
-    program = "import os, sys; from pathlib import Path; from runbook.stores.files import Files\n"
+    program = "import os, sys; from pathlib import Path; from runbook.stores.files import LocalStore\n"
     program += "try: Files(Path(sys.argv[1])).trial()\nexcept Exception as e: print(e, os.listdir(sys.argv[1]))"
     argv = ["unshare", "-m", "sh", "-c", mounted, "sh", options, str(tmp_path), sys.executable, program]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)

@@ -21,7 +21,7 @@ from runbook.operate.snapshots import snapshot_supply
 from runbook.planfile.builder import build_plan_snapshot
 from runbook.sources.opening import held_copy
 from runbook.stores.copying import boot_key, shared_copy, spare_keys
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from tests.fake.sessions import plan
 from tests.support.cron_backups import PACKERS, at_revision, write
 from tests.support.objects import typed
@@ -42,9 +42,11 @@ class Bastion:
         patch.setattr(snapshot_supply, "find_missing_login_files", lambda _: [])
         patch.setattr(spare_keys, "_ask", self._ask)
         patch.setattr(spare_keys, "BOOT_ID", home / "of another machine")
-        patch.setattr(Files, "version", lambda _, name: hashlib.sha256(self._stored(name)).hexdigest())
-        read = Files.read
-        patch.setattr(Files, "read", lambda store, name: read(store, name) if ".json" in name else self._download(name))
+        patch.setattr(LocalStore, "version", lambda _, name: hashlib.sha256(self._stored(name)).hexdigest())
+        read = LocalStore.read
+        patch.setattr(
+            LocalStore, "read", lambda store, name: read(store, name) if ".json" in name else self._download(name)
+        )
 
     def _stored(self, name):
         return (self.shelf.path / name).read_bytes()
@@ -77,8 +79,8 @@ class Bastion:
         self.said = " ".join(said)
 
     def has_the_moment(self):
-        with contextlib.suppress(SourceError), shared_copy.meanwhile(self.plan):
-            return b"".join(shared_copy.whole("cluster", "7")) == b"about" + SAMPLE.read_bytes()
+        with contextlib.suppress(SourceError), shared_copy.keeping_briefly(self.plan):
+            return b"".join(shared_copy.read_whole("cluster", "7")) == b"about" + SAMPLE.read_bytes()
         return False
 
 
@@ -89,7 +91,7 @@ def bastion(tmp_path, monkeypatch):
 
 
 def log_out():
-    for directory in shared_copy.place().iterdir():
+    for directory in shared_copy.copies_directory().iterdir():
         boot_key.destroy(directory.suffix[1:])
 
 
@@ -98,7 +100,7 @@ def test_three_commands_download_a_backup_once(bastion, ending):
     write(bastion.shelf.path, {f"etcd.{ending}": PACKERS.get(ending, bytes)(GOOD)})
     for _ in range(3):
         assert (bastion.command(), bastion.downloads) == (GOOD, 1)
-        assert bastion.said.count(str(shared_copy.place())) == 1
+        assert bastion.said.count(str(shared_copy.copies_directory())) == 1
         log_out()
 
 
@@ -106,8 +108,8 @@ def test_the_disk_has_neither_the_data_nor_the_key(bastion):
     stored = gzip.compress(GOOD)
     write(bastion.shelf.path, {"etcd.db.gz": stored})
     bastion.command()
-    (directory,) = shared_copy.place().iterdir()
-    keys = [boot_key.read(directory.suffix[1:]), *dict(spare_keys.secrets(bastion.plan)).values()]
+    (directory,) = shared_copy.copies_directory().iterdir()
+    keys = [boot_key.read(directory.suffix[1:]), *dict(spare_keys.fetch_secrets(bastion.plan)).values()]
     assert len(set(keys)) == 4
     for file in directory.iterdir():
         assert not file.stat().st_mode & 0o077
@@ -121,13 +123,13 @@ def test_a_file_with_the_same_size_and_date_but_other_content_is_downloaded(bast
         write(bastion.shelf.path, {"etcd.db": data})
         os.utime(bastion.shelf.path / "etcd.db", (1e9, 1e9))
         assert bastion.command() == data
-    assert len(list(shared_copy.place().iterdir())) == 1
+    assert len(list(shared_copy.copies_directory().iterdir())) == 1
 
 
 def test_a_damaged_copy_is_downloaded_again(bastion):
     write(bastion.shelf.path, {"etcd.db": GOOD})
     bastion.command()
-    (order,) = shared_copy.place().glob("*/*.order")
+    (order,) = shared_copy.copies_directory().glob("*/*.order")
     order.with_name(order.read_text().split()[1]).write_bytes(bytes(50))
     assert (bastion.command(), bastion.command(), bastion.downloads) == (GOOD, GOOD, 2)
 
@@ -192,19 +194,19 @@ def test_a_warning_if_no_host_gives_a_key(bastion, hosts, monkeypatch):
 def test_it_ends_although_a_host_could_give_its_key(bastion, end):
     bastion.keep_a_moment()
     log_out()
-    (directory,) = shared_copy.place().iterdir()
+    (directory,) = shared_copy.copies_directory().iterdir()
     if end == "finish":
         assert shared_copy.remove_fetched()
     else:
-        os.utime(directory, (0, directory.stat().st_mtime - shared_copy.LONGEST - 1))
+        os.utime(directory, (0, directory.stat().st_mtime - shared_copy.MAX_AGE - 1))
     assert (bastion.has_the_moment(), directory.exists()) == (False, False)
 
 
 def test_any_command_removes_a_copy_whose_time_is_over(bastion):
     bastion.keep_a_moment()
-    (directory,) = shared_copy.place().iterdir()
+    (directory,) = shared_copy.copies_directory().iterdir()
     typed("list", "--help")
-    os.utime(directory, (0, directory.stat().st_mtime - shared_copy.LONGEST - 1))
+    os.utime(directory, (0, directory.stat().st_mtime - shared_copy.MAX_AGE - 1))
     typed("list", "--help")
     assert (directory.exists(), boot_key.read(directory.suffix[1:])) == (False, None)
 
@@ -213,7 +215,7 @@ def test_a_rollback_gets_the_key_again_after_a_logout(bastion, monkeypatch):
     bastion.keep_a_moment()
     log_out()
     read = []
-    engine = Mock(plan=bastion.plan, roll_back=lambda *_: read.extend(shared_copy.whole("cluster", "7")))
+    engine = Mock(plan=bastion.plan, roll_back=lambda *_: read.extend(shared_copy.read_whole("cluster", "7")))
     for name in ("replay", "_require_usable_source", "_ask_or_warn", "changed_manifests"):
         monkeypatch.setattr(rollback, name, MagicMock())
     monkeypatch.setattr(rollback, "preconditions", Mock(why_nothing_to_roll_back=lambda *_: None))

@@ -11,12 +11,12 @@ from runbook.cluster.identity import Identity
 from runbook.discovery import snapshot_argument, stored_snapshot
 from runbook.members.followed import restoring
 from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import find
 from runbook.stores import bundles, catalogue
 from runbook.stores.sidecar import SUFFIX, StoredBundle
 from runbook.stores.upload import rfc3339
-from runbook.triage.own_snapshots import OwnStore
+from runbook.triage.own_snapshots import RunbookStore
 from tests.support.memory_store import SHA256, MemoryStore
 from tests.support.mock_store import error, serving
 from tests.support.store import NOW
@@ -38,16 +38,16 @@ def test_the_shortcut_has_the_same_answer(seed):
         facts = {"cluster_id": "b" if age < restored else "a", "suspect": "empty-cluster" if age < suspects else ""}
         sidecar = store.put(NOW - age * HOUR, revision, damaged="rot" if dice.random() < 0.1 else "", **facts)
         if age % log_hours == 0:
-            store.ship(sidecar, 0, sidecar.taken + log_hours * HOUR, revision + 10 * log_hours)
+            store.ship(sidecar, 0, sidecar.taken_at + log_hours * HOUR, revision + 10 * log_hours)
     store.put(NOW, 5, cluster="staging")
     whole = catalogue.read(store, NOW)
     for moment in ("", rfc3339(NOW - dice.randrange(90) * HOUR)):
-        bases = [base.sidecar for base in restoring.bases(store, "prod", moment, listed=whole)]
-        assert [base.sidecar for base in restoring.bases(store, "prod", moment)] == bases
+        bases = [base.sidecar for base in restoring.find_bases(store, "prod", moment, listed=whole)]
+        assert [base.sidecar for base in restoring.find_bases(store, "prod", moment)] == bases
         reference = SnapshotReference(store.url, at=moment)
         short = find(store, reference, NOW, "prod")
         long = find(store, reference, NOW, "prod", listed=whole)
-        assert (short, short.beside) == (long, long.beside)
+        assert (short, short.warnings) == (long, long.warnings)
 
 
 @pytest.fixture
@@ -61,7 +61,7 @@ def test_latest_lists_once_and_reads_few_files(mock):
     sidecars = [store.put(NOW - age * HOUR, 1000 - age) for age in range(200)]
     store.ship(sidecars[5], 0, NOW, 2000)
     mock.files = store.files
-    assert next(restoring.of_any_tool(mock.open(), "prod", "")).sidecar == sidecars[5]
+    assert next(restoring.find_bases_of_any_tool(mock.open(), "prod", "")).sidecar == sidecars[5]
     assert sum(not request.name for request in mock.requests) == 1
     assert len(mock.requests) < 25
 
@@ -71,7 +71,10 @@ def test_init_takes_a_bare_bucket_with_its_log(mock, monkeypatch):
     store.ship(store.put(NOW, 1), 0, NOW, 2)
     mock.files = store.files
     monkeypatch.setattr(stored_snapshot, "open_store", lambda *_: mock.open())
-    assert snapshot_argument.source(snapshot_argument.named("s3://bucket/p", str)).url == "s3://bucket/p?latest"
+    assert (
+        snapshot_argument.read_snapshot(snapshot_argument.parse_snapshot_argument("s3://bucket/p", str)).url
+        == "s3://bucket/p?latest"
+    )
 
 
 def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
@@ -79,7 +82,7 @@ def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
     client = Mock(wraps=store._bucket.client)
     monkeypatch.setattr(store._bucket, "client", client)
     set_waits(monkeypatch, store_transfer=77)
-    store.be_patient()
+    store.extend_retries()
     mock.refuse(lambda _: True, error(503, "SlowDown"), times=1)
     assert store.entries() == []
     assert client.call_args.args[0] == 77
@@ -88,7 +91,7 @@ def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
 @pytest.mark.parametrize(("with_log", "option"), [(True, "latest"), (False, "latest=verified")])
 def test_a_time_out_keeps_the_source(tmp_path, monkeypatch, with_log, option):
     monkeypatch.setattr(catalogue, "read_newest", Mock(side_effect=TimeoutError))
-    source = stored_snapshot.looked_up(f"{tmp_path.as_uri()}?latest=verified", with_log=with_log)
+    source = stored_snapshot.look_up(f"{tmp_path.as_uri()}?latest=verified", with_log=with_log)
     assert source.url == f"{tmp_path.as_uri()}?{option}"
     assert source.damage
 
@@ -98,7 +101,7 @@ def test_the_log_of_a_replaced_cluster_does_not_hide_the_new_one(facts):
     store = MemoryStore()
     store.ship(store.put(NOW - HOUR, 500, identity=Identity(True, True, "old")), 0, NOW, 900)
     new = store.put(NOW + timedelta(minutes=1), 7, **facts)
-    assert restoring.bases(store, "prod", "")[0].sidecar == new
+    assert restoring.find_bases(store, "prod", "")[0].sidecar == new
 
 
 def test_the_bundles_for_a_revision_of_a_log_begin_with_the_last_one_before_it():
@@ -107,8 +110,8 @@ def test_the_bundles_for_a_revision_of_a_log_begin_with_the_last_one_before_it()
     for number, cluster_id in enumerate("aaabaa"):
         sidecar = store.put(NOW + number * HOUR, 10 * number, cluster_id=cluster_id)
         sidecars.append(replace(sidecar, bundle=StoredBundle(f"{sidecar.name}.bundle", 1, SHA256)))
-        store.write(sidecar.name + SUFFIX, [sidecars[-1].json().encode()], over=True)
-    candidates = bundles.along_log(store, sidecars[1], 35, (NOW + 5 * HOUR).timestamp())
+        store.write(sidecar.name + SUFFIX, [sidecars[-1].to_json().encode()], overwrite=True)
+    candidates = bundles.snapshots_along_log(store, sidecars[1], 35, (NOW + 5 * HOUR).timestamp())
     assert [sidecar.revision for sidecar in candidates] == [20, 10, 40]
 
 
@@ -116,9 +119,9 @@ def test_triage_reads_only_the_newest_metadata_files_and_counts_the_others(monke
     store = MemoryStore()
     for age in range(500, 0, -1):
         newest = store.put(NOW - age * HOUR, 1000 - age)
-    monkeypatch.setattr(OwnStore, "_read", lambda *_: None)
+    monkeypatch.setattr(RunbookStore, "_read", lambda *_: None)
     monkeypatch.setattr(store, "read_small", Mock(side_effect=store.read_small))
-    copies = [offer.copy for offer in OwnStore(store, Wanted()).offers(())]
+    copies = [offer.copy for offer in RunbookStore(store, WantedCluster()).offers(())]
     assert copies[0].revision == newest.revision
     assert sum(copy.count for copy in copies) == 500
     assert store.read_small.call_count < 120

@@ -15,9 +15,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.base.age_keys import NoKey, identities_of, recipient
-from runbook.stores.sealing import Opened, Sealed, Unsealable
-from runbook.stores.sidecar import Sidecar, Stored
+from runbook.base.age_keys import NoKey, parse_recipient, read_identities
+from runbook.stores.sealing import SealedStream, Unsealable, UnsealedStream
+from runbook.stores.sidecar import Sidecar, StoredFile
 from tests.examples import examples
 from tests.support.golden_errors import raises_golden
 
@@ -32,9 +32,9 @@ def pieces(data: bytes, size: int = 65_000) -> Iterator[bytes]:
 
 
 def seal(data: bytes, recipients: tuple[str, ...] = (PUBLIC,), *, compress: bool = True) -> tuple[bytes, Sidecar]:
-    sealed = Sealed(pieces(data), recipients, compress=compress)
+    sealed = SealedStream(pieces(data), recipients, compress=compress)
     stored = b"".join(sealed)
-    told = Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", recipients)
+    told = StoredFile(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", recipients)
     plain = sealed.plain
     return stored, Sidecar("a-20260409t140000z-3f2a.db", "a", "2026-04-09T14:00:00Z", plain.sha256, plain.size, told, 1)
 
@@ -46,7 +46,7 @@ def test_what_is_sealed_can_be_opened(recipients: tuple[str, ...], compress: boo
     stored, told = seal(PLAIN, recipients, compress=compress)
     assert (told.size, told.sha256) == (len(PLAIN), hashlib.sha256(PLAIN).hexdigest())
     assert (told.stored.size, told.stored.sha256) == (len(stored), hashlib.sha256(stored).hexdigest())
-    assert b"".join(Opened(pieces(stored), told, [IDENTITY])) == PLAIN
+    assert b"".join(UnsealedStream(pieces(stored), told, [IDENTITY])) == PLAIN
     assert (b"x" * 1000 in stored) == (not recipients and not compress)
 
 
@@ -54,7 +54,7 @@ def test_what_is_sealed_can_be_opened(recipients: tuple[str, ...], compress: boo
 @given(st.binary(max_size=5000), st.integers(1, 700), st.booleans(), st.booleans())
 def test_any_bytes_in_any_pieces(data: bytes, size: int, compress: bool, encrypt: bool) -> None:
     stored, told = seal(data, (PUBLIC,) if encrypt else (), compress=compress)
-    assert b"".join(Opened(pieces(stored, size), told, [IDENTITY])) == data
+    assert b"".join(UnsealedStream(pieces(stored, size), told, [IDENTITY])) == data
 
 
 DAMAGES: Mapping[str, Callable[[bytes], bytes]] = {
@@ -76,7 +76,7 @@ DAMAGES: Mapping[str, Callable[[bytes], bytes]] = {
 def test_no_damage_goes_unseen(damage: str, recipients: tuple[str, ...], compress: bool) -> None:
     stored, told = seal(PLAIN, recipients, compress=compress)
     with pytest.raises(Unsealable):
-        list(Opened(pieces(DAMAGES[damage](stored)), told, [IDENTITY]))
+        list(UnsealedStream(pieces(DAMAGES[damage](stored)), told, [IDENTITY]))
 
 
 def test_another_plain_file_under_the_same_sidecar() -> None:
@@ -84,35 +84,35 @@ def test_another_plain_file_under_the_same_sidecar() -> None:
     _, told = seal(PLAIN)
     other, _ = seal(PLAIN[::-1])
     with raises_golden(Unsealable, mask=r"\b\d{6}\b"):
-        list(Opened(pieces(other), told, [IDENTITY]))
+        list(UnsealedStream(pieces(other), told, [IDENTITY]))
 
 
 def test_a_file_that_would_fill_the_disk() -> None:
     bomb, _ = seal(b"\0" * 50_000_000)
     _, told = seal(b"\0" * 1000)
     with raises_golden(Unsealable):
-        next(iter(Opened(pieces(bomb), told, [IDENTITY])))
+        next(iter(UnsealedStream(pieces(bomb), told, [IDENTITY])))
 
 
 def test_the_wrong_key_and_none() -> None:
     stored, told = seal(PLAIN)
     with pytest.raises(Unsealable, match="No matching keys"):
-        list(Opened(pieces(stored), told, [pyrage.x25519.Identity.generate()]))
+        list(UnsealedStream(pieces(stored), told, [pyrage.x25519.Identity.generate()]))
     with raises_golden(Unsealable, match=PUBLIC, mask=PUBLIC):
-        Opened(pieces(stored), told)
+        UnsealedStream(pieces(stored), told)
 
 
 @pytest.mark.parametrize("text", ["", "age1qqq", "ssh-ed25519 AAAA", "AGE-SECRET-KEY-1", "/etc/passwd"])
 def test_what_is_no_recipient(text: str) -> None:
     with raises_golden(NoKey, mask=r"(?<=\): ).*"):
-        recipient(text)
+        parse_recipient(text)
 
 
 def test_identities_of_a_file(tmp_path: Path) -> None:
     file = tmp_path / "keys.txt"
     file.write_text(f"# created: today\n# public key: {PUBLIC}\n{IDENTITY}\n")
     stored, told = seal(b"x")
-    assert b"".join(Opened([stored], told, identities_of(file))) == b"x"
+    assert b"".join(UnsealedStream([stored], told, read_identities(file))) == b"x"
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_a_file_without_an_identity_shows_nothing_of_it(tmp_path: Path, text: st
     file = tmp_path / "keys.txt"
     file.write_text(text)
     with pytest.raises(NoKey) as caught:
-        identities_of(file)
+        read_identities(file)
     assert str(file) in str(caught.value)
     assert "NONSENSE" not in str(caught.value)
 
@@ -134,10 +134,10 @@ def test_keys_of_other_kinds_do_not_hide_an_identity(tmp_path: Path) -> None:
     file = tmp_path / "keys.txt"
     file.write_text(f"{OTHER_KINDS}AGE-SECRET-KEY-1CUT\n{IDENTITY}\n")
     stored, told = seal(b"x")
-    assert b"".join(Opened([stored], told, identities_of(file))) == b"x"
+    assert b"".join(UnsealedStream([stored], told, read_identities(file))) == b"x"
     file.write_text(OTHER_KINDS)
     with pytest.raises(NoKey, match="post-quantum or plugin"):
-        identities_of(file)
+        read_identities(file)
 
 
 @pytest.mark.slow
@@ -154,13 +154,13 @@ def test_a_passphrase_is_asked_for_once_and_only_on_a_terminal(tmp_path: Path, m
     monkeypatch.setattr("getpass.getpass", lambda _: typed.pop())
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
     with pytest.raises(NoKey, match="COPY"):
-        identities_of(file)
+        read_identities(file)
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     with pytest.raises(NoKey, match="this passphrase"):
-        identities_of(file)
+        read_identities(file)
     stored, told = seal(b"x", (public,))
     for _ in range(2):
-        assert b"".join(Opened([stored], told, identities_of(file))) == b"x"
+        assert b"".join(UnsealedStream([stored], told, read_identities(file))) == b"x"
 
 
 class Gone(Exception):
@@ -174,7 +174,7 @@ def test_a_source_that_breaks_tells_its_own_reason(recipients: tuple[str, ...]) 
         raise Gone("the link is lost")
 
     with pytest.raises(Gone, match="the link is lost"):
-        list(Sealed(broken(), recipients))
+        list(SealedStream(broken(), recipients))
     stored, told = seal(PLAIN, recipients)
 
     def cut() -> Iterator[bytes]:
@@ -182,12 +182,12 @@ def test_a_source_that_breaks_tells_its_own_reason(recipients: tuple[str, ...]) 
         raise Gone("the link is lost")
 
     with pytest.raises(Gone, match="the link is lost"):
-        list(Opened(cut(), told, [IDENTITY]))
+        list(UnsealedStream(cut(), told, [IDENTITY]))
 
 
 def test_who_leaves_half_way_leaves_no_thread_behind() -> None:
     before = threading.active_count()
-    sealed = Sealed(pieces(os.urandom(20_000_000)), (PUBLIC,))
+    sealed = SealedStream(pieces(os.urandom(20_000_000)), (PUBLIC,))
     next(iter(sealed))
     assert threading.active_count() == before + 1
     sealed.close()
@@ -210,7 +210,7 @@ def peak(work: Any) -> int:
 def test_memory_does_not_grow_with_the_snapshot() -> None:
     def through(count: int) -> None:
         block = os.urandom(1 << 20)
-        for _ in Sealed((block for _ in range(count)), (PUBLIC,)):
+        for _ in SealedStream((block for _ in range(count)), (PUBLIC,)):
             pass
 
     assert peak(lambda: through(60)) < 16 << 20

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook import __version__
-from runbook.stores.sidecar import NoSidecar, Sidecar, Stored, is_name, new_name
+from runbook.stores.sidecar import NoSidecar, Sidecar, StoredFile, is_name, new_name
 from tests.support.golden_errors import raises_golden
 
 AT = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -23,7 +23,7 @@ WHOLE = Sidecar(
     at="2026-04-09T14:00:00Z",
     sha256="ab" * 32,
     size=2_000_000_032,
-    stored=Stored(700_000_000, "cd" * 32, "zstd", ("age1qqq",)),
+    stored=StoredFile(700_000_000, "cd" * 32, "zstd", ("age1qqq",)),
     revision=12345,
     kinds={"pods": 10, "secrets": 3},
     etcd="3.5.16",
@@ -32,18 +32,18 @@ WHOLE = Sidecar(
 
 
 def test_what_is_written_is_read_back() -> None:
-    assert Sidecar.from_json(WHOLE.json()) == WHOLE
-    assert WHOLE.taken == AT
+    assert Sidecar.from_json(WHOLE.to_json()) == WHOLE
+    assert WHOLE.taken_at == AT
 
 
 def test_a_newer_programs_keys_are_passed_over() -> None:
-    value = json.loads(WHOLE.json()) | {"flavour": "x"}
+    value = json.loads(WHOLE.to_json()) | {"flavour": "x"}
     value["stored"]["cold"] = True
     assert Sidecar.from_json(json.dumps(value)) == WHOLE
 
 
 def changed(**keys: Any) -> str:
-    return json.dumps({k: v for k, v in (json.loads(WHOLE.json()) | keys).items() if v is not None})
+    return json.dumps({k: v for k, v in (json.loads(WHOLE.to_json()) | keys).items() if v is not None})
 
 
 @pytest.mark.parametrize(

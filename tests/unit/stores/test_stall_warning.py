@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.base.background import Feed, ahead, awaited, beside
+from runbook.base.background import Feed, await_result, read_ahead, run_in_thread
 from runbook.stores import stall_warning
 from runbook.stores.base import NotThere, StoreTrouble
 from runbook.stores.stall_warning import Silence
@@ -27,7 +27,7 @@ class Clock:
     def passes(self, still: Silence, seconds: int) -> None:
         for _ in range(seconds):
             self.now += 1
-            still.look()
+            still.report_if_long()
 
 
 def failed(clock: Clock, still: Silence, nothing: str, most: float, seconds: int, error: StoreTrouble) -> None:
@@ -87,13 +87,13 @@ def test_whoever_waits_looks_meanwhile() -> None:
         assert all(looks.acquire(timeout=60) for _ in range(2))
         return b"at last"
 
-    assert awaited(beside(two_looks), looks.release) == b"at last"
+    assert await_result(run_in_thread(two_looks), looks.release) == b"at last"
 
     looks, feed = threading.Semaphore(0), Feed(1)
-    taker = beside(two_looks)
-    assert feed.give(b"taken", taker, pytest.fail)
-    assert not feed.give(b"not taken", taker, looks.release)
+    taker = run_in_thread(two_looks)
+    assert feed.put(b"taken", taker, pytest.fail)
+    assert not feed.put(b"not taken", taker, looks.release)
     assert taker.result() == b"at last"
 
     looks = threading.Semaphore(0)
-    assert list(ahead((two_looks() for _ in range(1)), 2, looks.release)) == [b"at last"]
+    assert list(read_ahead((two_looks() for _ in range(1)), 2, looks.release)) == [b"at last"]

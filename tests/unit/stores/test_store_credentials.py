@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
-from runbook.stores.objects import Objects
+from runbook.stores.objects import ObjectStorage
 from runbook.stores.providers import aws, aws_profile, azure
 from tests.support.mock_store import ACCOUNT, Answer, error, serving
 
@@ -95,7 +95,7 @@ def signer(mock):
 def list_at_the_profile_s_endpoint(mock):
     place = StoreLocation("s3://bucket/p")
     assert aws.access(place, os.environ).options["endpoint"] == mock.endpoint
-    Objects(place).entries()
+    ObjectStorage(place).entries()
 
 
 def failure(store):
@@ -201,7 +201,7 @@ def test_single_sign_on(mock, profile, tmp_path, logged_in):
 def test_without_botocore_more_than_keys_is_refused(mock, profile, monkeypatch, text):
     monkeypatch.setattr(aws_profile, "find_spec", lambda _: None)
     profile(text)
-    assert aws_profile.INSTALL in failure(mock.open).do
+    assert aws_profile.INSTALL_ADVICE in failure(mock.open).do
     assert mock.requests == []
 
 
@@ -251,7 +251,7 @@ def test_an_azure_connection_string(mock, monkeypatch, secret):
     endpoint = mock.place("az").endpoint
     monkeypatch.setenv("AZURE_STORAGE_CONNECTION_STRING", f"AccountName={ACCOUNT};{secret};BlobEndpoint={endpoint};")
     assert azure.access(StoreLocation("az://bucket/p"), os.environ).options["endpoint"] == endpoint
-    Objects(StoreLocation("az://bucket/p")).entries()
+    ObjectStorage(StoreLocation("az://bucket/p")).entries()
     (request,) = mock.requests
     assert request.query.get("sig") == "signed" or request.headers["Authorization"].startswith(f"SharedKey {ACCOUNT}:")
 

@@ -12,7 +12,7 @@ from runbook.stores import catalogue, objects
 from runbook.stores.base import AlreadyThere, StoreTrouble
 from runbook.stores.providers import aws
 from runbook.stores.sidecar import SUFFIX
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.mock_store import RESET, Answer, error, impatient, serving, tag
 from tests.support.snapshot_file import keyspace, snapshot
 
@@ -24,7 +24,7 @@ SIZES = pytest.mark.parametrize("size", [100, PART + 1, 40 * PART], ids=["one re
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    monkeypatch.setattr(objects, "PART", PART)
+    monkeypatch.setattr(objects, "PART_BYTES", PART)
     with serving(monkeypatch, tmp_path) as store:
         yield store
 
@@ -36,7 +36,7 @@ def written(mock, size, scheme="s3"):
 
 
 def shipped(mock, scheme="s3"):
-    return ship(mock.open(scheme), [GOOD], Facts("prod", NOW, 7))
+    return upload_snapshot(mock.open(scheme), [GOOD], SnapshotMetadata("prod", NOW, 7))
 
 
 def completes(request):

@@ -15,13 +15,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.backup import metrics, pruning
-from runbook.etcd_files.format.trailer import NotASnapshot, Proven
+from runbook.etcd_files.format.trailer import NotASnapshot, VerifyingStream
 from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue, upload
-from runbook.stores.base import AlreadyThere, Entry, StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.base import AlreadyThere, StoreEntry, StoreTrouble
+from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX, Sidecar
-from runbook.stores.upload import Facts, ship
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
@@ -31,20 +31,20 @@ GOOD = snapshot(keyspace([(7, b"/registry/pods/default/a", b"x")]))
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Files:
-    return Files(tmp_path)
+def store(tmp_path: Path) -> LocalStore:
+    return LocalStore(tmp_path)
 
 
-def names(store: Files) -> list[str]:
+def names(store: LocalStore) -> list[str]:
     return sorted(os.listdir(store.path))
 
 
-def facts(at: datetime = NOW, cluster: str = "prod") -> Facts:
-    return Facts(cluster, at, 7, {"pods": 1})
+def facts(at: datetime = NOW, cluster: str = "prod") -> SnapshotMetadata:
+    return SnapshotMetadata(cluster, at, 7, {"pods": 1})
 
 
-def shipped(store: Files, at: datetime = NOW, cluster: str = "prod") -> Sidecar:
-    return ship(store, [GOOD], facts(at, cluster))
+def shipped(store: LocalStore, at: datetime = NOW, cluster: str = "prod") -> Sidecar:
+    return upload_snapshot(store, [GOOD], facts(at, cluster))
 
 
 # A trailer that is proven as it passes.
@@ -53,7 +53,7 @@ def shipped(store: Files, at: datetime = NOW, cluster: str = "prod") -> Sidecar:
 @given(st.lists(st.integers(0, len(GOOD)), max_size=12))
 def test_a_whole_snapshot_passes_in_whatever_pieces(cuts: list[int]) -> None:
     at = [0, *sorted(cuts), len(GOOD)]
-    proven = Proven(GOOD[a:b] for a, b in pairwise(at))
+    proven = VerifyingStream(GOOD[a:b] for a, b in pairwise(at))
     assert b"".join(proven) == GOOD
     assert proven.size == len(GOOD)
 
@@ -71,20 +71,20 @@ def test_no_changed_byte_passes(at: int, by: int) -> None:
     data[at] ^= by
     out = bytearray()
     with pytest.raises(NotASnapshot):
-        out.extend(b"".join(_kept(Proven([bytes(data)]), out)))
+        out.extend(b"".join(_kept(VerifyingStream([bytes(data)]), out)))
     assert len(out) <= len(GOOD) - 32
 
 
 @given(st.integers(0, len(GOOD) - 1))
 def test_no_snapshot_that_is_cut_passes(end: int) -> None:
     with pytest.raises(NotASnapshot):
-        list(Proven([GOOD[:end]]))
+        list(VerifyingStream([GOOD[:end]]))
 
 
 # Shipping.
 
 
-def test_the_sidecar_tells_of_what_was_stored(store: Files) -> None:
+def test_the_sidecar_tells_of_what_was_stored(store: LocalStore) -> None:
     told = shipped(store)
     assert names(store) == [told.name, told.name + SUFFIX]
     assert Sidecar.from_json((store.path / (told.name + SUFFIX)).read_bytes()) == told
@@ -93,33 +93,33 @@ def test_the_sidecar_tells_of_what_was_stored(store: Files) -> None:
     assert told.at == "2026-04-09T14:00:00Z"
 
 
-def test_a_snapshot_that_is_not_whole_leaves_nothing(store: Files) -> None:
+def test_a_snapshot_that_is_not_whole_leaves_nothing(store: LocalStore) -> None:
     with raises_golden(NotASnapshot):
-        ship(store, [GOOD[:-1] + b"\0"], facts())
+        upload_snapshot(store, [GOOD[:-1] + b"\0"], facts())
     assert names(store) == []
 
 
-def test_a_source_that_breaks_leaves_nothing(store: Files) -> None:
+def test_a_source_that_breaks_leaves_nothing(store: LocalStore) -> None:
     def broken() -> Iterator[bytes]:
         yield GOOD[:1000]
         raise ConnectionError("lost")
 
     with pytest.raises(ConnectionError):
-        ship(store, broken(), facts(), compress=False)
+        upload_snapshot(store, broken(), facts(), compress=False)
     assert names(store) == []
 
 
-class Failing(Files):
+class Failing(LocalStore):
     """A store that vanishes at the sidecar, or tells of another size."""
 
     sidecar, forgets = True, False
 
-    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+    def write(self, name: str, pieces: Iterable[bytes], *, overwrite: bool = False) -> None:
         if self.sidecar and name.endswith(SUFFIX):
             raise StoreTrouble("gone", "bring it back")
-        super().write(name, pieces, over=over)
+        super().write(name, pieces, overwrite=overwrite)
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[StoreEntry]:
         return (
             [dataclasses.replace(e, size=e.size - 1) for e in super().entries()] if self.forgets else super().entries()
         )
@@ -128,19 +128,19 @@ class Failing(Files):
 def test_a_snapshot_stays_if_its_sidecar_cannot_be_written(tmp_path: Path) -> None:
     store = Failing(tmp_path)
     with pytest.raises(StoreTrouble, match="gone") as caught:
-        ship(store, [GOOD], facts())
+        upload_snapshot(store, [GOOD], facts())
     (name,) = names(store)
     assert name in caught.value.what
 
 
 @pytest.mark.parametrize("data", [GOOD, GOOD[:-1]], ids=["intact", "damaged"])
-def test_the_sidecar_of_another_snapshot_stays(store: Files, monkeypatch: pytest.MonkeyPatch, data: bytes) -> None:
+def test_the_sidecar_of_another_snapshot_stays(store: LocalStore, monkeypatch: pytest.MonkeyPatch, data: bytes) -> None:
     """A sidecar without a snapshot may have the new name. It is not overwritten, and the new snapshot is removed."""
     monkeypatch.setattr(upload, "new_name", lambda *_, **__: "prod-20260409t140000z-3f2a.db.zst")
     theirs = store.path / f"prod-20260409t140000z-3f2a.db.zst{SUFFIX}"
     theirs.write_text("theirs")
     with pytest.raises((AlreadyThere, NotASnapshot)):
-        ship(store, [data], facts())
+        upload_snapshot(store, [data], facts())
     assert names(store) == [theirs.name]
     assert theirs.read_text() == "theirs"
 
@@ -149,19 +149,24 @@ def test_a_store_that_has_other_than_it_was_given(tmp_path: Path) -> None:
     store = Failing(tmp_path)
     store.sidecar, store.forgets = False, True
     with raises_golden(StoreTrouble, mask=r"(?<= )\d+\b"):
-        ship(store, [GOOD], facts())
+        upload_snapshot(store, [GOOD], facts())
     assert names(store) == []
 
 
-def test_what_is_known_only_at_the_end_stands_in_the_sidecar(store: Files) -> None:
-    told = ship(store, [GOOD], Facts("prod", NOW, 7), late=lambda: Facts("prod", NOW, 7, {"pods": 3}))
+def test_what_is_known_only_at_the_end_stands_in_the_sidecar(store: LocalStore) -> None:
+    told = upload_snapshot(
+        store,
+        [GOOD],
+        SnapshotMetadata("prod", NOW, 7),
+        final_metadata=lambda: SnapshotMetadata("prod", NOW, 7, {"pods": 3}),
+    )
     assert told.kinds == {"pods": 3}
 
 
 # The catalogue.
 
 
-def test_the_newest_good_one_is_first(store: Files) -> None:
+def test_the_newest_good_one_is_first(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=2)), shipped(store)
     found = catalogue.read(store, NOW)
     assert [i.name for i in found.items] == [new.name, old.name]
@@ -171,8 +176,8 @@ def test_the_newest_good_one_is_first(store: Files) -> None:
     assert found.newest("other") is None
 
 
-def edited(store: Files, told: Sidecar, **changes: object) -> None:
-    document = json.loads(told.json()) | changes
+def edited(store: LocalStore, told: Sidecar, **changes: object) -> None:
+    document = json.loads(told.to_json()) | changes
     (store.path / (told.name + SUFFIX)).write_text(json.dumps(document))
 
 
@@ -186,17 +191,17 @@ def edited(store: Files, told: Sidecar, **changes: object) -> None:
     ],
     ids=" ".join,
 )
-def test_a_sidecar_that_does_not_match(store: Files, changes: dict[str, object]) -> None:
+def test_a_sidecar_that_does_not_match(store: LocalStore, changes: dict[str, object]) -> None:
     good, bad = shipped(store, NOW - timedelta(days=1)), shipped(store)
     edited(store, bad, **changes)
     found = catalogue.read(store, NOW)
     assert [i.name for i in found.items] == [good.name, bad.name]
     assert str(changes.get("name", "")) in found.items[1].why
     golden(found.items[1].why.replace(f" {bad.stored.size} ", " <SIZE> "))
-    assert not found.items[1].good
+    assert not found.items[1].is_good
 
 
-def test_one_that_nobody_verified_is_never_the_newest(store: Files) -> None:
+def test_one_that_nobody_verified_is_never_the_newest(store: LocalStore) -> None:
     good, bad = shipped(store, NOW - timedelta(days=1)), shipped(store)
     edited(store, bad, verified="")
     newest = catalogue.read(store, NOW).newest()
@@ -204,14 +209,14 @@ def test_one_that_nobody_verified_is_never_the_newest(store: Files) -> None:
     assert newest.name == good.name
 
 
-def test_foreign_files_and_what_is_left_of_ours(store: Files) -> None:
+def test_foreign_files_and_what_is_left_of_ours(store: LocalStore) -> None:
     one, other = shipped(store), shipped(store)
     (store.path / one.name).unlink()
     (store.path / (other.name + SUFFIX)).unlink()
     for name in ("README", "other.db", "x.json", "prod-20260409t140000z-ffff.db.json"):
         (store.path / name).write_text("{}")
     found = catalogue.read(store, NOW)
-    assert [(i.name, i.good) for i in found.items] == [(other.name, False)]
+    assert [(i.name, i.is_good) for i in found.items] == [(other.name, False)]
     assert [s.name for s in found.orphans] == [one.name]
     assert set(found.foreign) == {"README", "other.db", "x.json", "prod-20260409t140000z-ffff.db.json"}
 
@@ -219,17 +224,17 @@ def test_foreign_files_and_what_is_left_of_ours(store: Files) -> None:
 # Pruning.
 
 
-def pruned(store: Files, keep: RetentionCounts, cluster: str = "prod") -> list[str]:
-    return list(pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), cluster, keep, NOW)))
+def pruned(store: LocalStore, keep: RetentionCounts, cluster: str = "prod") -> list[str]:
+    return list(pruning.carry_out(store, pruning.decide(catalogue.read(store, NOW), cluster, keep, NOW)))
 
 
-def test_what_no_tier_keeps_goes_with_its_sidecar(store: Files) -> None:
+def test_what_no_tier_keeps_goes_with_its_sidecar(store: LocalStore) -> None:
     told = [shipped(store, NOW - timedelta(hours=n)) for n in range(4)]
     assert pruned(store, RetentionCounts(last=2)) == [told[3].name, told[2].name]
     assert names(store) == sorted(n for t in told[:2] for n in (t.name, t.name + SUFFIX))
 
 
-def test_the_last_verified_one_stays_whatever_is_newer(store: Files) -> None:
+def test_the_last_verified_one_stays_whatever_is_newer(store: LocalStore) -> None:
     good = shipped(store, NOW - timedelta(days=400))
     for n in range(3):
         edited(store, shipped(store, NOW - timedelta(hours=n)), verified="")
@@ -237,7 +242,7 @@ def test_the_last_verified_one_stays_whatever_is_newer(store: Files) -> None:
     assert good.name in names(store)
 
 
-def test_others_are_never_touched(store: Files) -> None:
+def test_others_are_never_touched(store: LocalStore) -> None:
     mine, theirs = shipped(store, NOW - timedelta(days=9)), shipped(store, NOW - timedelta(days=9), "other")
     newer = shipped(store)
     (store.path / "prod-20200101t000000z-abcd.db").write_text("without a sidecar")
@@ -247,14 +252,14 @@ def test_others_are_never_touched(store: Files) -> None:
     assert {n for n in names(store) if not n.endswith(SUFFIX)} == left
 
 
-def test_one_of_which_something_is_wrong_stays(store: Files) -> None:
+def test_one_of_which_something_is_wrong_stays(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=9)), shipped(store)
     (store.path / old.name).write_bytes(b"cut")
     assert pruned(store, RetentionCounts(last=1)) == []
     assert {old.name, new.name} <= set(names(store))
 
 
-def test_an_interrupted_pruning_is_ended_by_the_next(store: Files) -> None:
+def test_an_interrupted_pruning_is_ended_by_the_next(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=9)), shipped(store)
     (store.path / old.name).unlink()
     assert pruned(store, RetentionCounts(last=1)) == []
@@ -264,21 +269,21 @@ def test_an_interrupted_pruning_is_ended_by_the_next(store: Files) -> None:
 # Clocks.
 
 
-def test_a_clock_that_jumped_is_told_of_and_nothing_is_pruned_then(store: Files) -> None:
+def test_a_clock_that_jumped_is_told_of_and_nothing_is_pruned_then(store: LocalStore) -> None:
     told = shipped(store)
     now = datetime.now(UTC)
-    assert pruning.clock(store, catalogue.read(store, now), "prod", now) == ""
+    assert pruning.describe_clock_doubt(store, catalogue.read(store, now), "prod", now) == ""
     ahead = (now + timedelta(hours=1)).timestamp()
     os.utime(store.path / told.name, (ahead, ahead))
-    golden(pruning.clock(store, catalogue.read(store, now), "prod", now))
-    assert pruning.clock(store, catalogue.read(store, now), "other", now) == ""
+    golden(pruning.describe_clock_doubt(store, catalogue.read(store, now), "prod", now))
+    assert pruning.describe_clock_doubt(store, catalogue.read(store, now), "other", now) == ""
 
 
-def test_no_age_makes_anything_go_so_a_clock_that_is_ahead_loses_nothing(store: Files) -> None:
+def test_no_age_makes_anything_go_so_a_clock_that_is_ahead_loses_nothing(store: LocalStore) -> None:
     """A year ahead: the tiers count what there is, newest first, and look at no age."""
     told = [shipped(store, NOW - timedelta(days=n)) for n in range(4)]
     found = catalogue.read(store, NOW + timedelta(days=365))
-    judged = pruning.judge(found, "prod", RetentionCounts(daily=4), NOW + timedelta(days=365))
+    judged = pruning.decide(found, "prod", RetentionCounts(daily=4), NOW + timedelta(days=365))
     assert {v.name for v in judged.kept} == {t.name for t in told}
 
 
@@ -325,5 +330,5 @@ def test_no_age_is_told_where_there_is_no_snapshot(tmp_path: Path) -> None:
 
 def test_every_metric_is_documented() -> None:
     text = (Path(__file__).parents[3] / "docs/reference/monitoring.md").read_text()
-    for name in metrics.KNOWN:
+    for name in metrics.HELP_TEXTS:
         assert f"`runbook_snapshot_{name}`" in text or f"`…_{name}`" in text, name

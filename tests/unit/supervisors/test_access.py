@@ -14,7 +14,7 @@ from runbook.procedures.etcd import scripts
 from runbook.supervisors import access
 from runbook.supervisors.observation import Service
 from runbook.supervisors.static_pods import host_config as pod_config
-from runbook.supervisors.static_pods.pod_manifest import manifest
+from runbook.supervisors.static_pods.pod_manifest import parse_manifest
 from runbook.supervisors.systemd.account import account_of
 from runbook.survey import service_access
 from runbook.survey.service_view import ServiceView
@@ -60,8 +60,8 @@ class Host:
 
     def access(self, **changes):
         config = replace(self.config, **changes)
-        done = subprocess.run(access.question(config).argv, capture_output=True, text=True, check=False)
-        seen = access.answered(config, Result(done.returncode, done.stdout, done.stderr))
+        done = subprocess.run(access.access_question(config).argv, capture_output=True, text=True, check=False)
+        seen = access.parse_access(config, Result(done.returncode, done.stdout, done.stderr))
         assert not seen.untested
         return seen
 
@@ -99,7 +99,7 @@ def test_one_command_line_mends_what_keeps_etcd_out(host, fault):
     (machine,) = facts.hosts
     machine = replace(machine, place=replace(machine.place, ssh=replace(machine.place.ssh, transport="local")))
     view = ServiceView(facts, machine, machine.services, Service("etcd", access=host.access()))
-    (problem,) = service_access.problems(view)
+    (problem,) = service_access.find_problems(view)
     host.sh(problem.steps[0].command)
     assert host.etcd_starts()
     assert host.access().denials == ()
@@ -172,5 +172,7 @@ def test_the_account_of_a_unit(line, differs):
 )
 def test_the_account_of_a_pod(of_pod, of_container, expected):
     spec = f"{{securityContext: {{{of_pod}}}, containers: [{{name: etcd, securityContext: {{{of_container}}}}}]}}"
-    account = pod_config.member(manifest(f"{{kind: Pod, metadata: {{name: etcd}}, spec: {spec}}}"), "/").account
+    account = pod_config.member_config(
+        parse_manifest(f"{{kind: Pod, metadata: {{name: etcd}}, spec: {spec}}}"), "/"
+    ).account
     assert (account.owner, account.further_groups, account.is_limited) == expected

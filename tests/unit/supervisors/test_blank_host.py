@@ -44,7 +44,7 @@ class Hosts:
         return subprocess.run(argv, env=env, capture_output=True, text=True, check=False)
 
     def packed(self) -> None:
-        answer = self.donor.ask(capture.question(Target(PLAN, RunInputs(), PLAN.nodes[0])))
+        answer = self.donor.ask(capture.bundle_question(Target(PLAN, RunInputs(), PLAN.nodes[0])))
         self.pack.write_text(donation.pack(PLAN, 0, PLAN.nodes[0], answer.out).replace(" /", f" {self.donor.root}/"))
 
     def files(self) -> dict[str, bytes]:
@@ -83,7 +83,7 @@ def test_a_blank_host_gets_the_shared_files_and_hidden_manifests_for_its_own_add
     assert (hosts.top / "pki/ca.key").stat().st_mode & 0o777 == 0o600
     assert not list(hosts.places[0].glob("[!.]*"))
     etcd, api = (
-        pod_manifest.manifest((hosts.places[0] / f".{name}.yaml.removed").read_text())
+        pod_manifest.parse_manifest((hosts.places[0] / f".{name}.yaml.removed").read_text())
         for name in ("etcd", "kube-apiserver")
     )
     flags = ("name", "listen-peer-urls", "initial-cluster", "initial-cluster-state")
@@ -159,6 +159,6 @@ def test_other_static_pods_start_last_and_never_replace_the_hosts_own(hosts: Hos
 
 
 def test_a_preview_names_the_files_that_the_scripts_issue() -> None:
-    places = ("/etc/kubernetes/manifests", "/pki/etcd", "/pki", blank_host.KUBEADMS_OWN)
+    places = ("/etc/kubernetes/manifests", "/pki/etcd", "/pki", blank_host.KUBEADM_DIRECTORY)
     said = subprocess.check_output(["sh", "-c", f"{blank_host.FUNCTIONS}issued_files", "runbook", *places], text=True)
-    assert said.split() == blank_host.issued("/pki")
+    assert said.split() == blank_host.issued_files("/pki")

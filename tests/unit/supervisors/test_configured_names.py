@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from runbook.supervisors.kubeadm.configured_names import SERVICE, names
+from runbook.supervisors.kubeadm.configured_names import SERVICE, parse_names
 
 CONFIG = "controlPlaneEndpoint: lb.example:6443\nnetworking: {dnsDomain: own}\napiServer: {certSANs: [a.example]}"
 MAP = json.dumps({"metadata": {}, "data": {"ClusterConfiguration": CONFIG}})
@@ -14,9 +14,9 @@ STORED = json.dumps({"kvs": [{"value": base64.b64encode(MAP.encode()).decode()}]
 
 @pytest.mark.parametrize("answer", [f"served {MAP}", f"kubelet clusterDomain: other\nserved \nstored {STORED}"])
 def test_they_are_those_of_kubeadm_config(answer):
-    assert names(answer) == [f"{SERVICE}.own", "lb.example", "a.example"]
+    assert parse_names(answer) == [f"{SERVICE}.own", "lb.example", "a.example"]
 
 
 @pytest.mark.parametrize(("line", "domain"), [('clusterDomain: "own"', "own"), ("", "cluster.local")])
 def test_without_that_the_domain_is_the_kubelets_or_the_default(line, domain):
-    assert names(f'kubelet {line}\nserved []\nstored {{"kvs": [{{"value": "azhz"}}]}}') == [f"{SERVICE}.{domain}"]
+    assert parse_names(f'kubelet {line}\nserved []\nstored {{"kvs": [{{"value": "azhz"}}]}}') == [f"{SERVICE}.{domain}"]

@@ -14,11 +14,11 @@ from runbook.base.untrusted import from_yaml
 from runbook.supervisors.flag_table import ETCD_BOOLEANS, ETCD_VALUES
 from runbook.supervisors.flags import (
     Word,
-    etcd_settings,
-    kubernetes_settings,
+    parse_etcd_settings,
+    parse_kubernetes_settings,
 )
 from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import files, not_running
+from runbook.supervisors.static_pods.manifest_files import describe_other_program, parse_files
 from runbook.supervisors.static_pods.pod_manifest import expand
 from tests.support.golden import golden
 from tests.support.healthy_cluster import sample
@@ -168,7 +168,7 @@ def reads(pod: pod_manifest.StaticPod) -> dict[str, object]:
     return {
         "program": pod.main.program,
         "name": pod.flag("name"),
-        "cluster": host_config.member(pod, "/m").initial_cluster,
+        "cluster": host_config.member_config(pod, "/m").initial_cluster,
         "peers": pod.urls("initial-advertise-peer-urls"),
         "clients": pod.urls("advertise-client-urls"),
         "listen": (pod.urls("listen-peer-urls"), pod.urls("listen-client-urls")),
@@ -176,12 +176,12 @@ def reads(pod: pod_manifest.StaticPod) -> dict[str, object]:
         "certificate": pod.on_host(pod.flag("cert-file")),
         "token": pod.flag("initial-cluster-token", "none"),
         "image": pod.version,
-        "destroys": list(etcd_pod.destroys(pod)),
+        "destroys": list(etcd_pod.describe_destructive_settings(pod)),
     }
 
 
 def usual() -> dict[str, object]:
-    found = reads(pod_manifest.manifest(yaml.safe_dump(joined())))
+    found = reads(pod_manifest.parse_manifest(yaml.safe_dump(joined())))
     assert found["cluster"] == {"m1": ("https://10.0.1.10:2380",), "m2": ("https://10.0.1.11:2380",)}
     return found
 
@@ -192,19 +192,22 @@ def test_every_form_of_a_flag_is_read(form: str) -> None:
     if form in BOOLEANS_IN_TWO_WORDS:
         command(document)[1:] = [w for w in command(document)[1:] if not w.endswith("=true")]
     FORMS[form](document)
-    pod = pod_manifest.manifest(yaml.safe_dump(document, width=9999))
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document, width=9999))
     assert reads(pod) == usual()
     assert not pod.main.settings.faults
 
 
 @pytest.mark.parametrize("spelling", SPELLINGS)
 def test_every_spelling_of_a_document_is_read(spelling: str) -> None:
-    assert reads(pod_manifest.manifest(SPELLINGS[spelling](joined()))) == usual()
+    assert reads(pod_manifest.parse_manifest(SPELLINGS[spelling](joined()))) == usual()
 
 
 def test_null_is_no_value_and_quoted_it_is_a_word() -> None:
     pod = with_env(joined(), {"name": "ETCD_FORCE_NEW_CLUSTER", "value": None, "valueFrom": None})
-    assert not [*etcd_pod.destroys(found := pod_manifest.manifest(yaml.safe_dump(pod))), *etcd_pod.unknown(found)]
+    assert not [
+        *etcd_pod.describe_destructive_settings(found := pod_manifest.parse_manifest(yaml.safe_dump(pod))),
+        *etcd_pod.describe_unclear_settings(found),
+    ]
     assert from_yaml("a: null\nb: 'null'\nc: !!str null\nd: nULL\ne:\n") == {
         "a": None,
         "b": "null",
@@ -238,14 +241,14 @@ def test_force_new_cluster_is_found_in_every_form(form: str) -> None:
     document = joined()
     command(document).extend(words)
     document["spec"]["containers"][0]["env"] = [{"name": k, "value": v} for k, v in env.items()]
-    found = list(etcd_pod.destroys(pod_manifest.manifest(yaml.safe_dump(document))))
+    found = list(etcd_pod.describe_destructive_settings(pod_manifest.parse_manifest(yaml.safe_dump(document))))
     assert bool(found) == on
     assert all("force-new-cluster" in what.lower().replace("_", "-") for what in found)
 
 
 def names(document: Pod) -> str:
     """What is named of a pod that cannot be known."""
-    return "; ".join(etcd_pod.unknown(pod_manifest.manifest(yaml.safe_dump(document))))
+    return "; ".join(etcd_pod.describe_unclear_settings(pod_manifest.parse_manifest(yaml.safe_dump(document))))
 
 
 def with_env(document: Pod, *env: Pod, **more: Any) -> Pod:
@@ -307,60 +310,70 @@ def test_every_flag_of_a_real_etcd_is_known() -> None:
     assert {name for name, kind in rows if kind == "value"} <= ETCD_VALUES
     assert not ETCD_BOOLEANS & ETCD_VALUES
     bare = flag(joined(), *(f"--{name}" for name, kind in rows if kind == "boolean"), "--version=false")
-    assert not pod_manifest.manifest(yaml.safe_dump(bare)).main.settings.faults
+    assert not pod_manifest.parse_manifest(yaml.safe_dump(bare)).main.settings.faults
 
 
 def test_a_manifest_that_is_not_utf_8_is_no_pod() -> None:
     """The kubelet does not read it either."""
     body = sample("kubeadm-1.30-etcd-m2.yaml").encode().replace(b"tier:", b"x: \xff\xfe\n    tier:")
     name, text = (base64.b64encode(part).decode() for part in (b"etcd.yaml", body))
-    file = files(f"file {name} {text}\n")["etcd.yaml"]
+    file = parse_files(f"file {name} {text}\n")["etcd.yaml"]
     assert (file.pod, "UTF-8" in file.why) == (None, True)
 
 
 def test_kubeadms_own_is_silent() -> None:
     for host in ("m1", "m2"):
-        pod = pod_manifest.manifest(sample(f"kubeadm-1.30-etcd-{host}.yaml"))
-        assert [*etcd_pod.unknown(pod), *etcd_pod.destroys(pod), *etcd_pod.weakens(pod)] == []
+        pod = pod_manifest.parse_manifest(sample(f"kubeadm-1.30-etcd-{host}.yaml"))
+        assert [
+            *etcd_pod.describe_unclear_settings(pod),
+            *etcd_pod.describe_destructive_settings(pod),
+            *etcd_pod.describe_risky_settings(pod),
+        ] == []
     newer = flag(joined(), "--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
     newer = with_env(newer, {"name": "GOGC", "value": "50"}, FIELD)
-    pod = pod_manifest.manifest(yaml.safe_dump(newer))
-    assert [*etcd_pod.unknown(pod), *etcd_pod.destroys(pod), *etcd_pod.weakens(pod)] == []
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(newer))
+    assert [
+        *etcd_pod.describe_unclear_settings(pod),
+        *etcd_pod.describe_destructive_settings(pod),
+        *etcd_pod.describe_risky_settings(pod),
+    ] == []
 
 
 @pytest.mark.parametrize("form", ["--unsafe-no-fsync", "-unsafe-no-fsync=true", "--experimental-unsafe-x=true"])
 def test_what_only_weakens_is_a_warning(form: str) -> None:
-    pod = pod_manifest.manifest(yaml.safe_dump(flag(joined(), form)))
-    assert "unsafe" in "".join(etcd_pod.weakens(pod))
-    assert not [*etcd_pod.destroys(pod)]
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(flag(joined(), form)))
+    assert "unsafe" in "".join(etcd_pod.describe_risky_settings(pod))
+    assert not [*etcd_pod.describe_destructive_settings(pod)]
 
 
 def test_a_shell_is_named() -> None:
     document = joined()
     document["spec"]["containers"][0]["command"] = ["/bin/sh", "-c", f"exec {' '.join(command(document))}"]
     document["spec"]["containers"][0]["name"] = "db"
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
-    assert "(/bin/sh -c)" in not_running(pod, "etcd")
-    golden(not_running(pod, "etcd"))
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
+    assert "(/bin/sh -c)" in describe_other_program(pod, "etcd")
+    golden(describe_other_program(pod, "etcd"))
     assert pod.runs("etcd")
 
 
 def test_other_places_of_the_data() -> None:
     document = joined()
     document["spec"]["volumes"] = [{"name": "etcd-data", "emptyDir": {}}, {"name": "more", "emptyDir": {}}]
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
     assert pod.data_dir is None
-    assert pod.volume_at("/var/lib/etcd").endswith(" etcd-data (emptyDir)")
+    assert pod.describe_volume_at("/var/lib/etcd").endswith(" etcd-data (emptyDir)")
     document["spec"]["containers"][0]["volumeMounts"].append({"name": "more", "mountPath": "/var/lib/etcd/member"})
-    assert "/var/lib/etcd/member" in "".join(etcd_pod.destroys(pod_manifest.manifest(yaml.safe_dump(document))))
+    assert "/var/lib/etcd/member" in "".join(
+        etcd_pod.describe_destructive_settings(pod_manifest.parse_manifest(yaml.safe_dump(document)))
+    )
     document = joined()
     data = next(m for m in document["spec"]["containers"][0]["volumeMounts"] if m["name"] == "etcd-data")
     data["subPathExpr"] = "$(NODE)"
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
     assert pod.data_dir is None
-    assert "$(NODE)" in pod.volume_at("/var/lib/etcd")
+    assert "$(NODE)" in pod.describe_volume_at("/var/lib/etcd")
     with_env(document, {"name": "NODE", "value": "m2"})
-    assert pod_manifest.manifest(yaml.safe_dump(document)).data_dir == "/var/lib/etcd/m2"
+    assert pod_manifest.parse_manifest(yaml.safe_dump(document)).data_dir == "/var/lib/etcd/m2"
 
 
 WIPE = ["sh", "-c", "rm -rf /data/member"]
@@ -391,12 +404,12 @@ def test_another_container_that_can_write_to_the_data_is_named(path: str, mount:
     more["volumeMounts"] = [{"name": "own", "mountPath": "/data", **mount}]
     document["spec"]["volumes"].append({"name": "own", "hostPath": {"path": path}})
     document["spec"]["initContainers"] = [more]
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
-    assert (" seed" in "".join(etcd_pod.destroys(pod))) == named
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
+    assert (" seed" in "".join(etcd_pod.describe_destructive_settings(pod))) == named
     document["spec"]["containers"].append(document["spec"].pop("initContainers")[0])
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
-    assert not [*etcd_pod.destroys(pod)]
-    assert (" seed" in "".join(etcd_pod.weakens(pod))) == named
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
+    assert not [*etcd_pod.describe_destructive_settings(pod)]
+    assert (" seed" in "".join(etcd_pod.describe_risky_settings(pod))) == named
 
 
 @pytest.mark.parametrize(
@@ -415,9 +428,9 @@ def test_another_container_that_can_write_to_the_data_is_named(path: str, mount:
 def test_hooks_that_run_commands_are_named(hooks: dict[str, Any], destroys: bool, weakens: bool) -> None:
     document = joined()
     document["spec"]["containers"][0]["lifecycle"] = hooks
-    pod = pod_manifest.manifest(yaml.safe_dump(document))
-    assert ("postStart" in "".join(etcd_pod.destroys(pod))) == destroys
-    assert ("preStop" in "".join(etcd_pod.weakens(pod))) == weakens
+    pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
+    assert ("postStart" in "".join(etcd_pod.describe_destructive_settings(pod))) == destroys
+    assert ("preStop" in "".join(etcd_pod.describe_risky_settings(pod))) == weakens
 
 
 def test_an_empty_config_file_is_none() -> None:
@@ -440,7 +453,7 @@ def test_references_as_the_kubelet_fills_them_in() -> None:
         "$": "$",
         "$$": "$",
     }
-    assert [text for text, word in told.items() if word.filled] == ["$(B)$(C)"]
+    assert [text for text, word in told.items() if word.unresolved] == ["$(B)$(C)"]
 
 
 def words(*texts: str) -> list[Word]:
@@ -448,20 +461,22 @@ def words(*texts: str) -> list[Word]:
 
 
 def test_the_api_servers_flags() -> None:
-    it = kubernetes_settings(
+    it = parse_kubernetes_settings(
         words("--etcd-servers", "https://a:1", "--etcd_servers=https://b:2", "-v", "2", "--allow-privileged"), "x"
     )
-    assert it.found["etcd-servers"].value == "https://a:1,https://b:2"
-    assert it.found["allow-privileged"].value == "true"
+    assert it.by_name["etcd-servers"].value == "https://a:1,https://b:2"
+    assert it.by_name["allow-privileged"].value == "true"
     assert not it.faults
-    assert kubernetes_settings(words("-etcd-servers=https://a:1"), "kube-apiserver").faults
-    assert kubernetes_settings(words("stray"), "kube-apiserver").faults
-    assert kubernetes_settings(words("--secure-port=1", "--secure-port=2"), "x").found["secure-port"].value == "2"
+    assert parse_kubernetes_settings(words("-etcd-servers=https://a:1"), "kube-apiserver").faults
+    assert parse_kubernetes_settings(words("stray"), "kube-apiserver").faults
+    assert (
+        parse_kubernetes_settings(words("--secure-port=1", "--secure-port=2"), "x").by_name["secure-port"].value == "2"
+    )
 
 
 def test_etcds_settings_never_raise() -> None:
     odd = ["", "-", "--", "=", "-=", "--=", "-=x", "--name=", "$(", "$()", "\x00"]
     for a in odd:
         for b in odd:
-            etcd_settings(words(a, b), {"ETCD_": Word("x"), "ETCD_NAME": Word("")})
-            kubernetes_settings(words(a, b), "x")
+            parse_etcd_settings(words(a, b), {"ETCD_": Word("x"), "ETCD_NAME": Word("")})
+            parse_kubernetes_settings(words(a, b), "x")

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from runbook.supervisors.log_lines import LENGTH, LINES, telling
-from runbook.supervisors.static_pods.container_logs import of
+from runbook.supervisors.log_lines import MAX_LINE_LENGTH, MAX_LINES, find_reasons
+from runbook.supervisors.static_pods.container_logs import describe_last_exit
 from runbook.supervisors.static_pods.scripts import LAST_WORDS
 from tests.support.golden import golden
 
@@ -51,7 +51,7 @@ USAGE = ["Usage:", "  etcd [OPTIONS]", *(f"    --flag-{i} a flag" for i in range
     ],
 )
 def test_the_most_telling_lines_come_first(log: list[str], told: list[str]) -> None:
-    assert telling(log) == told
+    assert find_reasons(log) == told
 
 
 def inspect(code: int = 2, attempt: int = 4, **more: object) -> str:
@@ -71,13 +71,13 @@ def inspect(code: int = 2, attempt: int = 4, **more: object) -> str:
     ids=["error", "killed", "first start", "not started", "nothing", "no code"],
 )
 def test_how_it_ended(about: str) -> None:
-    said = of("etcd", f"{about}\n----\n{PANIC}\n")
+    said = describe_last_exit("etcd", f"{about}\n----\n{PANIC}\n")
     assert said.endswith(f": {PANIC}")
     golden(said)
 
 
 def test_an_empty_log_is_told() -> None:
-    golden(of("etcd", f"{inspect()}\n----\n"))
+    golden(describe_last_exit("etcd", f"{inspect()}\n----\n"))
 
 
 ENDPOINTS = (
@@ -98,14 +98,14 @@ GONE = 'time="2026-04-09T14:00:00Z" level=fatal msg="failed to try resolving sym
 )
 def test_what_crictl_says_of_itself_is_no_word_of_the_containers(log: list[str]) -> None:
     """Without an /etc/crictl.yaml, which kubeadm writes none of, it warns before each answer."""
-    golden(of("etcd", f"{inspect()}\n----\n" + "\n".join(log)))
+    golden(describe_last_exit("etcd", f"{inspect()}\n----\n" + "\n".join(log)))
 
 
 def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:
     key = "-----BEGIN RSA PRIVATE KEY-----\nMIIEowIBAAKCAQEA\n-----END RSA PRIVATE KEY-----"
     log = f"panic: https://me:swordfish@10.0.1.10 said no\nerror: password=swordfish\n{key}\n{key}"
     about = json.dumps({**json.loads(inspect(reason="x password: swordfish")), "env": ["TOKEN=swordfish"]})
-    said = of("etcd", f"{about}\n----\n{log}")
+    said = describe_last_exit("etcd", f"{about}\n----\n{log}")
     assert "swordfish" not in said
     assert "MIIE" not in said
     assert "panic: https://me:•••@10.0.1.10 said no" in said
@@ -113,9 +113,9 @@ def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:
 
 @given(st.text(), st.lists(st.text()))
 def test_whatever_a_host_says_is_short_and_of_one_line(about: str, log: list[str]) -> None:
-    said = of("etcd", f"{about}\n----\n" + "\n".join([*log, "x" * 9999]))
+    said = describe_last_exit("etcd", f"{about}\n----\n" + "\n".join([*log, "x" * 9999]))
     assert said.isprintable()
-    assert len(said) < (LINES + 2) * (LENGTH + 20) + 200
+    assert len(said) < (MAX_LINES + 2) * (MAX_LINE_LENGTH + 20) + 200
 
 
 CRICTL = r"""#!/bin/sh
@@ -141,7 +141,7 @@ def test_the_newest_alone_is_asked_and_its_log_is_bounded(tmp_path: Path, there:
         text=True,
         check=False,
     )
-    said = of("etcd", done.stdout)
+    said = describe_last_exit("etcd", done.stdout)
     if not there:
         assert said == ""
         return
@@ -163,13 +163,18 @@ FATAL = '{"level":"fatal","msg":"discovery failed","error":"password=swordfish"}
     ids=["no container", "a container without a log", "a container with its log"],
 )
 def test_the_log_that_was_kept_is_told_where_there_is_no_other(said: str, told: bool) -> None:
-    found = of("etcd", f"{said}\n---- kept\n{FATAL}\n")
+    found = describe_last_exit("etcd", f"{said}\n---- kept\n{FATAL}\n")
     assert ("discovery failed" in found) == told
     assert "swordfish" not in found
 
 
 def test_the_kept_log_of_what_did_not_fail_is_no_news() -> None:
-    assert of("etcd", '\n---- kept\n{"level":"info","msg":"ready"}\nE0409 14:03:00.000000 1 a.go:1] "a hiccup"\n') == ""
+    assert (
+        describe_last_exit(
+            "etcd", '\n---- kept\n{"level":"info","msg":"ready"}\nE0409 14:03:00.000000 1 a.go:1] "a hiccup"\n'
+        )
+        == ""
+    )
 
 
 def test_the_newest_kept_log_is_read(tmp_path: Path) -> None:
@@ -180,5 +185,5 @@ def test_the_newest_kept_log_is_read(tmp_path: Path) -> None:
         os.utime(path, (number, number))
     argv = ["sh", "-c", LAST_WORDS, "runbook", "etcd", str(tmp_path / "logs")]
     done = subprocess.run(argv, env={"PATH": "/usr/bin:/bin"}, capture_output=True, text=True, check=False)
-    assert "panic: etcd.1-2.log" in of("etcd", done.stdout)
-    assert "etcd.1-1.log" not in of("etcd", done.stdout)
+    assert "panic: etcd.1-2.log" in describe_last_exit("etcd", done.stdout)
+    assert "etcd.1-1.log" not in describe_last_exit("etcd", done.stdout)

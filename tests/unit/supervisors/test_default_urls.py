@@ -2,8 +2,8 @@
 
 import pytest
 
-from runbook.supervisors.static_pods.host_config import member
-from runbook.supervisors.static_pods.pod_manifest import manifest
+from runbook.supervisors.static_pods.host_config import member_config
+from runbook.supervisors.static_pods.pod_manifest import parse_manifest
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from runbook.supervisors.static_pods.pod_manifest import manifest
 )
 def test_a_pod_is_asked_where_it_answers(flags, client_url):
     container = {"name": "etcd", "command": ["etcd", "--data-dir=/data", *flags]}
-    pod = manifest(str({"kind": "Pod", "metadata": {"name": "etcd"}, "spec": {"containers": [container]}}))
-    config = member(pod, "/etc/kubernetes/manifests")
+    pod = parse_manifest(str({"kind": "Pod", "metadata": {"name": "etcd"}, "spec": {"containers": [container]}}))
+    config = member_config(pod, "/etc/kubernetes/manifests")
     assert config.client_urls == (client_url,)
     assert config.peer_urls == ("http://localhost:2380",)

@@ -53,9 +53,9 @@ def test_the_edit_changes_only_how_etcd_joins(text, tmp_path):
     assert not is_mended(n, MEMBERS)
     assert act(editor(n).edit_etcd(MEMBERS) * 2).ok
     assert is_mended(n, MEMBERS)
-    settings = pod_manifest.manifest(Path(n.node.paths.manifests, "etcd.yaml").read_text()).main.settings
+    settings = pod_manifest.parse_manifest(Path(n.node.paths.manifests, "etcd.yaml").read_text()).main.settings
     wanted = {"name": "a", "initial-cluster": MEMBERS, "initial-cluster-state": "existing"}
-    assert ({name: it.value for name, it in settings.found.items()}, settings.faults) == (wanted, ())
+    assert ({name: it.value for name, it in settings.by_name.items()}, settings.faults) == (wanted, ())
     assert Path(n.node.paths.manifests, "etcd.yaml.before").read_text() == text
 
 
@@ -80,4 +80,4 @@ def test_before_a_restore_an_etcd_without_a_log_may_only_join(has_log, tmp_path)
 
 
 def test_a_broken_manifest_without_the_flag_does_not_stop_an_undo():
-    assert edits.mended("spec: [") == "spec: ["
+    assert edits.mend_etcd("spec: [") == "spec: ["

@@ -11,7 +11,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.lab import toolchain
 from runbook.model.step import Result, RunInputs, Target
 from runbook.supervisors import flag_trial
-from runbook.supervisors.flags import Word, etcd_settings
+from runbook.supervisors.flags import Word, parse_etcd_settings
 from runbook.supervisors.observation import Service
 from runbook.supervisors.static_pods.observer import FLAGS_OF_IMAGE
 from runbook.supervisors.systemd import host_config, unit
@@ -39,9 +39,9 @@ def etcd():
 
 def try_flags(host, program, flags):
     words = [Word(text, "$(IP)" if "$(IP)" in text else "") for text in flags.split()]
-    member = MemberConfig(origin="", settings={}, command_line=etcd_settings(words, {}).command_line)
+    member = MemberConfig(origin="", settings={}, command_line=parse_etcd_settings(words, {}).command_line)
     files = set(host.root.iterdir())
-    answer = host.ask(flag_trial.question(str(program), member))
+    answer = host.ask(flag_trial.flags_question(str(program), member))
     assert set(host.root.iterdir()) == files
     return answer.out, flag_trial.with_answer(Service("etcd"), member, answer)
 
@@ -115,9 +115,9 @@ def test_a_unit_is_asked_unless_it_runs_so(start, running_flag, is_same_program,
     answer = FakeUnit({"/etc/systemd/system/etcd.service": text}).answer()
     if is_same_program:
         answer = answer.replace("unit-end", "unit-same-program\nunit-end")
-    stopped = unit.units(answer)["etcd.service"]
+    stopped = unit.parse_units(answer)["etcd.service"]
     running = replace(stopped, parts=(*stopped.parts, ("arguments", "", f"/bin/etcd\n{running_flag}\n")))
-    question = next(UNITS.observe(HostConfig(host_config.member(running)))).get("etcd flags")
+    question = next(UNITS.observe(HostConfig(host_config.member_config(running)))).get("etcd flags")
     assert (question and question.argv[4:]) == asked
 
 
@@ -129,7 +129,7 @@ def test_a_refusal_names_the_file_that_has_the_flag(error):
         "/etc/systemd/system/etcd.service": "[Service]\nEnvironmentFile=/etc/etcd.env\nExecStart=/bin/etcd $MORE\n",
         "/etc/etcd.env": 'MORE="--name=m1 --max-wals=x"\n',
     }
-    member = host_config.member(FakeUnit(files).parsed())
+    member = host_config.member_config(FakeUnit(files).parsed())
     service = flag_trial.with_answer(Service("etcd"), member, Result(0, f"refused\n{error}\n"))
     assert service.flag_files == ("/etc/etcd.env",)
 

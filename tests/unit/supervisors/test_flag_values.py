@@ -7,7 +7,7 @@ import pytest
 from runbook.cluster.host_config import MemberConfig, Setting
 from runbook.lab import toolchain
 from runbook.supervisors import access, flag_table
-from runbook.supervisors.flags import Word, etcd_settings
+from runbook.supervisors.flags import Word, parse_etcd_settings
 from tests.support.healthy_cluster import sample
 
 FLAGS = (
@@ -19,7 +19,7 @@ FLAGS = (
 
 
 def doubts(flag, version):
-    return list(flag_table.doubts(etcd_settings([Word(flag)], {}).command_line, version))
+    return list(flag_table.describe_doubts(parse_etcd_settings([Word(flag)], {}).command_line, version))
 
 
 @pytest.mark.slow
@@ -54,8 +54,10 @@ def test_a_doubt_names_the_flag(flag, version, is_doubted):
 
 @pytest.mark.parametrize(("value", "faults"), [("8Gi", 1), ("8589934592", 0)])
 def test_variables_and_files_count_too(value, faults):
-    assert len(etcd_settings([], {"ETCD_QUOTA_BACKEND_BYTES": Word(value)}).faults) == faults
-    assert len(etcd_settings([Word("--config-file=/e.yml")], {}, f"quota-backend-bytes: {value}").faults) == faults
+    assert len(parse_etcd_settings([], {"ETCD_QUOTA_BACKEND_BYTES": Word(value)}).faults) == faults
+    assert (
+        len(parse_etcd_settings([Word("--config-file=/e.yml")], {}, f"quota-backend-bytes: {value}").faults) == faults
+    )
 
 
 @pytest.mark.parametrize(
@@ -73,26 +75,26 @@ def test_variables_and_files_count_too(value, faults):
 )
 def test_only_what_the_series_reads_is_judged(name, version, is_read):
     variable = f"ETCD_{name.upper().replace('-', '_')}"
-    of_variable = etcd_settings([], {variable: Word("5k")}, version=version)
-    of_file = etcd_settings([Word("--config-file=/e.yml")], {}, f"{name}: 5k", version)
+    of_variable = parse_etcd_settings([], {variable: Word("5k")}, version=version)
+    of_file = parse_etcd_settings([Word("--config-file=/e.yml")], {}, f"{name}: 5k", version)
     for settings in (of_variable, of_file):
-        assert (name in settings.found, bool(settings.faults)) == (is_read, is_read)
+        assert (name in settings.by_name, bool(settings.faults)) == (is_read, is_read)
 
 
 @pytest.mark.parametrize(("word", "is_refusal"), [(Word("true"), True), (Word("$(MORE)", "$(MORE)"), False)])
 def test_what_may_hide_a_flag_is_more_than_a_refusal(word, is_refusal):
-    settings = etcd_settings([Word("--pre-vote"), word], {})
+    settings = parse_etcd_settings([Word("--pre-vote"), word], {})
     (fault,) = settings.faults
     assert (fault in settings.refusals) == is_refusal
 
 
 def test_an_unknown_flag_hides_no_other():
-    settings = etcd_settings([Word("--brand-new"), Word("--force-new-cluster")], {})
-    assert (settings.found["force-new-cluster"].value, settings.faults) == ("true", ())
+    settings = parse_etcd_settings([Word("--brand-new"), Word("--force-new-cluster")], {})
+    assert (settings.by_name["force-new-cluster"].value, settings.faults) == ("true", ())
 
 
 @pytest.mark.parametrize("output", ["/log/a b", "file:///log/a%20b", "file://localhost/log/a b", "FILE:/log/a b"])
 def test_a_log_may_be_a_url(output):
     outputs = Setting(f"stderr,{output},file:///dev/stdout", "ETCD_LOG_OUTPUTS")
-    question = access.question(MemberConfig(origin="etcd.service", settings={"log-outputs": outputs}))
+    question = access.access_question(MemberConfig(origin="etcd.service", settings={"log-outputs": outputs}))
     assert question.argv[-3:] == ("output", "/", "/log/a b")

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from runbook.checks.static_pods.manifests import REPLACED
+from runbook.checks.static_pods.manifests import REPLACED_LINKS_SCRIPT
 from runbook.supervisors.static_pods import manifest_files
 from runbook.supervisors.static_pods import scripts as pod_scripts
 
@@ -41,7 +41,7 @@ def host(request, tmp_path):
 @pytest.mark.parametrize("left", ["nothing", "link", "file"])
 def test_a_link_returns_as_a_link_also_after_an_interrupted_attempt(host, left):
     host.run(pod_scripts.SAVE, "etcd.yaml")
-    assert manifest_files.files(host.run(manifest_files.READ))["etcd.yaml"].kind == "link"
+    assert manifest_files.parse_files(host.run(manifest_files.READ))["etcd.yaml"].kind == "link"
     host.manifest.unlink()
     if left == "link":
         (host.manifests / ".etcd.yaml.run-1").symlink_to(host.target)
@@ -49,7 +49,7 @@ def test_a_link_returns_as_a_link_also_after_an_interrupted_attempt(host, left):
         (host.manifests / ".etcd.yaml.run-1").write_text("sa")
     host.start()
     assert os.readlink(host.manifest) == host.target
-    assert host.run(REPLACED, "etcd.yaml") == ""
+    assert host.run(REPLACED_LINKS_SCRIPT, "etcd.yaml") == ""
     host.run(pod_scripts.UNSAVE, "etcd.yaml")
     assert (list(host.saved.iterdir()), host.managed.read_text()) == ([], "saved")
 
@@ -64,7 +64,7 @@ def test_if_the_target_differs_the_saved_content_returns_and_is_reported(host, n
     host.start()
     assert (host.manifest.is_symlink(), host.manifest.read_text()) == (False, "saved")
     assert (host.managed.read_text() if host.managed.exists() else None) == now
-    assert host.run(REPLACED, "etcd.yaml") == f"etcd.yaml/{host.target}\n"
+    assert host.run(REPLACED_LINKS_SCRIPT, "etcd.yaml") == f"etcd.yaml/{host.target}\n"
 
 
 def test_an_accepted_link_returns(host):

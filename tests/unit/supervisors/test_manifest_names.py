@@ -72,8 +72,8 @@ class Host:
     def files(self) -> dict[str, str]:
         return {file.name: file.read_text() for file in self.live.iterdir()}
 
-    def read(self) -> dict[str, manifest_files.File]:
-        return dict(manifest_files.files(self.run(manifest_files.READ)))
+    def read(self) -> dict[str, manifest_files.ManifestFile]:
+        return dict(manifest_files.parse_files(self.run(manifest_files.READ)))
 
 
 def sh(script: str, *words: object) -> str:
@@ -82,26 +82,26 @@ def sh(script: str, *words: object) -> str:
 
 @pytest.mark.parametrize("form", FORMS)
 def test_the_manifest_is_found_in_any_form_among_similar_pods(tmp_path: Path, form: str) -> None:
-    member = host_config.of_files(Host(tmp_path, {**OTHER_PODS, "store": FORMS[form]}).read(), "/live").member
+    member = host_config.from_manifests(Host(tmp_path, {**OTHER_PODS, "store": FORMS[form]}).read(), "/live").member
     assert member
     assert (member.name, member.origin) == ("m1", "/live/store")
 
 
 def test_a_similar_pod_does_not_stand_in_for_a_missing_manifest(tmp_path: Path) -> None:
-    assert manifest_files.manifest_of(Host(tmp_path, OTHER_PODS).read(), "etcd") is None
+    assert manifest_files.find_manifest(Host(tmp_path, OTHER_PODS).read(), "etcd") is None
 
 
 def test_a_long_manifest_of_another_pod_does_not_hold_up_the_search(tmp_path: Path) -> None:
     variables = "".join(f"    - name: VARIABLE_{number}\n      value: text\n" for number in range(1000))
     host = Host(tmp_path, {"backup.yaml": f"{OTHER_PODS['backup']}    env:\n{variables}", "store": ETCD})
     listing = sh('timeout 10 sh -c "$1" runbook "$2"', manifest_files.READ, host.live)
-    assert manifest_files.name_of(manifest_files.files(listing), "etcd") == "store"
+    assert manifest_files.manifest_name(manifest_files.parse_files(listing), "etcd") == "store"
 
 
 @pytest.mark.parametrize(("first", "second"), [("etcd.yaml", "a.yaml"), ("etcd.yml", "etcd.yml.bak")])
 def test_a_second_manifest_is_a_copy(tmp_path: Path, first: str, second: str) -> None:
     files = Host(tmp_path, {first: ETCD, second: ETCD}).read()
-    assert manifest_files.copies(files, manifest_files.programs_by_name(files)) == {second: "etcd"}
+    assert manifest_files.find_copies(files, manifest_files.programs_by_name(files)) == {second: "etcd"}
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -144,7 +144,7 @@ def test_the_commands_to_paste_keep_the_name(tmp_path: Path, name: str) -> None:
     node = replace(PLAN.nodes[0], services=("etcd",), paths=Paths(manifests=str(host.live), workspace=str(tmp_path)))
     target = Target(PLAN, RunInputs(run="run"), node)
     host.run(scripts.SAVE, "etcd.yaml")
-    for put_back in (by_hand.start(target), by_hand.give_back(target, ["etcd.yaml"])):
+    for put_back in (by_hand.start(target), by_hand.restore_manifests(target, ["etcd.yaml"])):
         sh("\n".join(["crictl() { :; }", *by_hand.stop(target)]))
         assert host.files() == {}
         sh("\n".join(put_back))
@@ -156,7 +156,7 @@ def test_a_fence_and_its_undo_keep_the_name(tmp_path: Path) -> None:
     host.run(repair_scripts.HIDE, tmp_path / "no-holders", "etcd.yaml")
     host.run(scripts.PARK, "", "etcd")
     assert host.files() == {".store.fenced": ETCD}
-    assert host_config.of_files(host.read(), "/live").fenced
+    assert host_config.from_manifests(host.read(), "/live").fenced
     sh(fence.LIFT, host.live, tmp_path, host.saved, tmp_path)
     assert host.files() == {"store": ETCD}
 
@@ -186,15 +186,15 @@ def test_a_former_manifest_gets_the_name_of_the_one_that_it_replaces(tmp_path: P
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_bundle_has_it_under_kubeadms_name(name: str) -> None:
-    (file,) = capture.originals([File(f"/live/{name}", ETCD.encode())], [])
+    (file,) = capture.original_manifests([File(f"/live/{name}", ETCD.encode())], [])
     assert file.path == "/live/etcd.yaml"
 
 
 @pytest.mark.parametrize("name", ["etcd.yaml", "store"])
 def test_a_stray_copy_does_not_hide_a_fence(tmp_path: Path, name: str) -> None:
     files = Host(tmp_path, {f".{name}.fenced": ETCD, f"{name}.bak": ETCD}).read()
-    assert host_config.of_files(files, "/live").fenced
-    assert manifest_files.copies(files, manifest_files.programs_by_name(files)) == {f"{name}.bak": "etcd"}
+    assert host_config.from_manifests(files, "/live").fenced
+    assert manifest_files.find_copies(files, manifest_files.programs_by_name(files)) == {f"{name}.bak": "etcd"}
 
 
 @pytest.mark.parametrize(

@@ -53,7 +53,7 @@ def init(new):
 @pytest.mark.parametrize("name", ["etcd", "kube-apiserver"])
 def test_a_manifest_in_any_form_gets_the_settings_of_the_other_host(form, name):
     made, wanted = newcomer(form=FORMS[form]).manifest(name), manifests(NEW, [OLD, NEW])[f"{name}.yaml"]
-    assert pod_manifest.manifest(made).settings == pod_manifest.manifest(wanted).settings
+    assert pod_manifest.parse_manifest(made).settings == pod_manifest.parse_manifest(wanted).settings
     assert made.count(NEW.ip) == wanted.count(NEW.ip)
 
 
@@ -68,7 +68,7 @@ def test_the_kubelet_gets_its_own_node_ip(version, flags):
 @pytest.mark.parametrize(("text", "applied"), [("maxPods: 200", True), (f"address: {OLD.ip}", False)])
 def test_patches_for_the_kubelet_are_applied_or_named(text, applied):
     new = newcomer(File(f"{needs.PATCHES}/kubeletconfiguration0+merge.yaml", text.encode()))
-    assert ("patches" in init(new), not list(kubelet.not_passed_on(new.bundle, OLD.ip))) == (applied, applied)
+    assert ("patches" in init(new), not list(kubelet.settings_not_passed_on(new.bundle, OLD.ip))) == (applied, applied)
 
 
 @pytest.mark.parametrize("name", ["admin", "super-admin"])
@@ -98,7 +98,7 @@ def test_on_a_host_with_docker_the_kubelet_gets_the_endpoint_of_crictl(
             listener.bind(path)
     crictl = f"crictl() {{ case $2 in *{serves}) ;; *) return 1 ;; esac; }}"
     text = crictl + scripts.FIND_RUNTIME.replace(" /run/", " ./").replace(" /etc/", " ./")
-    assert new_machine.socket_in(subprocess.check_output(["sh", "-c", text], text=True)).endswith(wanted)
+    assert new_machine.parse_runtime_socket(subprocess.check_output(["sh", "-c", text], text=True)).endswith(wanted)
 
 
 def test_a_repair_starts_docker_although_its_containerd_runs():

@@ -13,7 +13,7 @@ from runbook.model.plan import Cluster
 from runbook.model.states import judge_answer
 from runbook.model.step import Probe, Result, Target
 from runbook.procedures.etcd.member_probes import MAX_UNSEEN_REVISIONS, probe_bump_is_enough
-from runbook.supervisors.static_pods.supervisor import BOOTED, LATE_START, StaticPods
+from runbook.supervisors.static_pods.supervisor import BOOT_SECONDS, LATE_START, StaticPods
 from tests.fake.sessions import BOUND, plan
 from tests.support.golden import golden
 
@@ -105,7 +105,7 @@ def test_a_host_that_has_just_booted_is_waited_for() -> None:
     """Its kubelet finds no API server, and starts static pods only after more than a minute."""
     (question,) = StaticPods(NODE).running("etcd").questions
     young, old = (Result(0, f'{{"containers": []}}\n----\n{up}\n') for up in (30, 4000))
-    assert judge_answer(question, young).extra_wait == BOOTED - 30
+    assert judge_answer(question, young).extra_wait == BOOT_SECONDS - 30
     assert LATE_START in judge_answer(question, young).reason_text
     assert judge_answer(question, old).extra_wait == 0
     assert LATE_START not in judge_answer(question, old).reason_text
@@ -171,5 +171,5 @@ ETCD = 'LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=32,fd=7))\n'
 )
 def test_who_keeps_a_port_open(result: Result, fact: str) -> None:
     whole = plan(1)
-    (question,) = ports.closed(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
+    (question,) = ports.closed_probe(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
     objects(str(question.judge(result)), fact)

@@ -27,6 +27,6 @@ def test_a_units_setting_is_found_in_its_file(main, drop_in, variables, spelling
         ("variables", "/env", f"{variables}\n"),
         ("config", "/config", "force-new-cluster: true\n"),
     )
-    member = host_config.member(Unit("etcd.service", parts))
-    place = member.place_of("force-new-cluster")
+    member = host_config.member_config(Unit("etcd.service", parts))
+    place = member.locate_setting("force-new-cluster")
     assert (member.forces_new_cluster, place.spelling, list(place.files)) == (True, spelling, files)

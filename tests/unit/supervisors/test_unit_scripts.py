@@ -149,8 +149,8 @@ def test_a_rollback_starts_a_unit_that_was_stopped_by_hand(tmp_path: Path) -> No
 
 def test_all_files_of_a_unit_are_read(tmp_path: Path) -> None:
     host = Host(tmp_path)
-    found = unit.units(host.run(host.units.read_config()).out)["etcd.service"]
-    texts = [text for kind in ("file", "variables", "config", "unread") for text in found.of_kind(kind).values()]
+    found = unit.parse_units(host.run(host.units.read_config()).out)["etcd.service"]
+    texts = [text for kind in ("file", "variables", "config", "unread") for text in found.parts_of_kind(kind).values()]
     assert texts == ["[Service]\n", "ETCD_NAME=a\n", "name: a\n"]
 
 

@@ -22,21 +22,21 @@ def test_what_systemd_starts(case: Case) -> None:
 
 
 def test_debians_package_relies_on_defaults() -> None:
-    member = host_config.member(FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN}).parsed())
+    member = host_config.member_config(FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN}).parsed())
     assert (member.name, member.data_dir, member.user) == ("cp1.example", "/var/lib/etcd/default", 105)
     assert (member.client_urls, member.version, member.unclear) == (("http://localhost:2379",), "3.5.24", ())
 
 
 def test_the_default_data_directory_is_in_the_working_directory() -> None:
     etcd = with_flags("etcd", "--name controller", "--wal-dir=").changed("]\n", "]\nWorkingDirectory=/srv/\n")
-    member = host_config.member(etcd.parsed())
+    member = host_config.member_config(etcd.parsed())
     assert (member.data_dir, member.wal_dir) == ("/srv/controller.etcd", "")
 
 
 def test_a_configuration_file_overrides_flags_and_variables() -> None:
     etcd = MEMBER.changed("bin/etcd", "bin/etcd --name flag --config-file /etc/etcd.yml")
-    assert "cannot be read" in host_config.member(etcd.parsed()).unclear[0]
-    member = host_config.member(
+    assert "cannot be read" in host_config.member_config(etcd.parsed()).unclear[0]
+    member = host_config.member_config(
         replace(etcd, files={**etcd.files, "/etc/etcd.yml": "name: n\ndata-dir: /d\n"}).parsed()
     )
     assert (member.name, member.data_dir, member.config_file, member.unclear) == ("n", "/d", "/etc/etcd.yml", ())
@@ -54,22 +54,22 @@ def test_a_configuration_file_overrides_flags_and_variables() -> None:
     ],
 )
 def test_what_is_ambiguous_is_named(old: str, new: str, said: str) -> None:
-    assert said in "; ".join(host_config.member(MEMBER.changed(old, new).parsed()).unclear)
+    assert said in "; ".join(host_config.member_config(MEMBER.changed(old, new).parsed()).unclear)
 
 
 def test_files_that_were_edited_since_the_start_are_noticed() -> None:
     running = dict(line.split("=", 1) for line in MEMBER.files["/etc/etcd.env"].splitlines())
-    assert not host_config.member(replace(MEMBER, running=running).parsed()).unclear
+    assert not host_config.member_config(replace(MEMBER, running=running).parsed()).unclear
     moved = replace(MEMBER.changed("/var/lib/etcd", "/srv/etcd"), running=running)
-    assert host_config.member(moved.parsed()).unclear == (
+    assert host_config.member_config(moved.parsed()).unclear == (
         "--data-dir is /var/lib/etcd in the running etcd, but /srv/etcd at its next start",
     )
 
 
 def test_etcd_is_the_units_own_process() -> None:
-    assert not host_config.not_running(MEMBER.parsed(), "etcd")
+    assert not host_config.describe_other_program(MEMBER.parsed(), "etcd")
     docker = replace(MEMBER, script="#!/bin/bash\n/usr/bin/docker run \\\n --restart=on-failure:5 etcd\n")
-    assert "in a container of docker" in host_config.not_running(docker.parsed(), "etcd")
+    assert "in a container of docker" in host_config.describe_other_program(docker.parsed(), "etcd")
 
 
 def behind_shell(text: str):
@@ -86,7 +86,7 @@ def behind_shell(text: str):
     ],
 )
 def test_etcd_behind_a_shell(text: str, data: str) -> None:
-    member = host_config.member(behind_shell(text))
+    member = host_config.member_config(behind_shell(text))
     assert (member.readable, member.data_dir, member.unclear) == (True, data, ())
 
 
@@ -113,25 +113,25 @@ def test_a_shell_takes_flags_from_variables() -> None:
     ],
 )
 def test_a_shell_that_may_do_more_is_refused(text: str) -> None:
-    assert host_config.not_running(behind_shell(text), "etcd")
+    assert host_config.describe_other_program(behind_shell(text), "etcd")
 
 
 @pytest.mark.parametrize(
     "text", ["-c 'etcd --wal-dir=$(pwd)/wal'", "-c 'ETCD_NAME=$HOSTNAME etcd'", "-c etcd\nKillMode=process"]
 )
 def test_what_only_the_shell_knows_is_unclear(text: str) -> None:
-    assert host_config.member(behind_shell(text)).unclear
+    assert host_config.member_config(behind_shell(text)).unclear
 
 
 @given(st.text(" \\\"'#;&>=$(){}`aE", max_size=30))
 def test_no_text_of_a_shell_breaks_the_reader(text: str) -> None:
-    assert host_config.member(behind_shell(f"-c 'etcd {text}'")).unit == "etcd.service"
+    assert host_config.member_config(behind_shell(f"-c 'etcd {text}'")).unit == "etcd.service"
 
 
 def test_an_answer_that_is_cut_off_has_no_unit() -> None:
-    assert not unit.units(MEMBER.answer().rpartition("unit-end")[0])
+    assert not unit.parse_units(MEMBER.answer().rpartition("unit-end")[0])
 
 
 @given(st.text(" \t\n\r\\\"'#;=$%{}aE_", max_size=40), st.sampled_from(["ETCD_NAME", "bin/etcd", "User=root"]))
 def test_no_text_breaks_the_reader(text: str, where: str) -> None:
-    assert host_config.member(MEMBER.changed(where, f"{where} {text}").parsed()).unit == "etcd.service"
+    assert host_config.member_config(MEMBER.changed(where, f"{where} {text}").parsed()).unit == "etcd.service"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from runbook.supervisors.systemd.unit import Start
+from runbook.supervisors.systemd.unit import UnitStart
 
 UNIT = "/etc/systemd/system/probe.service"
 
@@ -20,7 +20,7 @@ class Case:
         return ["--", *self.arguments], self.variables
 
     @staticmethod
-    def of(start: Start) -> tuple[list[str], dict[str, str]]:
+    def of(start: UnitStart) -> tuple[list[str], dict[str, str]]:
         variables = {name: word.text for name, word in start.variables.items() if name.startswith("ETCD_")}
         return [word.text for word in start.arguments], variables
 

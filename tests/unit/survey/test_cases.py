@@ -20,7 +20,7 @@ def fits(problem, wanted):
 @pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
 def test_case(path, tmp_path):
     case = yaml.safe_load(path.read_text())
-    (file := tmp_path / saved.NAME).write_text(saved.text_of(facts_of(case)))
+    (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of(case)))
     report = replay(saved.read(file), file)
     found = report.situation.analysis
     assert not [one.why for one in found.not_checked if one.id == ANALYZER_FAILED]

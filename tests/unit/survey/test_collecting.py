@@ -68,7 +68,9 @@ def test_a_look_whose_program_fails_is_not_checked_and_the_other_facts_stay():
 
 def test_an_expensive_collector_runs_only_where_the_cheap_facts_call_for_it():
     hosts = Echoing()
-    dear = Collector("second", "the second word", Cost.EXPENSIVE, saying("b"), lambda visit: visit.own.first == "m2 a")
+    dear = Collector(
+        "second", "the second word", Cost.EXPENSIVE, saying("b"), lambda visit: visit.host_facts.first == "m2 a"
+    )
     facts = collected(hosts, dear, FIRST)
     assert hosts.trips[1:] == [{"m2": ["b"]}]
     assert [host.second for host in facts.hosts] == [None, "m2 b"]

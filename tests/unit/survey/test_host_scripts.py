@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.runner import run_here
+from runbook.checks.runner import run_locally
 from runbook.hosts.commands import read_only_script
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files, pod_manifest
@@ -15,7 +15,7 @@ from runbook.supervisors.static_pods.observer import manifests
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors import disks, kubelet
-from runbook.survey.facts.machine import Use
+from runbook.survey.facts.machine import DirectoryUse
 from tests.support.healthy_cluster import BOUND, PLAN, framed
 
 
@@ -31,9 +31,9 @@ def program(tmp_path, monkeypatch):
 
 
 def test_a_directory_has_the_file_system_of_its_nearest_parent(tmp_path):
-    places = [(Use.DATA, f"{tmp_path}/not/yet there"), (Use.PODS, str(tmp_path))]
+    places = [(DirectoryUse.DATA, f"{tmp_path}/not/yet there"), (DirectoryUse.PODS, str(tmp_path))]
     real = os.statvfs(tmp_path)
-    for disk in disks.answered(places, run_here(disks.question(places))):
+    for disk in disks.parse_answer(places, run_locally(disks.question(places))):
         assert (disk.number, disk.size, disk.defect) == (tmp_path.stat().st_dev, real.f_blocks * real.f_frsize, "")
 
 
@@ -42,7 +42,7 @@ def test_a_unit_that_is_active_between_two_crashes_has_failed(program, tmp_path)
     with subprocess.Popen(["/bin/sleep", "60"]) as process:
         program("systemctl", f"printf 'LoadState=loaded\\nActiveState=active\\nNRestarts=9\\nMainPID={process.pid}\\n'")
         program("sleep", f"kill {process.pid}; /bin/sleep 0.1")  # it ends only once it is watched
-        daemon = kubelet.daemon_of("kubelet.service", run_here(state.question("kubelet.service")))
+        daemon = kubelet.parse_daemon("kubelet.service", run_locally(state.state_question("kubelet.service")))
         process.kill()
     assert (daemon.is_active, daemon.restarts) == (False, 9)
     assert "line 3: maxPods" in daemon.last_words[-1]
@@ -66,7 +66,7 @@ def test_a_unit_whose_program_is_not_reached_is_not_merely_stopped(program, tmp_
     (tmp_path / "log").write_text("kubelet.service: Job kubelet.service/start failed with result 'dependency'.\n")
     (tmp_path / "facts").write_text(f"LoadState=loaded\nActiveState={active}\nMainPID=0\n{fact}\n")
     program("systemctl", 'if [ "$2" = is-failed ]; then [ "$4" = setup.service ]; else cat facts; fi')
-    daemon = kubelet.daemon_of("kubelet.service", run_here(state.question("kubelet.service")))
+    daemon = kubelet.parse_daemon("kubelet.service", run_locally(state.state_question("kubelet.service")))
     assert daemon.last_words == ((f"systemd does not start it: {why}",) if why else ())
 
 
@@ -76,7 +76,7 @@ def test_a_flood_of_errors_does_not_hide_the_one_about_a_static_pod(program, tmp
     flood = [syncing % f"shop/web-{number}" + f"{head} reflector.go:2] try {number}\n" for number in range(500)]
     (tmp_path / "log").write_text("".join([syncing % "kube-system/etcd-m1", *flood]))
     program("systemctl", "echo MainPID=7")
-    found = kubelet.complaints(run_here(read_only_script(kubelet.ERRORS)).out)
+    found = kubelet.parse_complaints(run_locally(read_only_script(kubelet.ERRORS)).out)
     assert [(one.service, one.line) for one in found] == [("etcd", "ErrImagePull"), ("", "try 499")]
 
 
@@ -98,7 +98,7 @@ def test_the_settings_of_the_kubelets_next_start(program, tmp_path, config, flag
     unit += f"EnvironmentFiles={tmp_path}/env (ignore_errors=yes)"
     program("systemctl", f"echo '{unit}'")
     collecting = kubelet.KUBELET.collect(Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
-    settings = run_here(next(collecting)["settings"])
+    settings = run_locally(next(collecting)["settings"])
     with pytest.raises(StopIteration) as end:
         collecting.send({"settings": settings, "errors": Result(0), "unit": Result(0, "Process=9 S\n----\n")})
     found = end.value.value
@@ -116,7 +116,7 @@ def kubelet_of(program, unit, node=PLAN.nodes[0]):
     asked, given = next(collecting), {"errors": Result(0), "unit": Result(0, "Process=9 S\n----\n")}
     while True:
         try:
-            asked = collecting.send({name: given.get(name) or run_here(one) for name, one in asked.items()})
+            asked = collecting.send({name: given.get(name) or run_locally(one) for name, one in asked.items()})
         except StopIteration as end:
             return end.value
 
@@ -165,7 +165,9 @@ spec:
 
 
 def described(text):
-    return manifests.described("kube-scheduler", "/m", manifest_files.files(framed({"kube-scheduler.yaml": text})))
+    return manifests.service_from_manifest(
+        "kube-scheduler", "/m", manifest_files.parse_files(framed({"kube-scheduler.yaml": text}))
+    )
 
 
 @pytest.mark.parametrize(
@@ -187,8 +189,8 @@ def test_only_what_the_kubelet_refuses_too_is_invalid():
 
 
 def test_the_process_is_compared_with_its_manifest():
-    pod = pod_manifest.manifest(POD)
-    assert not manifests.differences(pod, "scheduler:2", [["another", "--x"], ["kube-scheduler", "--v=2"]])
-    image, flag = manifests.differences(pod, "scheduler:1", [["kube-scheduler", "--v=1"]])
+    pod = pod_manifest.parse_manifest(POD)
+    assert not manifests.describe_differences(pod, "scheduler:2", [["another", "--x"], ["kube-scheduler", "--v=2"]])
+    image, flag = manifests.describe_differences(pod, "scheduler:1", [["kube-scheduler", "--v=1"]])
     assert "scheduler:1" in image
     assert "--v=2" in flag

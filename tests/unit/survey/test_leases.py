@@ -59,8 +59,8 @@ def test_a_wrong_clock_neither_makes_a_lease_stale_nor_hides_that_it_is(clock):
 
 def test_a_lease_must_advance_to_excuse_a_failing_endpoint():
     failing = {"routes": {"direct": {"admin": {"error": "connection refused"}}}}
-    assert not watch(lambda _: NOW - 1, differences=failing).workers_are_heard
-    assert watch(lambda now: now // 10 * 10, differences=failing).workers_are_heard
+    assert not watch(lambda _: NOW - 1, differences=failing).workers_renew_leases
+    assert watch(lambda now: now // 10 * 10, differences=failing).workers_renew_leases
 
 
 def test_a_kubelet_and_a_leader_get_the_time_to_come_back():

@@ -6,20 +6,20 @@ from dataclasses import replace
 import pytest
 
 from runbook.model.step import Result
-from runbook.supervisors.static_pods.observer import exit_of
+from runbook.supervisors.static_pods.observer import parse_exit
 from runbook.supervisors.systemd import state
 from runbook.survey import exits, logs, subjects
 from runbook.survey.analyzing import analyze
-from runbook.survey.cause import Log
+from runbook.survey.cause import LogKind
 from runbook.survey.causes.exits import FLAG_INVALID
-from runbook.survey.collectors.kubelet import complaints, daemon_of
+from runbook.survey.collectors.kubelet import parse_complaints, parse_daemon
 from tests.support.survey_cases import facts_of
 
 FAILED = 'E0409 14:03:00.000000       7 run.go:72] "command failed" err="{}"'.format
 
 
 def ended(code, *log, **status):
-    return exit_of("\n".join([json.dumps({"status": {"exitCode": code, **status}}), "----", *log, ""]))
+    return parse_exit("\n".join([json.dumps({"status": {"exitCode": code, **status}}), "----", *log, ""]))
 
 
 def entry(level, msg, error=""):
@@ -59,26 +59,26 @@ def entry(level, msg, error=""):
     ],
 )
 def test_the_cause_of_an_exit(last, cause):
-    found = exits.cause_of(last)
+    found = exits.find_exit_cause(last)
     assert (found and found.cause.id) == cause
 
 
 def test_a_flood_of_one_error_displaces_no_other():
     flood = (f"E0409 14:03:00.0 1 status.go:71] request {n} timed out" for n in range(50))
     last = ended(137, 'E0409 14:03:00.0 1 sky.go:1] "No moon" event="&Event{ObjectMeta:{}}"', *flood)
-    assert logs.decisive(last.log) == '"No moon"'
+    assert logs.quote_decisive_line(last.log) == '"No moon"'
 
 
 def test_last_words_that_bypass_the_logger_count_for_more_than_an_earlier_error():
     last = ended(1, "E0409 14:03:00.0 1 status.go:71] a request timed out", "cannot start: no moon")
-    assert exits.cause_of(last).line == "cannot start: no moon"
+    assert exits.find_exit_cause(last).line == "cannot start: no moon"
 
 
 def test_a_quote_is_short_masked_and_keeps_the_cause():
     line = FAILED(f"https://root:hunter22@proxy \x1b[2J{'wrapped: ' * 60}unknown flag: --oops{' and more' * 40}")
-    quote = exits.cause_of(ended(1, line)).line
+    quote = exits.find_exit_cause(ended(1, line)).line
     assert "unknown flag: --oops" in quote
-    assert len(quote) < logs.QUOTED + 5
+    assert len(quote) < logs.MAX_QUOTE_LENGTH + 5
     assert quote.isprintable()
     assert "hunter22" not in quote
 
@@ -95,14 +95,14 @@ def test_a_quote_is_short_masked_and_keeps_the_cause():
 )
 def test_the_last_words_of_a_kubelet_that_is_already_active_again(error, cause):
     said = f"LoadState=loaded\nActiveState=active\nExecMainStatus=0\nProcess=\n----\n{FAILED(error)}\nUsage:\n"
-    daemon = daemon_of("kubelet.service", Result(0, said))
+    daemon = parse_daemon("kubelet.service", Result(0, said))
     assert not daemon.is_active
-    assert logs.first(daemon.last_words[-1:], Log.DAEMON).cause.id == cause
+    assert logs.find_innermost(daemon.last_words[-1:], LogKind.DAEMON).cause.id == cause
 
 
 def test_a_unit_that_systemd_has_restarted_meanwhile_was_not_stopped_from_outside():
     said = "MainPID=8\nNRestarts=3\nExecMainStatus=0\nProcess=\n----\nflag provided but not defined: -oops\n"
-    assert exits.cause_of(state.answered("etcd.service", Result(0, said)).exit).cause is FLAG_INVALID
+    assert exits.find_exit_cause(state.parse_state("etcd.service", Result(0, said)).exit).cause is FLAG_INVALID
 
 
 def test_a_complaint_has_its_service_and_its_age_across_the_new_year():
@@ -112,7 +112,7 @@ def test_a_complaint_has_its_service_and_its_age_across_the_new_year():
         'pod_workers.go:1] "Error syncing pod, skipping" err="x" pod="kube-system/kube-scheduler-m1"',
         'kubelet.go:1] "Failed creating a mirror pod" err="x" pod="kube-system/kube-scheduler-m1"',
     ]
-    found = complaints("0101 00:00:05\n" + "".join(f"E1231 23:59:55.000000 7 {line}\n" for line in lines))
+    found = parse_complaints("0101 00:00:05\n" + "".join(f"E1231 23:59:55.000000 7 {line}\n" for line in lines))
     assert [(one.service, one.ago) for one in found] == [("etcd", 10), ("", 10), ("kube-scheduler", 10), ("", 10)]
 
 
@@ -123,9 +123,9 @@ _STOPPED = {"running": False, "age": None}
 @pytest.mark.parametrize(
     ("log", "host"),
     [
-        (Log.SERVICE, {"services": {"services": {"kube-scheduler": _STOPPED | {"exit": {"fatal": [LINE]}}}}}),
-        (Log.DAEMON, {"kubelet": {"daemon": {"state": "failed", "failure": "exit code 1", "last_words": [LINE]}}}),
-        (Log.KERNEL, {"machine": {"kernel_log": [LINE]}}),
+        (LogKind.SERVICE, {"services": {"services": {"kube-scheduler": _STOPPED | {"exit": {"fatal": [LINE]}}}}}),
+        (LogKind.DAEMON, {"kubelet": {"daemon": {"state": "failed", "failure": "exit code 1", "last_words": [LINE]}}}),
+        (LogKind.KERNEL, {"machine": {"kernel_log": [LINE]}}),
         *(
             (
                 log,
@@ -134,7 +134,7 @@ _STOPPED = {"running": False, "age": None}
                     "kubelet": {"complaints": [{"line": LINE, "service": service}]},
                 },
             )
-            for log, service in ((Log.POD, "kube-scheduler"), (Log.KUBELET, ""))
+            for log, service in ((LogKind.POD, "kube-scheduler"), (LogKind.KUBELET, ""))
         ),
     ],
 )

@@ -22,7 +22,7 @@ def test_a_cause_is_one_row(tmp_path):
     shutil.copytree(ROOT / "runbook", tmp_path / "runbook")
     with (tmp_path / "runbook/survey/causes/kubelet.py").open("a") as catalogue:
         catalogue.write(row)
-    (tmp_path / saved.NAME).write_text(saved.text_of(facts_of(yaml.safe_load(case))))
-    words = [sys.executable, "-m", "runbook", "triage", "--facts", saved.NAME]
+    (tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of(yaml.safe_load(case))))
+    words = [sys.executable, "-m", "runbook", "triage", "--facts", saved.FILE_NAME]
     said = subprocess.check_output(words, cwd=tmp_path, text=True)
     assert "install a new licence" in said.partition("Verdict: investigate")[2]

@@ -9,12 +9,19 @@ import pytest
 from runbook.lab.pki import CLIENT, Authority
 from runbook.model.step import Result
 from runbook.survey.causes.client import SECRETS_UNREADABLE
-from runbook.survey.certificate_flaws import flaws
+from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.collectors import certificates
 from runbook.survey.collectors.api import READ_SECRETS
-from runbook.survey.collectors.member import usage
+from runbook.survey.collectors.member import parse_usage
 from runbook.survey.collectors.routes import THROUGH_PROXY
-from runbook.survey.facts.certificates import ADMIN, API_SERVING, KUBELET_CLIENT, KUBELET_CONFIG, Credential, Kind
+from runbook.survey.facts.certificates import (
+    ADMIN,
+    API_SERVING,
+    KUBELET_CLIENT,
+    KUBELET_CONFIG,
+    Credential,
+    CredentialKind,
+)
 from runbook.survey.facts.certificates import CA as CLIENT_CA
 from tests.support.kubeconfigs import kubeconfig
 
@@ -32,7 +39,7 @@ def read(file, key):
     answer = run(*certificates.question([file]).unmasked_argv())
     private = key.decode().splitlines()[:2]  # the later lines of an elliptic key are its public half
     assert not [line for line in private if line in answer.out + answer.err]
-    return certificates.read([file], answer)
+    return certificates.parse_answer([file], answer)
 
 
 @pytest.mark.parametrize(
@@ -50,7 +57,7 @@ def test_a_pair_is_judged_without_its_key(tmp_path, certificate, key, found):
     for name, content in {"a.crt": certificate, "a.key": key, "ca.crt": CA.crt}.items():
         (tmp_path / name).write_bytes(content)
     file = Credential(role="a", path=f"{tmp_path}/a.crt", key=f"{tmp_path}/a.key", ca=f"{tmp_path}/ca.crt")
-    assert [flaw.cause.id for flaw in flaws(read(file, key))] == found
+    assert [flaw.cause.id for flaw in find_flaws(read(file, key))] == found
 
 
 @pytest.mark.slow
@@ -60,11 +67,11 @@ def test_a_kubeconfig_leads_to_the_kubelets_certificate(tmp_path):
     old, key = CA.issue("system:node:w1", [CLIENT], days=-1)
     pem.write_bytes(old + key)
     conf.write_text(kubeconfig({"client-certificate": pem.name, "client-key": pem.name}))
-    file = Credential(role=KUBELET_CONFIG, path=str(conf), kind=Kind.KUBECONFIG)
+    file = Credential(role=KUBELET_CONFIG, path=str(conf), kind=CredentialKind.KUBECONFIG)
     found = read(file, key)
     assert (found.expired, found.node_name, found.files[0].server) == ((str(pem),), "w1", "https://cp1.invalid:6443")
     conf.write_bytes(key)
-    assert [flaw.cause.id for flaw in flaws(read(file, key))] == ["kubeconfig-invalid"]
+    assert [flaw.cause.id for flaw in find_flaws(read(file, key))] == ["kubeconfig-invalid"]
 
 
 @pytest.mark.parametrize(("code", "out"), [(0, ""), (1, "no matching prefix found\n")])
@@ -90,7 +97,7 @@ def test_a_logins_proxy_is_tried_without_showing_its_password(tmp_path, more, is
 
 
 def test_skipped_keys_count_like_those_that_were_read():
-    found = usage("page 1030\nkind 20 50 50 /a/\nkind 80 800 1600 /b/\npage 10\nkind 10 900 900 /c/\nend\n")
+    found = parse_usage("page 1030\nkind 20 50 50 /a/\nkind 80 800 1600 /b/\npage 10\nkind 10 900 900 /c/\nend\n")
     assert [(one.name, one.keys, one.size) for one in found.kinds] == [
         ("/b", 1000, 10000),
         ("/c", 10, 900),
@@ -119,12 +126,12 @@ def test_an_api_server_may_have_a_ca_of_its_own_if_its_clients_trust_that(tmp_pa
     (ca := tmp_path / "ca.crt").write_bytes(CA.crt)
     (serving := tmp_path / "api.crt").write_bytes(authorities["serving"].issue("api", [CLIENT])[0])
     files = [
-        Credential(role=CLIENT_CA, path=str(ca), kind=Kind.AUTHORITY),
+        Credential(role=CLIENT_CA, path=str(ca), kind=CredentialKind.AUTHORITY),
         Credential(role=API_SERVING, path=str(serving), ca=str(ca)),
-        Credential(role=ADMIN, path=str(admin), kind=Kind.KUBECONFIG, ca=str(ca)),
+        Credential(role=ADMIN, path=str(admin), kind=CredentialKind.KUBECONFIG, ca=str(ca)),
     ]
-    found = certificates.read(files, run(*certificates.question(files).unmasked_argv()))
-    assert [flaw.file.role for flaw in flaws(found)] == wrong
+    found = certificates.parse_answer(files, run(*certificates.question(files).unmasked_argv()))
+    assert [flaw.file.role for flaw in find_flaws(found)] == wrong
 
 
 @pytest.mark.usefixtures("kubectl")
@@ -140,11 +147,11 @@ def test_a_kubelet_prefers_its_stored_certificate_to_a_new_kubeconfig(tmp_path, 
     (ca := tmp_path / "ca.crt").write_bytes(CA.crt)
     (current := tmp_path / "kubelet-client-current.pem").write_bytes(stored)
     files = [
-        Credential(role=KUBELET_CONFIG, path=str(kubeconfig), kind=Kind.KUBECONFIG, ca=str(ca)),
+        Credential(role=KUBELET_CONFIG, path=str(kubeconfig), kind=CredentialKind.KUBECONFIG, ca=str(ca)),
         Credential(role=KUBELET_CLIENT, path=str(current), ca=str(ca)),
     ]
-    found = certificates.read(files, run(*certificates.question(files).unmasked_argv()))
-    assert [flaw.file.role for flaw in flaws(found)] == wrong
+    found = certificates.parse_answer(files, run(*certificates.question(files).unmasked_argv()))
+    assert [flaw.file.role for flaw in find_flaws(found)] == wrong
 
 
 def test_a_kubelets_current_certificate_must_be_a_link(tmp_path):
@@ -152,7 +159,7 @@ def test_a_kubelets_current_certificate_must_be_a_link(tmp_path):
     current.write_bytes(CERTIFICATE + KEY)
     files = [Credential(role=KUBELET_CLIENT, path=str(current))]
     question = certificates.question(files).unmasked_argv()
-    plain = certificates.read(files, run(*question))
+    plain = certificates.parse_answer(files, run(*question))
     current.symlink_to(current.rename(tmp_path / "dated.pem"))
-    linked = certificates.read(files, run(*question))
+    linked = certificates.parse_answer(files, run(*question))
     assert (plain.not_links, linked.not_links, plain.files) == ((str(current),), (), linked.files)

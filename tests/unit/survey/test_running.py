@@ -6,11 +6,11 @@ import pytest
 
 from runbook.model.step import Target
 from runbook.survey import subjects
-from runbook.survey.cause import Log
+from runbook.survey.cause import LogKind
 from runbook.survey.causes.exits import FLAG_INVALID
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors import services
-from runbook.survey.facts.services import Logged
+from runbook.survey.facts.services import LoggedError
 from tests.support.healthy_cluster import BOUND, PLAN
 from tests.support.survey_cases import facts_of
 from tests.unit.survey.test_request_scripts import run
@@ -28,16 +28,16 @@ def visit(log, api_age=900):
     ("readings", "goes_on"), [([OLD.replace("moon", "harm")], []), ([OLD, OLD], [False]), ([OLD, OLD + NEW], [True])]
 )
 def test_only_a_known_error_is_watched(tmp_path, monkeypatch, readings, goes_on):
-    row = replace(FLAG_INVALID, pattern="no moon", found_in=(Log.RUNNING,))
+    row = replace(FLAG_INVALID, pattern="no moon", found_in=(LogKind.RUNNING,))
     monkeypatch.setattr(subjects, "catalogue", lambda: {row.id: row})
-    monkeypatch.setattr(services, "WATCHED", 0)
+    monkeypatch.setattr(services, "WATCH_SECONDS", 0)
     collecting, answers = services.RUNNING.collect(visit(tmp_path / "log")), None
     for text in readings:
         (tmp_path / "log").write_text(text)
         answers = {name: run(*one.unmasked_argv()) for name, one in collecting.send(answers).items()}
     with pytest.raises(StopIteration) as end:
         collecting.send(answers)
-    assert end.value.value == tuple(Logged("kube-scheduler", "no moon", one) for one in goes_on)
+    assert end.value.value == tuple(LoggedError("kube-scheduler", "no moon", one) for one in goes_on)
 
 
 def test_the_refusals_of_an_api_server_that_starts_are_not_read():

@@ -47,7 +47,7 @@ def test_every_kubeconfig_with_a_server_that_fails_is_tried():
 def test_the_second_answer_counts():
     assert collected(API, {"ready": [LATE, Result(0, "ok")]}).ready
     assert collected(MEMBER, {"status": [LATE, Result(0, status_json(PLAN, ["m1"]))]}).has_leader
-    assert not collected(ROUTES, {"/etc/kubernetes/admin.conf": [LATE, Result(0)]}).of("admin").error
+    assert not collected(ROUTES, {"/etc/kubernetes/admin.conf": [LATE, Result(0)]}).with_role("admin").error
     assert not any(one.error for one in collected(WRITES, {"Pod": [LATE, Result(0)]}).attempts)
 
 
@@ -121,4 +121,4 @@ def test_only_a_complete_trial_shows_that_a_renewal_works(trial, can):
 def test_the_name_of_a_failing_server_is_looked_up(lookup, addresses):
     named = {"certificates": {"files": {"admin": {"server": "https://api:6443"}}}}
     found = collected(ROUTES, {"/etc/kubernetes/admin.conf": [LATE, LATE], "https://api:6443": [lookup]}, m1=named)
-    assert found.of("admin").resolves_to == addresses
+    assert found.with_role("admin").resolves_to == addresses

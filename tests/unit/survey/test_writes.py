@@ -26,7 +26,7 @@ from tests.support.survey_cases import facts_of
 )
 def test_a_write_that_was_not_refused_has_failed(error, way):
     facts = facts_of({"hosts": {"m1": {"requests": {"attempts": {"Pod": {"error": error}}}}}})
-    assert decide(Situation.of(facts))[0].id == way
+    assert decide(Situation.from_facts(facts))[0].id == way
 
 
 @pytest.mark.parametrize(
@@ -34,5 +34,5 @@ def test_a_write_that_was_not_refused_has_failed(error, way):
 )
 def test_a_cluster_that_does_not_answer_the_admin_is_not_called_healthy(field, way):
     facts = replace(facts_of({"hosts": {"m1": {field: None}}}), not_checked=(NotChecked(field, "m1", "StorageError"),))
-    first = decide(Situation.of(facts))[0]
+    first = decide(Situation.from_facts(facts))[0]
     assert (first.id, "StorageError" in first.why) == (way, way == "investigate")

@@ -13,11 +13,18 @@ from runbook.supervisors.observation import Exit
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
 from runbook.survey.facts.client import ApiState
-from runbook.survey.facts.etcd import Cluster, Data, Deletion, Listed, Member, OtherSource
+from runbook.survey.facts.etcd import (
+    ClusterFacts,
+    MemberDataState,
+    MemberFacts,
+    MemberListEntry,
+    NamespaceDeletion,
+    OtherSource,
+)
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
-from runbook.survey.facts.machine import Database
+from runbook.survey.facts.machine import DatabaseFile
 from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import decision
 from runbook.triage import warnings as warning_rules
 from runbook.triage.run import replay
@@ -27,7 +34,7 @@ from tests.support import healthy_facts
 
 
 @dataclass(frozen=True)
-class Sketch(Member):
+class Sketch(MemberFacts):
     """A member, and what differs on its host from a healthy one. Files are named by the ends of their paths."""
 
     api_ready: bool = False
@@ -50,11 +57,18 @@ class Sketch(Member):
     full: bool = False
 
 
-UP = {"data": Data.INTACT, "answers": True, "serves": True, "api_ready": True, "revision": 900, "has_database": True}
+UP = {
+    "data": MemberDataState.INTACT,
+    "answers": True,
+    "serves": True,
+    "api_ready": True,
+    "revision": 900,
+    "has_database": True,
+}
 
 
 def fails(line, **more):
-    return {"data": Data.INTACT, "stopped": (ETCD,), "last_words": f"fatal: {line}", **more}
+    return {"data": MemberDataState.INTACT, "stopped": (ETCD,), "last_words": f"fatal: {line}", **more}
 
 
 STATES = {
@@ -62,43 +76,43 @@ STATES = {
     "waits": UP | {"serves": False, "api_ready": False},
     "no-api": UP | {"api_ready": False, "stopped": (API,)},
     "expired": UP | {"expired": ("peer.crt",)},
-    "corrupt": UP | {"data": Data.CORRUPT},
-    "empty": UP | {"data": Data.EMPTY, "serves": False, "revision": 9},
-    "stopped": {"data": Data.INTACT, "stopped": (KUBELET, ETCD)},
-    "fenced": {"data": Data.INTACT, "stopped": PODS, "fenced": True},
-    "fenced-empty": {"data": Data.EMPTY, "stopped": PODS, "fenced": True},
-    "wiped": {"data": Data.MISSING},
-    "removed": {"data": Data.REMOVED},
-    "being-removed": {"data": Data.REMOVED, "answers": True},
+    "corrupt": UP | {"data": MemberDataState.CORRUPT},
+    "empty": UP | {"data": MemberDataState.EMPTY, "serves": False, "revision": 9},
+    "stopped": {"data": MemberDataState.INTACT, "stopped": (KUBELET, ETCD)},
+    "fenced": {"data": MemberDataState.INTACT, "stopped": PODS, "fenced": True},
+    "fenced-empty": {"data": MemberDataState.EMPTY, "stopped": PODS, "fenced": True},
+    "wiped": {"data": MemberDataState.MISSING},
+    "removed": {"data": MemberDataState.REMOVED},
+    "being-removed": {"data": MemberDataState.REMOVED, "answers": True},
     "silent": {},
     "no-ssh": {"serves": True},
-    "unverified": UP | {"data": Data.UNKNOWN, "unverified": True},
+    "unverified": UP | {"data": MemberDataState.UNKNOWN, "unverified": True},
     "slow-api": UP | {"api_ready": False},
-    "killed": {"data": Data.INTACT, "stopped": (ETCD,)},
+    "killed": {"data": MemberDataState.INTACT, "stopped": (ETCD,)},
     "crashes": fails("something new"),
     "bad-flag": fails("flag provided but not defined: -x"),
-    "bad-disk": fails("input/output error", data=Data.DAMAGED),
+    "bad-disk": fails("input/output error", data=MemberDataState.DAMAGED),
     "was-full": fails("no space left on device"),
     "moved": fails("cannot assign requested address", lost_addresses=("10.0.0.9",)),
-    "keyless": {"data": Data.DAMAGED, "stopped": (KUBELET, ETCD), "lost_files": ("etcd/ca.crt",)},
+    "keyless": {"data": MemberDataState.DAMAGED, "stopped": (KUBELET, ETCD), "lost_files": ("etcd/ca.crt",)},
     "refused": fails("found data inconsistency with peers", hash=1),
-    "diverged": UP | {"data": Data.CORRUPT, "fault": "hash-differs", "hash": 2},
+    "diverged": UP | {"data": MemberDataState.CORRUPT, "fault": "hash-differs", "hash": 2},
     "hash-1": UP | {"hash": 1},
     "hash-2": UP | {"hash": 2},
-    "reset": {"data": Data.MISSING, "no_manifest": PODS, "bare": True},
-    "unstarted": {"data": Data.MISSING, "started": False, "absent": True},
+    "reset": {"data": MemberDataState.MISSING, "no_manifest": PODS, "bare": True},
+    "unstarted": {"data": MemberDataState.MISSING, "started": False, "absent": True},
     "learner": UP | {"learner": True, "api_ready": False},
-    "waiting-learner": {"data": Data.INTACT, "learner": True, "stopped": (KUBELET, ETCD)},
-    "wiped-learner": {"data": Data.MISSING, "learner": True},
+    "waiting-learner": {"data": MemberDataState.INTACT, "learner": True, "stopped": (KUBELET, ETCD)},
+    "wiped-learner": {"data": MemberDataState.MISSING, "learner": True},
     "forced": UP | {"forces_new_cluster": True, "dangers": ("--force-new-cluster is set",)},
     "future": UP | {"expired": ("peer.crt",), "clock": 40_000_000},
     "past": UP | {"premature": ("peer.crt",), "clock": -40_000_000},
-    "kubelet-loops": {"data": Data.INTACT, "stopped": (KUBELET, ETCD), "kubelet_fails": True},
+    "kubelet-loops": {"data": MemberDataState.INTACT, "stopped": (KUBELET, ETCD), "kubelet_fails": True},
     "kubelet-expired": UP | {"stopped": (KUBELET,), "expired": ("kubelet.conf",)},
 }
 ASIDE = OtherSource("member://m1?dir=/var/lib/etcd/member.bak", 700, "the data in member.bak", "later changes")
-DELETED = (Deletion("payments", 500, "", 3),)
-NEEDED = (Deletion("kube-system", 500, "", 3, "/registry/configmaps/kube-system/kubeadm-config"),)
+DELETED = (NamespaceDeletion("payments", 500, "", 3),)
+NEEDED = (NamespaceDeletion("kube-system", 500, "", 3, "/registry/configmaps/kube-system/kubeadm-config"),)
 UNTIL = "until=before-delete:namespace/payments"
 
 
@@ -107,11 +121,12 @@ def cluster(states, **facts):
     for n, state in enumerate(states.split(), 1):
         node = Node(f"m{n}", f"cp{n}", (f"https://cp{n}:2380",), (f"https://cp{n}:2379",))
         members.append(Sketch(node, id=n, **STATES[state]))
-    survivor = "member://freshest" * any(m.data is Data.INTACT for m in members)
-    roster = tuple(Listed(m.id, m.name, m.node.peer_urls, m.learner) for m in members)
-    silent = tuple(m.node.host for m in members if m.silent)
+    survivor = "member://freshest" * any(m.data is MemberDataState.INTACT for m in members)
+    roster = tuple(MemberListEntry(m.id, m.name, m.node.peer_urls, m.learner) for m in members)
+    silent = tuple(m.node.host for m in members if m.is_silent)
     return replace(
-        Cluster(tuple(members), len(members), Source(), survivor, roster=roster, silent_hosts=silent), **facts
+        ClusterFacts(tuple(members), len(members), SnapshotCandidate(), survivor, roster=roster, silent_hosts=silent),
+        **facts,
     )
 
 
@@ -162,7 +177,7 @@ def _host(m):
     return replace(
         h,
         machine=replace(h.machine, addresses=("10.0.1.10",), clock=m.clock),
-        disks=replace(h.disks, disks=disks, database=Database("/", 1 << 20)),
+        disks=replace(h.disks, disks=disks, database=DatabaseFile("/", 1 << 20)),
         kubelet=replace(
             h.kubelet, daemon=_daemon(m, KUBELET, h.kubelet.daemon), runtime=_daemon(m, RUNTIME, h.kubelet.runtime)
         ),
@@ -182,12 +197,12 @@ def _host(m):
 
 
 def facts_of(c):
-    return Facts(tuple(_host(m) for m in (*c.members, *c.clients) if not m.silent), etcd=c, blockers=())
+    return Facts(tuple(_host(m) for m in (*c.members, *c.clients) if not m.is_silent), etcd=c, blockers=())
 
 
 @functools.lru_cache(2048)
 def _analysis(c):
-    return Situation.of(facts_of(c)).analysis
+    return Situation.from_facts(facts_of(c)).analysis
 
 
 def situation(c):
@@ -199,11 +214,11 @@ def decide(c):
 
 
 def work_of(kind, c):
-    return decision.WAYS[kind].work(situation(c))
+    return decision.WAYS[kind].plan_work(situation(c))
 
 
 def warnings(c):
-    return [*warning_rules.warnings(situation(c)), *warning_rules.of_problems(situation(c))]
+    return [*warning_rules.find_warnings(situation(c)), *warning_rules.find_problem_warnings(situation(c))]
 
 
 REPAIRS = [kind for kind in decision.WAYS if kind not in (Cure.NOTHING, Cure.INVESTIGATE, *decision.RESTORES)]

@@ -7,9 +7,9 @@ import pytest
 from runbook.base.plain_data import to_plain
 from runbook.cluster.identity import BY_WORKLOADS
 from runbook.model.repairs import Readdress, Reissue, Renew
-from runbook.survey.moved_hosts import moved_hosts
+from runbook.survey.moved_hosts import find_moved_hosts
 from runbook.triage.decision import WAYS, decide
-from runbook.triage.report import Report
+from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation
 from tests.support.survey_cases import facts_of
 
@@ -29,10 +29,10 @@ def with_files(**files):
 
 
 def judged(way: str, hosts, members=None, **more):
-    s = Situation.of(facts_of({"hosts": hosts, "members": members or dict.fromkeys(hosts, STOPPED), **more}))
+    s = Situation.from_facts(facts_of({"hosts": hosts, "members": members or dict.fromkeys(hosts, STOPPED), **more}))
     ways = decide(s)
     found = next(one for one in ways if one.id == way)
-    return ways[0].id, found, WAYS[found.id].work(s).repairs if found.open else None
+    return ways[0].id, found, WAYS[found.id].plan_work(s).repairs if found.open else None
 
 
 @pytest.mark.parametrize("count", [1, 3])
@@ -92,10 +92,10 @@ def test_a_move_by_hand_is_finished() -> None:
 
 
 def test_the_address_is_neither_a_bridges_nor_a_translated_one() -> None:
-    (moved,) = moved_hosts(facts_of({"hosts": {"m1": at("127.0.0.1", "172.17.0.1", "10.0.1.77", "fd00::1")}}))
+    (moved,) = find_moved_hosts(facts_of({"hosts": {"m1": at("127.0.0.1", "172.17.0.1", "10.0.1.77", "fd00::1")}}))
     assert (moved.new, moved.others) == ("10.0.1.77", ("172.17.0.1",))
     behind = at("192.168.0.2") | {"services": {"services": {"etcd": {"listens": ["192.168.0.2"]}}}}
-    assert moved_hosts(facts_of({"hosts": {"m1": behind}})) == []
+    assert find_moved_hosts(facts_of({"hosts": {"m1": behind}})) == []
 
 
 SIGNS = {
@@ -155,14 +155,14 @@ def test_old_data_is_stopped_before_a_person_renews_certificates_for_a_restore(w
     if way == "readdress":
         host |= at("10.0.2.10")
     case = {"hosts": {"m1": host}, "members": {"m1": STOPPED}, "control_planes": 1}
-    went_back = Situation.of(facts_of({**case, "etcd": {"needs_restore": "it went back"}}))
-    stop, renew = WAYS[way].work(went_back).by_hand
+    went_back = Situation.from_facts(facts_of({**case, "etcd": {"needs_restore": "it went back"}}))
+    stop, renew = WAYS[way].plan_work(went_back).by_hand
     assert stop.startswith("stop etcd on m1")
     assert renew.startswith("renew them")
 
 
 def test_the_verdict_says_that_a_move_is_a_restore() -> None:
     hosts = {f"m{n}": at(f"10.0.2.{n}") for n in (1, 2, 3)}
-    s = Situation.of(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
-    screen = " ".join(Report(s, tuple(decide(s)), ()).text().split())
+    s = Situation.from_facts(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
+    screen = " ".join(TriageReport(s, tuple(decide(s)), ()).text().split())
     assert "move to the new address by a restore of member://freshest" in screen

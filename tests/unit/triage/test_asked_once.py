@@ -19,13 +19,13 @@ from runbook.sources.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.discovering import data
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import examine, membership
 from tests.support.discovered_hosts import IPS, Machines, cluster, edited, places
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain
 
 pytestmark = pytest.mark.slow
-ASKED = init.Request(tuple(IPS.values()), Ssh(), verb="triage")
+ASKED = init.InitRequest(tuple(IPS.values()), Ssh(), verb="triage")
 
 
 def triage(monkeypatch, waited=0, **changes):
@@ -34,12 +34,12 @@ def triage(monkeypatch, waited=0, **changes):
     hosts = Machines({key: m for m in machines for key in (m.ip, m.name)})
     monkeypatch.setattr(init, "connect", lambda *_: hosts)
     monkeypatch.setattr(init, "render", None)
-    monkeypatch.setattr("runbook.survey.facts.setup.STILL_TRUE", 1000)
+    monkeypatch.setattr("runbook.survey.facts.setup.ANSWERS_VALID_SECONDS", 1000)
     seen, source = init.ask_hosts(ASKED)
     seen = [replace(s, setup=replace(s.setup, read_at=s.setup.read_at - waited)) for s in seen]
-    draft = init.hosts_from(ASKED, seen, source)
-    visits = examine._visits(draft.plan(), membership.heard(draft.plan(), draft, seen), seen)
-    facts = examine._collected(hosts, visits, str)
+    draft = init.draft_hosts(ASKED, seen, source)
+    visits = examine._make_visits(draft.to_plan(), membership.find_answering_nodes(draft.to_plan(), draft, seen), seen)
+    facts = examine._run_collectors(hosts, visits, str)
     asked = ((IPS.get(host, host), plain(one)) for trip in hosts.rounds for host in trip for one in trip[host])
     return facts, Counter(asked)
 
@@ -54,7 +54,13 @@ def test_healthy_hosts_get_no_question_twice_and_none_for_a_plan(monkeypatch):
     assert all(host.member.has_leader and host.services and host.roster.members for host in facts.hosts)
     assert max(asked.values()) == 1
     assert [times(asked, word) for word in ("status", "list", node_listing.FIRST_PAGE)] == [3, 3, 1]
-    for script in (data.STAT, data.SECRET_NAMES, SEARCH, etcd_tools.MISSING, client_access.TRY):
+    for script in (
+        data.STAT,
+        data.SECRET_NAMES,
+        SEARCH,
+        etcd_tools.MISSING_TOOLS_SCRIPT,
+        client_access.TRY_CERTIFICATES_SCRIPT,
+    ):
         assert not times(asked, script)
 
 
@@ -67,7 +73,7 @@ def test_the_settings_are_not_saved(monkeypatch):
     files = edited("m1", "etcd.yaml", ("--name=m1", "--name=m1\n    - --odd=hunter2"))
     facts, _ = triage(monkeypatch, m1={"files": files})
     assert facts.hosts[0].setup.member.flag("odd") == "hunter2"
-    assert "hunter2" not in saved.text_of(facts)
+    assert "hunter2" not in saved.serialize(facts)
 
 
 @pytest.mark.parametrize("change", [("10.0.1.11:2380", "10.0.1.10:2380"), ("--name=m2", "--name=m/2")])
@@ -75,7 +81,7 @@ def test_values_that_no_plan_may_have_are_refused(change):
     machines = cluster(m2={"files": edited("m2", "etcd.yaml", change)})
     seen = surveying.survey(Machines({m.ip: m for m in machines}), places(machines))
     with pytest.raises(Refused) as refused:
-        init.hosts_from(ASKED, seen, Source())
+        init.draft_hosts(ASKED, seen, SnapshotCandidate())
     assert refused.value.reference == "discovery-no-valid-plan"
 
 

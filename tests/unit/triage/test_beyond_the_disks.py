@@ -9,53 +9,55 @@ import pytest
 
 from runbook.cluster import outside_members
 from runbook.cluster.identity import Identity
-from runbook.cluster.member_database import Written
+from runbook.cluster.member_database import StoredMember
 from runbook.etcd_files.format.content import Content
 from runbook.model.step import Result, Target
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import Data, OtherSource
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import MemberDataState, OtherSource
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import given_snapshot, unnamed_hosts
 from runbook.triage.decision import RESTORES
-from runbook.triage.disk_reading import with_own_writes
-from runbook.triage.repair_plans import keeping_history
+from runbook.triage.disk_reading import mark_members_with_own_writes
+from runbook.triage.repair_plans import with_history_kept
 from tests.support.healthy_cluster import BOUND, PLAN
 from tests.unit.triage.sketches import ASIDE, DELETED, cluster, decide, situation, warnings, work_of
 
-SNAPSHOT = Source("file:///s", revision=500)
+SNAPSHOT = SnapshotCandidate("file:///s", revision=500)
 
 
 def beside(state, **found):
     """Only m1 is named, and the snapshot has m2 too."""
     c = cluster(state, snapshot=SNAPSHOT, roster=())
-    known = outside_members.Known("m2", ("https://cp2:2380",), (), "the snapshot", outside_members.Source.SNAPSHOT)
-    return unnamed_hosts.added(c, [outside_members.Outsider(known, **found)], [HostFacts(c.members[0].node)])
+    known = outside_members.KnownMember(
+        "m2", ("https://cp2:2380",), (), "the snapshot", outside_members.MemberSource.SNAPSHOT
+    )
+    return unnamed_hosts.with_outsiders(c, [outside_members.Outsider(known, **found)], [HostFacts(c.members[0].node)])
 
 
 @pytest.mark.parametrize("state", ["empty", "wiped", "stopped"])
 def test_no_restore_is_open_beside_a_member_that_answers(state):
-    c = beside(state, members={"cp1", "cp2", "cp3"}, lists=("m1",))
+    c = beside(state, members={"cp1", "cp2", "cp3"}, listed_nodes=("m1",))
     assert [way.id for way in decide(c) if way.open] == [Cure.INVESTIGATE]
-    assert unnamed_hosts.to_name(c) == ["cp2", "cp3"]
+    assert unnamed_hosts.find_hosts_to_name(c) == ["cp2", "cp3"]
 
 
 def test_a_stopped_member_that_only_the_snapshot_knows_is_read_before_a_restore():
     c = beside("empty", is_copy=False)
     assert decide(c)[0].id not in RESTORES
-    assert unnamed_hosts.to_name(c) == ["cp2"]
+    assert unnamed_hosts.find_hosts_to_name(c) == ["cp2"]
 
 
 def test_a_copy_is_restored_and_is_not_sent_to_the_originals_hosts():
     c = beside("empty", members={"cp2", "cp3"})
-    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (Cure.SNAPSHOT, [])
+    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (Cure.SNAPSHOT, [])
     assert "member-not-named" in dict(warnings(c))
 
 
 @pytest.mark.parametrize(("set_up", "source"), [(True, SNAPSHOT.url), (False, "")])
 def test_a_snapshot_of_an_empty_cluster_is_no_source(set_up, source):
     content = Content(500, 0, 8, {"leases": 4, "namespaces": 4}, identity=Identity(True, set_up))
-    c = given_snapshot.judged(cluster("wiped", snapshot=SNAPSHOT), content)
+    c = given_snapshot.drop_empty_snapshot(cluster("wiped", snapshot=SNAPSHOT), content)
     assert decide(c)[0].source == source
     assert ("snapshot-empty" in dict(warnings(c))) != set_up
 
@@ -81,7 +83,7 @@ def test_a_hindrance_comes_first_only_where_a_run_must_change_the_host(states, k
 @pytest.mark.parametrize(("compacted", "keeper"), [(499, "m2"), (500, "")])
 def test_a_restart_first_copies_the_newest_database_that_has_a_deletion(compacted, keeper):
     c = cluster("stopped no-api no-api", deletions=DELETED, compacted=compacted)
-    assert [one.keep_history for one in keeping_history(situation(c), work_of(Cure.RESTART, c).repairs)] == [
+    assert [one.keep_history for one in with_history_kept(situation(c), work_of(Cure.RESTART, c).repairs)] == [
         keeper,
         "",
         "",
@@ -103,9 +105,9 @@ def test_a_kept_snapshot_is_a_plain_file_also_while_corrupt_members_serve():
 )
 def test_a_former_member_with_newer_data_is_left_to_a_person(listed, objection, kind):
     c = cluster("up up stopped", voters=listed)
-    former = replace(c.members[2], data=Data.FOREIGN, has_database=True)
+    former = replace(c.members[2], data=MemberDataState.FOREIGN, has_database=True)
     c = replace(c, members=(*c.members[:2], former), roster=c.roster[:listed])
-    assert [way.id for way in decide(with_own_writes(c, lambda *_: objection)) if way.open] == [kind]
+    assert [way.id for way in decide(mark_members_with_own_writes(c, lambda *_: objection)) if way.open] == [kind]
 
 
 def alone(connections="", lists="", **facts):
@@ -117,22 +119,24 @@ def alone(connections="", lists="", **facts):
         return {"m1": [Result(0, connections if "ss" in one.argv else lists) for one in asked["m1"]]}
 
     nodes, seen = [Target(replace(PLAN, nodes=(node,)), BOUND, node)], HostFacts(node)
-    return unnamed_hosts.added(c, unnamed_hosts.find(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen])
+    return unnamed_hosts.with_outsiders(
+        c, unnamed_hosts.find_unnamed_members(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen]
+    )
 
 
 @pytest.mark.parametrize("caller", ["10.0.1.11", "[::ffff:10.0.1.11]"])
 def test_a_peer_that_calls_the_wiped_host_is_found(caller):
     connections = f"ESTAB 0 0 10.0.1.10:2380 {caller}:40112 \n"
     c = alone(connections, "list https://10.0.1.11:2380 cp1 10.0.1.11 10.0.1.12")
-    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (Cure.INVESTIGATE, ["10.0.1.11", "10.0.1.12"])
+    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (Cure.INVESTIGATE, ["10.0.1.11", "10.0.1.12"])
     assert alone(connections) == alone(), "a caller without etcd is no member"
 
 
 @pytest.mark.parametrize(("count", "kind", "others"), [(1, Cure.SURVIVOR, []), (3, Cure.FENCE, ["cp2", "cp3"])])
 def test_the_members_in_an_old_copy_are_read_before_it_is_restored(count, kind, others):
-    members = tuple(Written(f"m{n}", (f"https://cp{n}:2380",), ()) for n in range(1, count + 1))
+    members = tuple(StoredMember(f"m{n}", (f"https://cp{n}:2380",), ()) for n in range(1, count + 1))
     c = alone(other_source=replace(ASIDE, members=members))
-    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (kind, others)
+    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (kind, others)
     assert count == 1 or decide(c)[1].id is Cure.RESTART
 
 

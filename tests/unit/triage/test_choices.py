@@ -14,10 +14,10 @@ from runbook.model.repairs import Add, repairs_for_journal, repairs_in_header
 from runbook.planfile.load import read
 from runbook.survey import saved
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import History, Listed, Objects
-from runbook.triage.choices import choices, taken_as_right
-from runbook.triage.history_contents import compared
-from runbook.triage.repair_plans import render
+from runbook.survey.facts.etcd import CompetingHistory, MemberListEntry, ObjectSample
+from runbook.triage.choices import assume_history_is_right, list_choices
+from runbook.triage.history_contents import compare_histories
+from runbook.triage.repair_plans import render_plan
 from runbook.triage.run import replay
 from tests.support import members as real
 from tests.support.golden import golden
@@ -29,10 +29,10 @@ def split(states, *histories, knows="", **facts):
     hosts = tuple(tuple(one.split()) for one in histories)
     c = replace(cluster(states) if isinstance(states, str) else states, dispute="two histories", histories=hosts)
     roster = tuple(one for one in c.roster if one.name in (knows or one.name))
-    ids, chosen = {one.name: one.id for one in roster}, taken_as_right(c, hosts[0])
+    ids, chosen = {one.name: one.id for one in roster}, assume_history_is_right(c, hosts[0])
     members = tuple(replace(m, id=ids.get(m.name, 0)) for m in chosen.members)
     chosen = replace(chosen, **{"members": members, "roster": roster, "voters": len(roster), **facts})
-    return replace(c, rivals=(History(hosts[0], if_chosen=chosen),))
+    return replace(c, rivals=(CompetingHistory(hosts[0], if_chosen=chosen),))
 
 
 @pytest.mark.parametrize(
@@ -51,8 +51,8 @@ def split(states, *histories, knows="", **facts):
     ],
 )
 def test_a_history_with_a_quorum_fences_and_replaces_the_others(c, entries):
-    choice = choices(situation(c))[0]
-    text = render(choice.work.repairs, choice.situation.cluster, Draft(), "why", datetime.now(UTC))
+    choice = list_choices(situation(c))[0]
+    text = render_plan(choice.work.repairs, choice.situation.cluster, Draft(), "why", datetime.now(UTC))
     plan = read(text.encode(), Path("plan.yaml"), repairs=True)[0]
     assert ", ".join(map(str, plan.repair)) == entries
     others = [name for hosts in c.histories[1:] for name in hosts]
@@ -67,27 +67,27 @@ def test_a_history_with_a_quorum_fences_and_replaces_the_others(c, entries):
         split("up up up", "m1 m2", "m3", alarms=("NOSPACE",)),
         split("up up up", "m1 m2", "m3", unconfigured=True),
         split("hash-1 hash-2 up", "m1 m2", "m3"),
-        split("up up", "m1", "m2", knows="m1", roster=(Listed(1, "m1", ("http://localhost:2380",)),)),
+        split("up up", "m1", "m2", knows="m1", roster=(MemberListEntry(1, "m1", ("http://localhost:2380",)),)),
         split("up up up silent up", "m1 m2 m3", "m5"),
         split("up up learner up", "m1 m2 m3", "m4"),
     ],
 )
 def test_a_history_that_cannot_take_members_is_restored(c):
-    choice = choices(situation(c))[0]
+    choice = list_choices(situation(c))[0]
     assert (choice.way.id, choice.way.source, choice.work.repairs) == (Cure.SURVIVOR, "member://m1?force=true", [])
 
 
 def test_no_plan_is_offered_that_would_fail():
-    full = choices(situation(split(changed(cluster("up up up"), 2, full=True), "m1 m2", "m3")))[0]
+    full = list_choices(situation(split(changed(cluster("up up up"), 2, full=True), "m1 m2", "m3")))[0]
     assert full.work.by_hand
     assert not full.work.repairs
-    c = replace(split("killed killed", "m1", "m2"), rivals=(History(("m1",), unread="no database"),))
-    assert [one.way.open for one in choices(situation(c))] == [False, True]
+    c = replace(split("killed killed", "m1", "m2"), rivals=(CompetingHistory(("m1",), unread="no database"),))
+    assert [one.way.open for one in list_choices(situation(c))] == [False, True]
 
 
 def test_a_host_that_the_plan_cannot_stop_is_named():
     c = replace(split("up up", "m1", "m2", knows="m1"), silent_hosts=("cp3",))
-    assert "cp3" in choices(situation(c))[0].work.by_hand[-1]
+    assert "cp3" in list_choices(situation(c))[0].work.by_hand[-1]
 
 
 def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
@@ -97,11 +97,11 @@ def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
 
 def test_saved_facts_show_the_histories(tmp_path):
     c = split("up up stopped", "m1 m2", "m3")
-    many = Objects(12, (("pods", 12),), tuple(f"pods/shop/{n}" for n in range(12)))
-    one, then = Objects(1, (("secrets", 1),), ("secrets/shop/key",)), "2026-04-06T02:00:00Z"
+    many = ObjectSample(12, (("pods", 12),), tuple(f"pods/shop/{n}" for n in range(12)))
+    one, then = ObjectSample(1, (("secrets", 1),), ("secrets/shop/key",)), "2026-04-06T02:00:00Z"
     first = replace(c.rivals[0], revision=900, last_write="2026-04-09T12:00:00Z", age_seconds=3, only=many)
-    second = History(("m3",), "m3", "", 700, then, 295203, then, Objects(), one)
-    (file := tmp_path / saved.NAME).write_text(saved.text_of(facts_of(replace(c, rivals=(first, second)))))
+    second = CompetingHistory(("m3",), "m3", "", 700, then, 295203, then, ObjectSample(), one)
+    (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of(replace(c, rivals=(first, second)))))
     report = replay(saved.read(file), file)
     document = json.loads(json.dumps(report.document()))
     jsonschema.validate(document, json.loads((Path(__file__).parents[3] / "schemas/triage.schema.json").read_text()))
@@ -133,9 +133,9 @@ def test_real_disks_are_compared_with_the_writes_that_only_their_logs_have(prefi
                 disk.name = name
                 disk.read_log()
             c = cluster("killed killed", histories=(("m1",), ("m2",)))
-            first, second = compared(c, disks, prefix)
+            first, second = compare_histories(c, disks, prefix)
             assert first.revision > disks[0].revision
-            damaged, alone = compared(changed(c, fault="database-damaged"), disks, prefix)
+            damaged, alone = compare_histories(changed(c, fault="database-damaged"), disks, prefix)
     assert (first.only.names, second.only.names) == (("secrets/shop/new",), ("configmaps/shop/deleted",))
     assert first.different.names == second.different.names == ("configmaps/shop/changed",)
     assert [at[8:10] for at in (first.last_write, first.newest_object, second.last_write)] == ["09", "02", "01"]
@@ -160,7 +160,7 @@ def test_a_forced_cluster_grows_only_if_its_log_has_all_writes(ends_with_a_write
         with real.disks_of([m]) as disks:
             disks[0].read_log()
             is_cut = not any(b"/last" in data for _, data in disks[0].entries.between(0, disks[0].entries.last))
-            (found,) = compared(cluster("up", histories=(("m1",),)), disks, "/registry")
+            (found,) = compare_histories(cluster("up", histories=(("m1",),)), disks, "/registry")
     c = split("forced stopped", "m1", "m2", knows="m1")
     c = replace(c, rivals=(replace(found, if_chosen=c.rivals[0].if_chosen),))
-    assert choices(situation(c))[0].way.id is (Cure.SURVIVOR if is_cut else Cure.REPLACE)
+    assert list_choices(situation(c))[0].way.id is (Cure.SURVIVOR if is_cut else Cure.REPLACE)

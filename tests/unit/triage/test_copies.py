@@ -16,23 +16,23 @@ import pytest
 from runbook.base.errors import NotFound
 from runbook.etcd_files.format.content import read as content_of
 from runbook.etcd_files.objects.index import Index
-from runbook.members.followed.restoring import of_any_tool
+from runbook.members.followed.restoring import find_bases_of_any_tool
 from runbook.model.plan import Plan
 from runbook.model.repairs import Undelete
 from runbook.model.snapshot_url import parse_reference
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.sources import earlier_backups, selection
-from runbook.sources.copies.copy import Copy, Raft
-from runbook.sources.copies.in_store import Shelf
-from runbook.sources.copies.reading import Reading
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.copies.copy import Copy, RaftPosition
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.sources.copies.reading import BackupReader
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import held_copy
 from runbook.stores.base import StoreTrouble
-from runbook.stores.files import Files
+from runbook.stores.files import LocalStore
 from runbook.survey import saved
-from runbook.triage.restores import _searched
+from runbook.triage.restores import _describe_search
 from runbook.triage.run import replay
-from runbook.triage.ways.restoring import source_of
+from runbook.triage.ways.restoring import find_source
 from tests.support import cluster_data
 from tests.support.cron_backups import write
 from tests.support.local_copies import host, listing, with_copies
@@ -83,8 +83,8 @@ def private(tmp_path, monkeypatch):
 
 @pytest.fixture
 def downloads(monkeypatch):
-    read, asked = Files.read, []
-    monkeypatch.setattr(Files, "read", lambda store, name: asked.append(name) or read(store, name))
+    read, asked = LocalStore.read, []
+    monkeypatch.setattr(LocalStore, "read", lambda store, name: asked.append(name) or read(store, name))
     return asked
 
 
@@ -157,9 +157,12 @@ def test_a_runs_snapshot_counts_unless_it_is_empty_damaged_or_older(tmp_path):
 
 def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
     nightly(tmp_path, 12)
-    survivor, reading = Copy("member://m1", revision=8000, last_write=NOW + 30, raft=Raft(restored_at=1)), Reading()
-    Shelf.of(Files(tmp_path)).read(reading, [survivor])
-    ranking = reading.ranked([survivor])
+    survivor, reading = (
+        Copy("member://m1", revision=8000, last_write=NOW + 30, raft=RaftPosition(restored_at=1)),
+        BackupReader(),
+    )
+    StoreFiles.from_store(LocalStore(tmp_path)).read(reading, [survivor])
+    ranking = reading.rank([survivor])
     assert (ranking.chosen, [one.revision for one in ranking.newer]) == (survivor, [9000])
 
 
@@ -167,7 +170,7 @@ def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
     anew = cluster_data.real(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
     nightly(tmp_path / "m1" / USUAL, 12, lambda hours: taken(hours, anew if hours < 3 else None))
     report = triage(tmp_path)
-    assert (report.ways[0].id, [one.copy.revision for one in report.newer[:2]]) == ("investigate", [9000, 8994])
+    assert (report.ways[0].id, [one.copy.revision for one in report.newer_options[:2]]) == ("investigate", [9000, 8994])
     assert stamp(3) in verdict(report).partition("Or:")[2]
 
 
@@ -175,7 +178,7 @@ def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
 def test_of_a_series_that_is_withheld_only_the_best_is_named(tmp_path, downloads, count, read):
     nightly(tmp_path / "m1" / USUAL, count)
     report = triage(tmp_path, host(tmp_path / "m1", "cp1"))
-    assert ([one.copy.revision for one in report.newer], len(downloads)) == ([9000], read)
+    assert ([one.copy.revision for one in report.newer_options], len(downloads)) == ([9000], read)
 
 
 def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
@@ -190,7 +193,7 @@ def test_a_folder_that_cannot_be_listed_does_not_block_a_snapshot_of_runbook(tmp
 
     write(tmp_path, {"own.db": taken(1), "b/2026-12-01/dump": b""})
     answer("push", tmp_path / "own.db", tmp_path / "b", "--name", "prod")
-    monkeypatch.setattr(Files, "tree", denied)
+    monkeypatch.setattr(LocalStore, "tree", denied)
     assert "2026-12-01/" in typed("verify", tmp_path / "b").stderr
 
 
@@ -198,14 +201,14 @@ def test_no_limit_of_the_search_is_silent(tmp_path):
     write(tmp_path, {f"{USUAL}/etcd.db": b"", "var/backups/1/2/3/4/5/6/7/8/etcd.db": b""})
     write(tmp_path, {f"var/backups/app/part-{number}.sql": b"" for number in range(60)})
     found = listing("backups", tmp_path, most=30)
-    deep, crowded = found.gaps("m1")
+    deep, crowded = found.warn_of_gaps("m1")
     assert [one.path for one in found.backups()] == [f"/{USUAL}/etcd.db"]
     assert ("/7/8" in deep, "/var/backups/app" in crowded) == (True, True)
 
 
 def test_a_search_without_a_result_says_what_it_saw(tmp_path):
     write(tmp_path / "m1", {"var/backups/app.sql": b"select"})
-    assert "host://m1/var/backups (1 other file)" in _searched(triage(tmp_path).situation.cluster)
+    assert "host://m1/var/backups (1 other file)" in _describe_search(triage(tmp_path).situation.cluster)
 
 
 @pytest.mark.parametrize("why", ["named", "exposed", "reset", "raw"])
@@ -218,8 +221,8 @@ def test_newer_data_that_only_a_person_may_choose_is_named_everywhere(tmp_path, 
     way, facts = report.ways[0], report.situation.facts
     assert (way.source.endswith(old), new in way.loses) == (True, True)
     assert new in verdict(report).partition("Newer:")[2]
-    assert [one.source for one in source_of(facts.etcd, way).newer_copies] == [f"host://{new}"]
-    (tmp_path / "facts.json").write_text(saved.text_of(facts))
+    assert [one.source for one in find_source(facts.etcd, way).newer_copies] == [f"host://{new}"]
+    (tmp_path / "facts.json").write_text(saved.serialize(facts))
     assert verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == verdict(report)
 
 
@@ -238,7 +241,7 @@ def test_a_snapshot_of_runbook_competes_with_the_files_beside_it(tmp_path, own, 
 def test_the_last_backup_before_a_restore_is_found_in_a_long_series(tmp_path, downloads, restored, most):
     lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
     nightly(tmp_path / "b", 100, lambda hours: taken(hours, bump=10**9) if hours < restored else taken(hours, lost))
-    newer = [one.copy.revision for one in triage(tmp_path, snapshot=tmp_path / "b").newer]
+    newer = [one.copy.revision for one in triage(tmp_path, snapshot=tmp_path / "b").newer_options]
     assert newer[:1] == ([9000 - 2 * restored] if restored < 100 else [])
     assert len(downloads) <= most
 
@@ -269,7 +272,9 @@ def test_a_time_chooses_by_content(tmp_path, form):
 def test_the_best_backup_before_a_deletion_is_of_any_tool(tmp_path, own):
     store = write(tmp_path / "b", {f"etcd-{stamp(hours)}.db": taken(hours) for hours in (7, 5, 0)})
     answer("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
-    assert earlier_backups.before(Files(store), 8996, "", Wanted()).revision == (8994 if own == 3 else 8990)
+    assert earlier_backups.find_before(LocalStore(store), 8996, "", WantedCluster()).revision == (
+        8994 if own == 3 else 8990
+    )
 
 
 def test_only_newer_deltas_of_another_tool_are_named(tmp_path):
@@ -285,7 +290,7 @@ def test_a_point_in_time_before_all_snapshots_of_runbook_begins_at_another_tools
     store = write(tmp_path / "b", {"etcd.db": taken(5)})
     answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
     for until, revisions in (("8995", [8990]), ("before-delete:namespace/shop", [8998, 8990])):
-        assert [base.sidecar.revision for base in of_any_tool(Files(store), "prod", until)] == revisions
+        assert [base.sidecar.revision for base in find_bases_of_any_tool(LocalStore(store), "prod", until)] == revisions
 
 
 def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
@@ -299,7 +304,7 @@ def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
         sources = DeletionSources(Plan("prod", ()), [], held, io.StringIO(), reader)
         (deletion,) = sources.find_deletions(Undelete("configmap/a/gone", source=url))
         assert key in deletion.objects
-        assert stamp(2) in deletion.about.notes[-1]["saw"]
+        assert stamp(2) in deletion.metadata.notes[-1]["saw"]
         with pytest.raises(NotFound):
             sources.find_deletions(Undelete("configmap/a/typo", source=url))
 
@@ -307,12 +312,12 @@ def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
 def test_the_hosts_addresses_tell_a_stores_latest_backup_from_a_clones(tmp_path):
     for name, hours, bump in [("prod", 3, 0), ("staging", 1, 10**9)]:
         write(tmp_path / "b" / name, {"etcd.db": taken(hours, bump=bump, members=members_at(name))})
-    store = Files(tmp_path / "b")
-    wanted = Wanted([replace(cluster("wiped").members[0].node, peer_urls=("https://prod:2380",))])
+    store = LocalStore(tmp_path / "b")
+    wanted = WantedCluster([replace(cluster("wiped").members[0].node, peer_urls=("https://prod:2380",))])
     latest = parse_reference(f"{store.url}?latest=verified")
     assert selection.find(store, latest, datetime.now(UTC), wanted=wanted).name == "prod/etcd.db"
-    assert next(of_any_tool(store, "prod", "", wanted=wanted)).sidecar.name == "prod/etcd.db"
-    assert earlier_backups.before(store, 10**10, "", wanted).revision == 8994
+    assert next(find_bases_of_any_tool(store, "prod", "", wanted=wanted)).sidecar.name == "prod/etcd.db"
+    assert earlier_backups.find_before(store, 10**10, "", wanted).revision == 8994
 
 
 def test_a_newer_snapshot_without_its_metadata_file_is_named(tmp_path):
@@ -332,8 +337,8 @@ def test_a_clones_writes_are_not_offered_as_the_clusters_own(tmp_path):
     way = report.ways[0]
     assert way.source == "host://m1/backup/prod/etcd.db"
     assert "staging/etcd.db (perhaps of another cluster)" in way.loses
-    assert "clone" in report.newer[0].copy.reason
-    assert [copy.other_cluster for copy in source_of(report.situation.cluster, way).newer_copies] == [True]
+    assert "clone" in report.newer_options[0].copy.reason
+    assert [copy.other_cluster for copy in find_source(report.situation.cluster, way).newer_copies] == [True]
 
 
 def test_without_hosts_the_latest_backup_warns_that_it_may_be_a_clones(tmp_path):
@@ -347,8 +352,8 @@ def test_every_fork_has_a_way_to_restore_it(tmp_path):
         own_write = {f"/registry/secrets/a/{name}".encode(): b"{}"}
         write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real() | own_write)})
     report = triage(tmp_path, snapshot=tmp_path / "m1/backup/a/etcd.db")
-    assert len(report.newer) == 7
-    assert all(newer.way and "/a/etcd.db" in str(newer.copy.lacks) for newer in report.newer)
+    assert len(report.newer_options) == 7
+    assert all(newer.way and "/a/etcd.db" in str(newer.copy.lacks) for newer in report.newer_options)
 
 
 def test_the_last_snapshot_before_a_restore_is_found_although_the_revisions_never_fell(tmp_path):
@@ -358,21 +363,21 @@ def test_the_last_snapshot_before_a_restore_is_found_although_the_revisions_neve
     for hours in reversed(range(12)):
         content = taken(hours, restored_at=8981) if hours < 4 else taken(hours, lost, restored_at=0)
         answer("push", write(tmp_path, {f"{hours}.db": content}) / f"{hours}.db", store, "--name", "prod")
-    assert triage(tmp_path, snapshot=store).newer[0].copy.revision == 8992
+    assert triage(tmp_path, snapshot=store).newer_options[0].copy.revision == 8992
     answer("push", write(tmp_path, {"new.db": taken(0, bump=10**9)}) / "new.db", store, "--name", "prod")
     assert 8992 in [copy.revision for copy in triage(tmp_path, snapshot=store).situation.cluster.copies]
 
 
 def test_a_later_file_that_cannot_be_fetched_does_not_block_a_time(tmp_path, monkeypatch):
     nightly(tmp_path / "b", 4)
-    read = Files.read
+    read = LocalStore.read
 
     def archived(store, name):
         if stamp(1) in name:
             raise StoreTrouble("it is archived", "")
         return read(store, name)
 
-    monkeypatch.setattr(Files, "read", archived)
+    monkeypatch.setattr(LocalStore, "read", archived)
     url = f"file://{tmp_path}/b?at={stamp(1.5, '%Y-%m-%dT%H:%M:%SZ')}"
     assert answer("verify", url)["revision"] == 8996
     assert stamp(1) in typed("verify", url).output

@@ -14,16 +14,16 @@ from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.cli.triage import triage
 from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.history import Event
+from runbook.members.recovery.history import LogEvent
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data, Deletion
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import MemberDataState, NamespaceDeletion
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.decision import RESTORES
-from runbook.triage.deletions import deletions
-from runbook.triage.member_data import judge
-from runbook.triage.report import Report
-from runbook.triage.way import Loss
-from runbook.triage.ways.investigate import investigation
+from runbook.triage.deletions import find_deletions
+from runbook.triage.member_data import judge_disks
+from runbook.triage.report import TriageReport
+from runbook.triage.way import LostWrites
+from runbook.triage.ways.investigate import list_investigation_steps
 from tests.support.golden import golden
 from tests.unit.triage.sketches import (
     ASIDE,
@@ -42,14 +42,14 @@ from tests.unit.triage.sketches import (
 @pytest.mark.parametrize(
     ("states", "facts", "ways"),
     [
-        ("up up up", {"snapshot": Source("file:///s")}, "nothing snapshot"),
+        ("up up up", {"snapshot": SnapshotCandidate("file:///s")}, "nothing snapshot"),
         ("up no-ssh no-ssh", {}, "nothing"),
         ("up up no-api", {}, "restart"),
         ("up up silent", {}, "restart replace-member"),
         ("waits waits waits", {}, "investigate survivor"),
         ("waits silent silent", {}, "restart survivor"),
         ("empty silent silent", {}, "restart snapshot"),
-        ("wiped wiped silent", {"snapshot": Source("file:///s")}, "restart snapshot"),
+        ("wiped wiped silent", {"snapshot": SnapshotCandidate("file:///s")}, "restart snapshot"),
         ("wiped wiped wiped stopped silent", {}, "restart survivor"),
         ("wiped wiped wiped stopped silent", {"complete": True}, "survivor"),
         ("wiped stopped waits", {}, "restart survivor"),
@@ -78,16 +78,20 @@ from tests.unit.triage.sketches import (
         ("removed stopped stopped stopped", {"voters": 3, "voters_at_start": 4}, "restart survivor"),
         ("removed stopped stopped wiped", {"voters": 3, "voters_at_start": 4}, "survivor"),
         ("removed stopped stopped silent", {"voters": 3, "voters_at_start": 4}, "restart survivor"),
-        ("empty wiped stopped", {"snapshot": Source("file:///s")}, "survivor snapshot fence"),
+        ("empty wiped stopped", {"snapshot": SnapshotCandidate("file:///s")}, "survivor snapshot fence"),
         ("up up up", {"deletions": DELETED}, "nothing undelete point-in-time"),
-        ("up", {"deletions": DELETED, "snapshot": Source("file:///s")}, "nothing undelete point-in-time snapshot"),
+        (
+            "up",
+            {"deletions": DELETED, "snapshot": SnapshotCandidate("file:///s")},
+            "nothing undelete point-in-time snapshot",
+        ),
         ("up up wiped", {"deletions": DELETED}, "replace-member undelete point-in-time"),
         ("up up slow-api", {"deletions": DELETED}, "investigate undelete point-in-time"),
         ("up", {"deletions": DELETED, "alarms": ("NOSPACE",)}, "clear-alarm point-in-time"),
         ("expired", {"deletions": DELETED}, "renew-certificates undelete point-in-time"),
         ("stopped", {"deletions": DELETED}, "restart survivor point-in-time"),
         ("waits wiped wiped", {"deletions": DELETED}, "survivor point-in-time"),
-        ("wiped", {"deletions": DELETED, "snapshot": Source("file:///s")}, "snapshot point-in-time"),
+        ("wiped", {"deletions": DELETED, "snapshot": SnapshotCandidate("file:///s")}, "snapshot point-in-time"),
         ("wiped", {"deletions": DELETED, "other_source": replace(ASIDE, has_log=True)}, "survivor point-in-time"),
         ("up up up", {"deletions": NEEDED}, "undelete point-in-time"),
         ("up up up", {"deletions": (replace(NEEDED[0], in_wide_range=True),)}, "point-in-time"),
@@ -127,9 +131,21 @@ from tests.unit.triage.sketches import (
         ("kubelet-loops", {}, "investigate"),
         ("kubelet-expired up up", {}, "renew-certificates restart"),
         ("empty", {"other_source": ASIDE}, "survivor fence"),
-        ("empty", {"other_source": ASIDE, "snapshot": Source("file:///s", revision=600)}, "survivor snapshot fence"),
-        ("empty", {"other_source": ASIDE, "snapshot": Source("file:///s", revision=800)}, "snapshot survivor fence"),
-        ("up", {"unconfigured": True, "snapshot": Source("file:///s", revision=5000)}, "investigate snapshot"),
+        (
+            "empty",
+            {"other_source": ASIDE, "snapshot": SnapshotCandidate("file:///s", revision=600)},
+            "survivor snapshot fence",
+        ),
+        (
+            "empty",
+            {"other_source": ASIDE, "snapshot": SnapshotCandidate("file:///s", revision=800)},
+            "snapshot survivor fence",
+        ),
+        (
+            "up",
+            {"unconfigured": True, "snapshot": SnapshotCandidate("file:///s", revision=5000)},
+            "investigate snapshot",
+        ),
         ("empty wiped wiped", {}, "snapshot"),
         ("empty", {}, "snapshot"),
     ],
@@ -150,7 +166,7 @@ def test_the_open_ways_in_their_order(states: str, facts: dict[str, Any], ways: 
     ],
 )
 def test_the_source_for_a_deletion(taken: int | None, compacted: int, kind: Cure, source: str) -> None:
-    snapshot = Source("s3://b/?latest", revision=taken)
+    snapshot = SnapshotCandidate("s3://b/?latest", revision=taken)
     way = restore(cluster("up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300))
     assert (way.id, way.source) == (kind, source)
 
@@ -158,20 +174,20 @@ def test_the_source_for_a_deletion(taken: int | None, compacted: int, kind: Cure
 def test_a_deletion_counts_from_its_start_and_only_if_it_is_recent() -> None:
     log = ["delete namespaces/old", "terminate namespaces/a", "delete pods/a/p", "delete namespaces/a", "put pods/b/p"]
     changes = (
-        Event(n, True, n * 100, verb, f"/registry/{key}".encode(), b"", 0)
+        LogEvent(n, True, n * 100, verb, f"/registry/{key}".encode(), b"", 0)
         for n, (verb, key) in enumerate(map(str.split, log), 1)
     )
-    assert deletions(changes, 150) == (1, (Deletion("a", 2, "1970-01-01T00:03:20Z", 1),))
+    assert find_deletions(changes, 150) == (1, (NamespaceDeletion("a", 2, "1970-01-01T00:03:20Z", 1),))
 
 
 def restore(c):
     return next(way for way in decide(c) if way.id in RESTORES)
 
 
-def events(*lines: str) -> list[Event]:
+def events(*lines: str) -> list[LogEvent]:
     """Each line is ``SECONDS VERB KEY``."""
     return [
-        Event(n, True, int(at), verb, f"/registry/{key}".encode(), b"", 0)
+        LogEvent(n, True, int(at), verb, f"/registry/{key}".encode(), b"", 0)
         for n, (at, verb, key) in enumerate(map(str.split, lines), 1)
     ]
 
@@ -187,32 +203,32 @@ def events(*lines: str) -> list[Event]:
     ],
 )
 def test_the_restore_goes_back_before_the_first_of_a_burst(log: list[str], target: str) -> None:
-    c = cluster("up", deletions=deletions(events(*log), 0)[1])
+    c = cluster("up", deletions=find_deletions(events(*log), 0)[1])
     assert restore(c).source == f"member://freshest?until=before-delete:namespace/{target}"
     assert ("more-deletions" in dict(warnings(c))) == ("ci" in log[0])
 
 
 def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
-    found = deletions(events("1 put pods/x/p", "9 delete namespaces/a", "9 delete namespaces/b"), 0)[1]
+    found = find_deletions(events("1 put pods/x/p", "9 delete namespaces/a", "9 delete namespaces/b"), 0)[1]
     assert restore(cluster("up", deletions=found, compacted=2)).source.endswith("namespace/b")
 
 
 def test_kubeadms_config_map_counts_with_those_that_went_just_before_it() -> None:
     maps = "configmaps/kube-system"
     log = events(f"10 delete {maps}/old", f"90 delete {maps}/coredns", f"91 delete {maps}/kubeadm-config")
-    assert [one.target for one in deletions(log, 0)[1]] == [f"/registry/{maps}/coredns"]
-    assert not deletions(log[:2], 0)[1]
-    assert not deletions([*log, *events(f"99 create {maps}/kubeadm-config")], 0)[1]
-    whole = Event(5, True, 9, "delete-range", b"/registry/configmaps/", b"/registry/configmaps0", 0)
-    assert [one.target for one in deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
-    assert [deletions(one, 0)[1][0].in_wide_range for one in (log, [*log[:2], whole])] == [False, True]
+    assert [one.target for one in find_deletions(log, 0)[1]] == [f"/registry/{maps}/coredns"]
+    assert not find_deletions(log[:2], 0)[1]
+    assert not find_deletions([*log, *events(f"99 create {maps}/kubeadm-config")], 0)[1]
+    whole = LogEvent(5, True, 9, "delete-range", b"/registry/configmaps/", b"/registry/configmaps0", 0)
+    assert [one.target for one in find_deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
+    assert [find_deletions(one, 0)[1][0].in_wide_range for one in (log, [*log[:2], whole])] == [False, True]
 
 
 def test_a_failed_read_condemns_no_member_that_serves(tmp_path: Path) -> None:
     unread = CopiedDisk(tmp_path, "m1")
-    assert decide(judge(cluster("up", survivor=""), [unread], {}, 0))[0].id is Cure.NOTHING
-    waiting = cluster("waits", survivor="", snapshot=Source("file:///s"))
-    assert decide(judge(waiting, [unread], {}, 0))[0].id is Cure.SNAPSHOT
+    assert decide(judge_disks(cluster("up", survivor=""), [unread], {}, 0))[0].id is Cure.NOTHING
+    waiting = cluster("waits", survivor="", snapshot=SnapshotCandidate("file:///s"))
+    assert decide(judge_disks(waiting, [unread], {}, 0))[0].id is Cure.SNAPSHOT
     unread.close()
 
 
@@ -231,12 +247,12 @@ def test_wording() -> None:
     golden("\n\n".join(report(c).text(Screen(80, 24), explain=True) for c in clusters))
 
 
-@pytest.mark.parametrize("data", [Data.EMPTY, Data.FOREIGN])
-def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quorum(data: Data) -> None:
+@pytest.mark.parametrize("data", [MemberDataState.EMPTY, MemberDataState.FOREIGN])
+def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quorum(data: MemberDataState) -> None:
     c = cluster("empty waits waits")
     c = replace(c, members=(replace(c.members[0], data=data), *c.members[1:]))
     own, waiting = (
-        re.split(" {2,}", row)[2] for row in Report(situation(c), tuple(decide(c)), ()).text().splitlines()[1:3]
+        re.split(" {2,}", row)[2] for row in TriageReport(situation(c), tuple(decide(c)), ()).text().splitlines()[1:3]
     )
     assert own != waiting
     golden(own, waiting)
@@ -246,24 +262,24 @@ def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quo
 def test_the_last_screen_has_all_steps(commands: tuple[str, ...]) -> None:
     c = cluster("up up no-api")
     way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
-    golden(Report(situation(c), (way,), ()).text().rpartition("Verdict")[2])
+    golden(TriageReport(situation(c), (way,), ()).text().rpartition("Verdict")[2])
 
 
 @pytest.mark.parametrize(
     ("states", "facts", "losses"),
     [
         ("up up wiped", {}, []),
-        ("empty up up", {}, [Loss("empty-cluster", ("m1",))]),
-        ("waits wiped wiped", {"deletions": NEEDED}, [Loss("after-revision", revision=499)]),
-        ("wiped", {"other_source": ASIDE}, [Loss("after-revision", revision=700)]),
+        ("empty up up", {}, [LostWrites("empty-cluster", ("m1",))]),
+        ("waits wiped wiped", {"deletions": NEEDED}, [LostWrites("after-revision", revision=499)]),
+        ("wiped", {"other_source": ASIDE}, [LostWrites("after-revision", revision=700)]),
         (
             "empty",
-            {"snapshot": Source("file:///s", revision=5)},
-            [Loss("after-revision", (), 5), Loss("empty-cluster", ("m1",))],
+            {"snapshot": SnapshotCandidate("file:///s", revision=5)},
+            [LostWrites("after-revision", (), 5), LostWrites("empty-cluster", ("m1",))],
         ),
     ],
 )
-def test_the_losses_for_programs(states: str, facts: dict[str, Any], losses: list[Loss]) -> None:
+def test_the_losses_for_programs(states: str, facts: dict[str, Any], losses: list[LostWrites]) -> None:
     assert list(decide(cluster(states, **facts))[0].losses) == losses
 
 
@@ -288,12 +304,12 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
     first, *others = (found := cluster(states)).members
     first = replace(first, lost_files=("/etc/kubernetes/pki/etcd/peer.key",))
     assert decide(replace(found, members=(first, *others)))[0].id is Cure.RENEW
-    wrong = replace(found, members=(replace(first, data=Data.FOREIGN), *others))
+    wrong = replace(found, members=(replace(first, data=MemberDataState.FOREIGN), *others))
     assert Cure.RENEW not in [way.id for way in decide(wrong) if way.open]
 
 
-@pytest.mark.parametrize("snapshot", [Source(), Source("file:///s", revision=400)])
-def test_a_routine_deletion_changes_no_recommendation(snapshot: Source) -> None:
+@pytest.mark.parametrize("snapshot", [SnapshotCandidate(), SnapshotCandidate("file:///s", revision=400)])
+def test_a_routine_deletion_changes_no_recommendation(snapshot: SnapshotCandidate) -> None:
     for states in STATES:
         for others in ("up up", "wiped stopped", "wiped wiped"):
             c = cluster(f"{states} {others}", snapshot=snapshot)
@@ -303,18 +319,18 @@ def test_a_routine_deletion_changes_no_recommendation(snapshot: Source) -> None:
 
 def test_a_namespace_that_exists_again_is_no_deletion() -> None:
     log = events("1 terminate namespaces/a", "2 delete namespaces/a", "3 create namespaces/a", "4 delete namespaces/a")
-    assert [[one.revision for one in deletions(log[:end], 0)[1]] for end in (2, 3, 4)] == [[1], [], [4]]
+    assert [[one.revision for one in find_deletions(log[:end], 0)[1]] for end in (2, 3, 4)] == [[1], [], [4]]
 
 
 def test_a_later_routine_deletion_does_not_hide_that_of_a_needed_object() -> None:
-    c = cluster("up", deletions=(*NEEDED, Deletion("ci", 800, "", 0)))
+    c = cluster("up", deletions=(*NEEDED, NamespaceDeletion("ci", 800, "", 0)))
     assert restore(c).source.endswith("kubeadm-config")
 
 
 def test_the_verdict_names_a_deletion_and_its_undo() -> None:
     c, undo = cluster("up", deletions=DELETED), "runbook run plans/undelete.yaml"
     nothing, undelete = decide(c)[:2]
-    text = Report(situation(c), (nothing, replace(undelete, steps=(NextStep(undo),))), ()).text()
+    text = TriageReport(situation(c), (nothing, replace(undelete, steps=(NextStep(undo),))), ()).text()
     verdict = text[text.index("Verdict: do nothing") :]
     assert ("payments" in verdict, undo in verdict) == (True, True)
 
@@ -322,12 +338,12 @@ def test_the_verdict_names_a_deletion_and_its_undo() -> None:
 @pytest.mark.parametrize("taken", [None, 600, 800])
 @pytest.mark.parametrize("deleted", [(), NEEDED])
 def test_older_data_is_not_recommended_beside_a_disk_without_a_verdict(taken, deleted):
-    snapshot = Source("file:///s", revision=taken) if taken else Source()
+    snapshot = SnapshotCandidate("file:///s", revision=taken) if taken else SnapshotCandidate()
     c = cluster("wiped wiped wiped", other_source=ASIDE, snapshot=snapshot, deletions=deleted)
     *lost, last = c.members
-    damaged = replace(c, members=(*lost, replace(last, data=Data.DAMAGED)))
-    unjudged = replace(c, members=(*lost, replace(last, data=Data.UNKNOWN, unverified=True)))
+    damaged = replace(c, members=(*lost, replace(last, data=MemberDataState.DAMAGED)))
+    unjudged = replace(c, members=(*lost, replace(last, data=MemberDataState.UNKNOWN, unverified=True)))
     first, second, *_ = decide(unjudged)
     assert (first.id, second.id, second.open) == (Cure.INVESTIGATE, decide(damaged)[0].id, True)
     assert "m3" in first.why
-    assert "m3" in str(list(investigation(situation(unjudged))))
+    assert "m3" in str(list(list_investigation_steps(situation(unjudged))))

@@ -9,19 +9,24 @@ import pytest
 
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.facts.etcd import Data
+from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import depth, etcd_hashes
 from tests.unit.triage.sketches import DELETED, NEEDED, cluster, decide, situation
 
 
 def unread(states, **facts):
-    c, large = cluster(states, **facts), {"data": Data.UNKNOWN, "unread": True, "unverified": True, "hash": None}
-    return replace(c, members=tuple(replace(m, **large) if m.data is Data.INTACT else m for m in c.members))
+    c, large = (
+        cluster(states, **facts),
+        {"data": MemberDataState.UNKNOWN, "unread": True, "unverified": True, "hash": None},
+    )
+    return replace(c, members=tuple(replace(m, **large) if m.data is MemberDataState.INTACT else m for m in c.members))
 
 
 def reads(c) -> bool:
     return (
-        depth.is_in_doubt(situation(c)) or depth.gives_data_up(situation(c)) or depth.starts_a_last_copy(situation(c))
+        depth.is_data_in_doubt(situation(c))
+        or depth.gives_data_up(situation(c))
+        or depth.starts_last_copy(situation(c))
     )
 
 
@@ -109,7 +114,7 @@ def test_fresh_hashes_spare_the_quorum_unless_the_repair_takes_them_too(states, 
         [Target(plan, RunInputs(), node) for node in plan.nodes],
         depth.is_hashed_by_its_repair(situation(c)),
     )
-    c = etcd_hashes.compared(c, etcds, nodes, fresh=bool(fresh), for_repair=for_repair)
+    c = etcd_hashes.compare_hashes(c, etcds, nodes, fresh=bool(fresh), for_repair=for_repair)
     assert (etcds.scans, [m.verified_by or m.data for m in c.members]) == (scans.split(), data.split())
     assert reads(c) == doubt
 
@@ -125,7 +130,9 @@ def test_fresh_hashes_spare_the_quorum_unless_the_repair_takes_them_too(states, 
 def test_old_hashes_can_only_show_a_difference(kept, fresh, data):
     c, etcds = unread("up up up"), Etcds(kept, fresh, age=86_400)
     plan = Plan("triage", tuple(m.node for m in c.members))
-    c = etcd_hashes.compared(c, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh))
+    c = etcd_hashes.compare_hashes(
+        c, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh)
+    )
     assert [m.verified_by or m.data for m in c.members] == data.split()
 
 
@@ -134,5 +141,5 @@ def test_recent_hashes_of_all_members_spare_a_healthy_cluster_the_fresh_ones(kep
     c, etcds = unread("up up up"), Etcds(kept, "222", age=age)
     plan = Plan("triage", tuple(m.node for m in c.members))
     nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
-    c = etcd_hashes.compared(c, etcds, nodes, fresh=True, is_well=decide(c)[0].id == "nothing")
+    c = etcd_hashes.compare_hashes(c, etcds, nodes, fresh=True, is_healthy=decide(c)[0].id == "nothing")
     assert (len(etcds.scans), [gap.id for gap in c.not_checked]) == (scans, [] if scans else ["recent-writes"])

@@ -11,7 +11,7 @@ from runbook.base.errors import Refused
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from runbook.survey.cause import Cure
 from runbook.triage import history_contents
-from runbook.triage.choices import choices
+from runbook.triage.choices import list_choices
 from tests.support import members as real
 from tests.unit.members.recovery.test_at_the_stop import count
 from tests.unit.triage.sketches import decide, situation
@@ -95,11 +95,11 @@ def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
     with restored(backups, taken) as members:
         compact_and_stop(members)
     c = judged(members, "up up up", m1=True, m2=True, m3=True)
-    assert (decide(c)[0].id, c.histories, c.broken) == (Cure.INVESTIGATE, (("m3",), ("m1", "m2")), [])
+    assert (decide(c)[0].id, c.histories, c.broken_members) == (Cure.INVESTIGATE, (("m3",), ("m1", "m2")), [])
     assert "intact" not in [m.data for m in c.members[:2]]
-    assert choices(situation(c))[0].way.source == "member://m3?force=true"
+    assert list_choices(situation(c))[0].way.source == "member://m3?force=true"
     with real.disks_of(members) as disks:
-        assert [side.only.count for side in history_contents.compared(c, disks, "/registry")] == [5, 0]
+        assert [side.only.count for side in history_contents.compare_histories(c, disks, "/registry")] == [5, 0]
     for choose in (real.recover, source_of_a_rollback):
         with pytest.raises(Refused) as refused:
             choose(members)

@@ -7,26 +7,26 @@ from dataclasses import replace
 import pytest
 
 from runbook.survey.cause import Cure
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.decision import with_fence_first
 from tests.unit.triage.sketches import REPAIRS, STATES, changed, cluster, decide, work_of
 
-SNAPSHOT = Source("file:///s", revision=500)
+SNAPSHOT = SnapshotCandidate("file:///s", revision=500)
 
 
 @pytest.mark.parametrize(
     ("states", "snapshot", "fenced"),
     [
-        ("empty wiped expired", Source(), ["m1", "m2"]),
-        ("wiped empty bad-flag", Source(), ["m2", "m1"]),
-        ("empty empty moved", Source(), ["m1", "m2"]),
-        ("empty reset expired", Source(), ["m1"]),
-        ("empty stopped stopped", Source(), ["m1"]),
+        ("empty wiped expired", SnapshotCandidate(), ["m1", "m2"]),
+        ("wiped empty bad-flag", SnapshotCandidate(), ["m2", "m1"]),
+        ("empty empty moved", SnapshotCandidate(), ["m1", "m2"]),
+        ("empty reset expired", SnapshotCandidate(), ["m1"]),
+        ("empty stopped stopped", SnapshotCandidate(), ["m1"]),
         ("empty bad-disk wiped", SNAPSHOT, ["m1", "m3"]),
         ("empty silent silent", SNAPSHOT, []),
-        ("empty wiped wiped", Source(), []),
-        ("fenced-empty fenced-empty expired", Source(), []),
-        ("wiped wiped expired", Source(), []),
+        ("empty wiped wiped", SnapshotCandidate(), []),
+        ("fenced-empty fenced-empty expired", SnapshotCandidate(), []),
+        ("wiped wiped expired", SnapshotCandidate(), []),
     ],
 )
 def test_the_hosts_that_are_fenced_before_any_other_work(states, snapshot, fenced):

@@ -9,16 +9,16 @@ from runbook.planfile.repair import MAX_REPAIRS
 from runbook.survey.analyzing import ANALYZER_FAILED
 from runbook.survey.cause import Cure
 from runbook.survey.facts import NotChecked
-from runbook.survey.facts.etcd import COPIED, Advice, Data, Unnamed
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import COPIED, Advice, MemberDataState, UnnamedMember
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import decision
 from runbook.triage.situation import Situation
-from runbook.triage.ways.investigate import afterwards
+from runbook.triage.ways.investigate import list_restarts_afterwards
 from tests.support.golden import golden
 from tests.unit.triage.sketches import ASIDE, DELETED, NEEDED, changed, cluster, decide, facts_of, situation, work_of
 
-SNAPSHOT = Source("file:///s", revision=400)
-ELSEWHERE = (Unnamed("cp9", "cp9 answers", True),)
+SNAPSHOT = SnapshotCandidate("file:///s", revision=400)
+ELSEWHERE = (UnnamedMember("cp9", "cp9 answers", True),)
 UNMOUNTED = Advice("data-disk-unmounted", "a disk is not mounted", "mount it")
 NO_PLAN = Advice("etcd-external", "etcd is external", "name its hosts")
 DISPUTE = {"dispute": "two histories", "histories": (("m1",), ("m2",))}
@@ -56,7 +56,7 @@ def external(states):
         (first_differs("fenced hash-1 diverged"), "investigate"),
         (first_differs("killed hash-1 diverged", {"dangers": ("it wipes the data",)}), "investigate"),
         (cluster("killed up wiped"), "restart"),
-        (first_differs("waits killed killed", {"data": Data.CORRUPT, "fault": "hash-differs"}), "survivor"),
+        (first_differs("waits killed killed", {"data": MemberDataState.CORRUPT, "fault": "hash-differs"}), "survivor"),
         (first_differs("empty", {"answers": False}, snapshot=SNAPSHOT), "snapshot"),
         (cluster("up", began_empty=True, deletions=NEEDED), "investigate undelete point-in-time"),
         (cluster("up wiped wiped", began_empty=True), "investigate survivor"),
@@ -64,7 +64,9 @@ def external(states):
         (cluster("moved wiped wiped", snapshot=SNAPSHOT), "investigate snapshot"),
         (cluster("no-api wiped wiped"), "survivor"),
         (
-            first_differs("reset up up", {"data": Data.DAMAGED, "blank": True, "lost_files": ("etcd/ca.crt",)}),
+            first_differs(
+                "reset up up", {"data": MemberDataState.DAMAGED, "blank": True, "lost_files": ("etcd/ca.crt",)}
+            ),
             "replace-member investigate",
         ),
         (
@@ -107,31 +109,31 @@ def test_a_renewal_starts_only_a_host_with_the_right_data(state, starts):
 
 @pytest.mark.parametrize(("fault", "starts"), [(COPIED, False), ("database-damaged", True)])
 def test_a_renewal_does_not_start_a_member_that_would_pose_as_another(fault, starts):
-    c = first_differs("killed wiped wiped", EXPIRED | {"data": Data.DAMAGED, "fault": fault})
+    c = first_differs("killed wiped wiped", EXPIRED | {"data": MemberDataState.DAMAGED, "fault": fault})
     (renewal,) = work_of(Cure.RENEW, c).repairs
     assert renewal.may_start_etcd == starts
 
 
 @pytest.mark.parametrize("c", [cluster("crashes hash-1 hash-2"), cluster("crashes wiped wiped"), cluster("bad-flag")])
 def test_nothing_is_started_after_an_investigation_with_doubtful_data_or_on_an_unfit_host(c):
-    assert afterwards(situation(c)) == []
+    assert list_restarts_afterwards(situation(c)) == []
 
 
 @pytest.mark.parametrize("c", [cluster("wiped", unnamed=ELSEWHERE), first_differs("empty", {"unexamined": UNMOUNTED})])
 def test_data_that_only_looks_lost_needs_no_restore(c):
-    assert decision.restore_is_no_cure(situation(c))
+    assert decision.is_restore_needless(situation(c))
 
 
 @pytest.mark.parametrize("has_database", [True, False])
 def test_without_a_plan_only_a_database_rules_a_restore_out(has_database):
     facts = facts_of(cluster("stopped", no_plan=NO_PLAN))
     hosts = facts.hosts if has_database else (replace(facts.hosts[0], disks=None),)
-    assert decision.restore_is_no_cure(Situation.of(replace(facts, hosts=hosts))) == has_database
+    assert decision.is_restore_needless(Situation.from_facts(replace(facts, hosts=hosts))) == has_database
 
 
 def test_a_host_that_has_left_the_cluster_has_no_fault():
     facts = replace(facts_of(cluster("up up up reset")), etcd=cluster("up up up"))
-    assert decision.decide(Situation.of(facts))[0].id is Cure.NOTHING
+    assert decision.decide(Situation.from_facts(facts))[0].id is Cure.NOTHING
 
 
 @pytest.mark.parametrize(
@@ -162,7 +164,7 @@ def test_the_lack_of_evidence_is_no_health():
         replace(facts, hosts=(replace(facts.hosts[0], api=None),)),
         replace(facts, etcd=replace(facts.etcd, members=(), clients=facts.etcd.members)),
     ):
-        assert decision.decide(Situation.of(blind))[0].id is Cure.INVESTIGATE
+        assert decision.decide(Situation.from_facts(blind))[0].id is Cure.INVESTIGATE
 
 
 @pytest.mark.parametrize(
@@ -182,7 +184,7 @@ def test_what_is_promised_of_the_data():
         cluster("fenced-empty up up"),
         cluster("up learner", voters=1),
         cluster("waits wiped wiped", complete=True),
-        first_differs("wiped waits wiped", {"data": Data.DAMAGED, "fault": "log-damaged"}),
+        first_differs("wiped waits wiped", {"data": MemberDataState.DAMAGED, "fault": "log-damaged"}),
         cluster("up", no_plan=NO_PLAN),
     )
     golden(*(f"{way.why} / {way.loses}" for way, *_ in map(decide, clusters)))

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.sources.copies.copy import Kind, State
+from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.survey import saved
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data, LastHistory
-from runbook.survey.facts.snapshot import FoundCopy, Source
-from runbook.triage.choices import only_choice
-from runbook.triage.history_contents import compared
+from runbook.survey.facts.etcd import LastHistory, MemberDataState
+from runbook.survey.facts.snapshot import FoundCopy, SnapshotCandidate
+from runbook.triage.choices import find_only_choice
+from runbook.triage.history_contents import compare_histories
 from runbook.triage.last_history import with_last_history
-from runbook.triage.member_data import judge
+from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
 from tests.unit.members.recovery.test_passed_over import WIPED, Host, disks_of
 from tests.unit.triage.sketches import changed, cluster, decide, facts_of, situation
@@ -20,22 +20,22 @@ from tests.unit.triage.test_choices import split
 
 FORCED = Host("forced", 0, 40, 3, removed=(2, 3))
 RUINED = Host("old", 25, 25, damaged=True)
-BACKUP = FoundCopy("file:///b.db", Kind.BACKUP, State.VERIFIED, "", snapshot=Source("file:///b.db"))
+BACKUP = FoundCopy("file:///b.db", CopyKind.BACKUP, CopyState.VERIFIED, "", snapshot=SnapshotCandidate("file:///b.db"))
 
 
 def examined(place, third=RUINED, change=lambda c: c):
     with disks_of(place, (FORCED, WIPED, third)) as disks:
         for disk in disks:
             disk.read_log()
-        c = judge(changed(cluster("killed wiped killed"), 2, has_database=bool(third.database)), disks, {}, 0)
+        c = judge_disks(changed(cluster("killed wiped killed"), 2, has_database=bool(third.database)), disks, {}, 0)
         assert c.dispute
-        return with_last_history(change(replace(c, rivals=tuple(compared(c, disks, "/registry")))), disks)
+        return with_last_history(change(replace(c, rivals=tuple(compare_histories(c, disks, "/registry")))), disks)
 
 
 @pytest.mark.parametrize("third", [RUINED, Host("old", 25)], ids=["damaged", "gone"])
 def test_the_only_usable_history_is_recommended(tmp_path, third):
-    file = tmp_path / saved.NAME
-    file.write_text(saved.text_of(facts_of(examined(tmp_path, third))))
+    file = tmp_path / saved.FILE_NAME
+    file.write_text(saved.serialize(facts_of(examined(tmp_path, third))))
     report = replay(saved.read(file), file)
     way = report.ways[0]
     assert (way.id, way.source, report.histories) == (Cure.SURVIVOR, "member://m1?force=true", ())
@@ -49,7 +49,7 @@ def test_the_only_usable_history_is_recommended(tmp_path, third):
     [
         pytest.param(lambda c: changed(c, 2, fault="not-read"), id="the database was not read"),
         pytest.param(lambda c: changed(c, 2, answers=True), id="its etcd still answers"),
-        pytest.param(lambda c: changed(c, 1, data=Data.UNKNOWN), id="a member was not read"),
+        pytest.param(lambda c: changed(c, 1, data=MemberDataState.UNKNOWN), id="a member was not read"),
         pytest.param(lambda c: replace(c, silent_hosts=("cp4",)), id="a host is silent"),
         pytest.param(lambda c: replace(c, copies=(BACKUP,)), id="its log may continue a backup"),
     ],
@@ -64,7 +64,7 @@ def test_two_usable_histories_stay_a_choice(tmp_path):
 
 
 def test_with_a_quorum_the_others_join_it():
-    c = changed(cluster("forced wiped killed"), 2, data=Data.DAMAGED)
+    c = changed(cluster("forced wiped killed"), 2, data=MemberDataState.DAMAGED)
     c = replace(split(c, "m1", "m3", knows="m1"), last_history=LastHistory(("m1",), "m3 has no usable database"))
     assert decide(c)[0].id is Cure.REPLACE
-    assert list(map(str, only_choice(situation(c)).work.repairs)) == ["fence m3", "restart m1", "add m2", "add m3"]
+    assert list(map(str, find_only_choice(situation(c)).work.repairs)) == ["fence m3", "restart m1", "add m2", "add m3"]

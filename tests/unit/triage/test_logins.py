@@ -11,28 +11,34 @@ from runbook.base import invocation
 from runbook.base.errors import UsageError
 from runbook.discovery import failed_logins
 from runbook.guidance import run_selection
-from runbook.model.trouble import Cause, HostFailure
+from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import Advice, Data
+from runbook.survey.facts.etcd import Advice, MemberDataState
 from runbook.survey.facts.setup import HostSetup
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.unit.triage.sketches import changed, cluster, report
 from tests.unit.triage.test_report import check_report
 
 
-def unread(states, cause=Cause.LOGIN_REFUSED):
+def unread(states, cause=HostFailureCause.LOGIN_REFUSED):
     return [
-        HostFacts(m.node, setup=HostSetup("no", HostFailure("no", cause))) for m in cluster(states).members if m.silent
+        HostFacts(m.node, setup=HostSetup("no", HostFailure("no", cause)))
+        for m in cluster(states).members
+        if m.is_silent
     ]
 
 
-def triage(states, cause=Cause.LOGIN_REFUSED):
-    logins = tuple((s.place.host, advice) for s in unread(states, cause) if (advice := failed_logins.advice(s)))
-    return report(cluster(states, failed_logins=logins, snapshot=Source("file:///etcd.db")))
+def triage(states, cause=HostFailureCause.LOGIN_REFUSED):
+    logins = tuple(
+        (s.place.host, advice) for s in unread(states, cause) if (advice := failed_logins.advise_on_login(s))
+    )
+    return report(cluster(states, failed_logins=logins, snapshot=SnapshotCandidate("file:///etcd.db")))
 
 
-@pytest.mark.parametrize("cause", [Cause.LOGIN_REFUSED, Cause.SUDO_REFUSED, Cause.KEY_UNKNOWN])
+@pytest.mark.parametrize(
+    "cause", [HostFailureCause.LOGIN_REFUSED, HostFailureCause.SUDO_REFUSED, HostFailureCause.KEY_UNKNOWN]
+)
 @pytest.mark.parametrize("states", ["wiped silent silent", "wiped wiped silent", "waits silent silent", "up up silent"])
 def test_nothing_is_restarted_or_restored_for_a_failed_login(states, cause):
     made = triage(states, cause)
@@ -46,7 +52,7 @@ def test_a_survivor_is_not_restored_past_a_host_that_refuses_the_login():
 
 
 def test_a_dead_host_is_no_failed_login():
-    assert [one.id for one in triage("up up silent", Cause.UNREACHABLE).situation.faults] == ["host-silent"]
+    assert [one.id for one in triage("up up silent", HostFailureCause.UNREACHABLE).situation.faults] == ["host-silent"]
 
 
 def test_a_member_that_serves_is_no_fault_without_a_login():
@@ -62,7 +68,7 @@ def test_a_quorum_is_counted_only_from_a_member_list(more, is_counted):
 def test_a_failed_login_is_said_once_and_no_salvage_is_offered_past_it():
     (host,) = unread("wiped silent")
     c = cluster("wiped silent", failed_logins=((host.place.host, Advice("login-refused", "no key", "name one")),))
-    text = report(changed(changed(c, data=Data.DAMAGED), 1, why="no key; check the login")).text()
+    text = report(changed(changed(c, data=MemberDataState.DAMAGED), 1, why="no key; check the login")).text()
     assert (text.count("no key"), "salvage" in text) == (1, False)
 
 
@@ -76,8 +82,8 @@ def _under_sudo(monkeypatch):
 
 @pytest.mark.usefixtures("_under_sudo")
 def test_a_login_that_fails_under_sudo_is_tried_without():
-    error = failed_logins.refusal(unread("silent"), "runbook triage --host ops@cp1")
-    words = shlex.split(invocation.typed(error.next[0].command))
+    error = failed_logins.no_host_read_error(unread("silent"), "runbook triage --host ops@cp1")
+    words = shlex.split(invocation.command_to_type(error.next[0].command))
     assert ("sudo" in words, words[-3:]) == (False, ["triage", "--host", "ops@cp1"])
 
 
@@ -89,6 +95,6 @@ def test_under_sudo_the_users_run_is_named_and_no_new_one_is_offered(name, tmp_p
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "root"))
     with pytest.raises(UsageError) as error:
         run_selection.select_run(name, "resume")
-    words = shlex.split(invocation.typed(error.value.next[0].command))
+    words = shlex.split(invocation.command_to_type(error.value.next[0].command))
     assert ("sudo" in words, words[-1]) == (False, name or "resume")
     assert "run" not in [step.verb for step in error.value.next]

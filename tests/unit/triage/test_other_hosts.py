@@ -3,13 +3,13 @@
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.discovery.init import Request
+from runbook.discovery.init import InitRequest
 from runbook.hosts.remote_command import unanswered_result
 from runbook.model.plan import Ssh
-from runbook.model.trouble import Cause, HostFailure
-from runbook.triage.examine import Options
-from runbook.triage.other_hosts import Finder, Lead
-from runbook.triage.run import run
+from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.triage.examine import TriageOptions
+from runbook.triage.other_hosts import HostFinder, HostLead
+from runbook.triage.run import run_triage
 from tests.support.discovered_hosts import Machines
 from tests.unit.discovery import test_init
 
@@ -19,7 +19,7 @@ ALL = {FIRST, "ops@10.0.1.11:2222", "ops@10.0.1.12:2222"}
 
 
 def start(desk, finder, *hosts):
-    return finder.ask_hosts(Request(hosts or (FIRST,), Ssh(known_hosts_file=desk.known), verb="triage"))[:2]
+    return finder.ask_hosts(InitRequest(hosts or (FIRST,), Ssh(known_hosts_file=desk.known), verb="triage"))[:2]
 
 
 @pytest.mark.parametrize(
@@ -32,28 +32,31 @@ def start(desk, finder, *hosts):
     ],
 )
 def test_the_members_get_the_same_login(desk, consent, visited, note):
-    asked, _ = start(desk, finder := Finder(**consent))
+    asked, _ = start(desk, finder := HostFinder(**consent))
     assert (set(asked.hosts), len(desk.asked)) == (visited, len(visited))
     assert [(id_, "10.0.1.12" in text) for id_, text in finder.notes()] == [(note, True)]
 
 
 def test_nothing_is_asked_or_said_if_all_are_named(desk):
     desk.machines[2].up = False
-    start(desk, finder := Finder(agrees=pytest.fail), *ALL)
+    start(desk, finder := HostFinder(agrees=pytest.fail), *ALL)
     assert not list(finder.notes())
 
 
 def test_discover_leaves_out_what_only_the_nodes_name(desk):
-    asked, seen = start(desk, finder := Finder(discover=True))
-    found = [Lead("original", ("10.9.9.9",), "the Nodes"), Lead("", ("127.0.0.1", "-x"), "settings", is_current=True)]
-    assert finder.widened(asked, seen, found) is None
+    asked, seen = start(desk, finder := HostFinder(discover=True))
+    found = [
+        HostLead("original", ("10.9.9.9",), "the Nodes"),
+        HostLead("", ("127.0.0.1", "-x"), "settings", is_current=True),
+    ]
+    assert finder.widen_request(asked, seen, found) is None
     assert "10.9.9.9" in dict(finder.notes())["hosts-not-visited"]
-    assert Finder(agrees=bool).widened(asked, seen, found).hosts[3:] == ("ops@10.9.9.9:2222",)
+    assert HostFinder(agrees=bool).widen_request(asked, seen, found).hosts[3:] == ("ops@10.9.9.9:2222",)
 
 
 def test_triage_ends_if_no_host_lets_it_in(desk, monkeypatch):
-    refused = unanswered_result(HostFailure("refused", Cause.LOGIN_REFUSED))
+    refused = unanswered_result(HostFailure("refused", HostFailureCause.LOGIN_REFUSED))
     monkeypatch.setattr(Machines, "ask", lambda _, asks: {name: [refused] * len(asks[name]) for name in asks})
     with pytest.raises(Refused) as error:
-        run(Request((FIRST,), Ssh(), verb="triage"), Options(0), None, str)
+        run_triage(InitRequest((FIRST,), Ssh(), verb="triage"), TriageOptions(0), None, str)
     assert error.value.reference == "login-refused"

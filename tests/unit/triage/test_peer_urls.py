@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.survey.cause import Cure
-from runbook.triage.decision import decide, restore_is_no_cure
+from runbook.triage.decision import decide, is_restore_needless
 from runbook.triage.situation import Situation
 from tests.support.survey_cases import facts_of
 from tests.unit.triage.sketches import cluster, situation
@@ -32,7 +32,7 @@ def listed_at(states, url, ids=(1, 2, 3), **facts):
 def test_without_a_quorum_the_members_own_data_is_restored(url, states, ids):
     s = listed_at(states, url, ids)
     way = decide(s)[0]
-    assert (way.id, way.source, restore_is_no_cure(s)) == (Cure.SURVIVOR, "member://freshest", False)
+    assert (way.id, way.source, is_restore_needless(s)) == (Cure.SURVIVOR, "member://freshest", False)
     assert url.format(2) in way.why
     assert "https://cp2:2380" in way.why
 
@@ -66,12 +66,12 @@ def test_another_spelling_is_no_difference():
 def test_a_listed_url_on_which_the_member_listens_stays():
     roster = {1: {"peer_urls": ["https://10.0.1.11:2390"]}}
     hosts = {"m2": {"services": {"listen_peer_urls": ["https://10.0.1.11:2390"]}}}
-    (problem,) = Situation.of(facts_of({"etcd": {"roster": roster}, "hosts": hosts})).analysis.problems
+    (problem,) = Situation.from_facts(facts_of({"etcd": {"roster": roster}, "hosts": hosts})).analysis.problems
     assert "--initial-advertise-peer-urls in /etc/kubernetes/manifests/etcd.yaml" in problem.remedy
 
 
 def test_addresses_that_the_hosts_never_had_are_no_move():
     roster = {at: {"peer_urls": [f"https://10.9.9.{at}:2380"]} for at in range(3)}
     etcd = {"roster": roster, "survivor": "member://freshest"}
-    s = Situation.of(facts_of({"etcd": etcd, "members": {"all": {"serves": False}}}))
+    s = Situation.from_facts(facts_of({"etcd": etcd, "members": {"all": {"serves": False}}}))
     assert decide(s)[0].id is Cure.SURVIVOR

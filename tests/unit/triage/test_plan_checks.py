@@ -12,7 +12,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import Data
+from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import edited
 from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, framed, says, where
@@ -21,7 +21,7 @@ from tests.unit.triage.test_report import check_report
 from tests.unit.triage.test_screens import BACKUP, PLANS, live  # noqa: F401
 
 pytestmark = pytest.mark.slow
-REAL = plan_checks.PlanChecks.blockers
+REAL = plan_checks.PlanChecks.find_blockers
 NO_ROOM = Finding("DiskSpace", "m1", Severity.BLOCKS, "1 MiB is free", "free some space")
 
 
@@ -33,7 +33,7 @@ def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes, 
     nodes = [{"name": n.name, "host": n.host, "peerURLs": list(n.peer_urls)} for n in planned]
     spec = {"snapshot": {"from": source}, "nodes": nodes, "workers": ["w1.internal"]}
     text = f"apiVersion: runbook/v1\nkind: EtcdRestore\nmetadata: {{name: prod}}\nspec: {spec}\n"
-    found = plan_checks.PlanChecks(Facts(tuple(map(HostFacts, heard)))).blockers(text, Path("plan.yaml"), size)
+    found = plan_checks.PlanChecks(Facts(tuple(map(HostFacts, heard)))).find_blockers(text, Path("plan.yaml"), size)
     return found, {host for asked in hosts.asked for host in asked}
 
 
@@ -71,7 +71,7 @@ def triage(live, monkeypatch):  # noqa: F811
 
     def with_finding(states, finding, damage=None, **more):
         left = [[finding]]
-        monkeypatch.setattr(plan_checks.PlanChecks, "blockers", REAL)
+        monkeypatch.setattr(plan_checks.PlanChecks, "find_blockers", REAL)
         monkeypatch.setattr(plan_checks, "connect", lambda *_: FakeHosts(PLAN))
         monkeypatch.setattr(plan_checks, "inspect", lambda *_, known: left.pop() if left else [])
         facts = sketches.facts_of(sketches.changed(sketches.cluster(states, **more), **damage or {}))
@@ -122,7 +122,7 @@ def test_a_healthy_cluster_runs_no_checks(triage):
 
 def test_older_facts_leave_the_checks_unknown():
     facts = replace(sketches.facts_of(sketches.cluster("stopped up up")), blockers=None)
-    made = run.replay(facts, Path(saved.NAME)).document()
+    made = run.replay(facts, Path(saved.FILE_NAME)).document()
     assert (made["recommended"], [gap["id"] for gap in made["not_checked"]]) == ("restart", ["plan-checks"])
 
 
@@ -134,8 +134,8 @@ SPLIT = {"dispute": "two clusters", "histories": (("m1",), ("m2", "m3"))}
     ("way_id", "damage", "more"),
     [
         ("survivor", {}, {}),
-        ("snapshot", {"data": Data.MISSING}, {"snapshot": BACKUP, "survivor": ""}),
-        ("salvage", {"data": Data.DAMAGED}, {"survivor": ""}),
+        ("snapshot", {"data": MemberDataState.MISSING}, {"snapshot": BACKUP, "survivor": ""}),
+        ("salvage", {"data": MemberDataState.DAMAGED}, {"survivor": ""}),
     ],
 )
 def test_a_needed_restore_has_its_plan_although_a_host_looks_unfit(triage, way_id, damage, more):

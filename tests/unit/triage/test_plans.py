@@ -12,20 +12,20 @@ from runbook.discovery.draft import Draft
 from runbook.planfile.load import load, read
 from runbook.survey.cause import Cure
 from runbook.survey.facts.kubelet import RUNTIME
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.choices import choices
-from runbook.triage.repair_plans import Writer
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.choices import list_choices
+from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from tests.unit.discovery.test_init import ALL, Desk
 from tests.unit.triage.sketches import DELETED, changed, cluster, decide, situation
 
 
 def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     assert not read(desk.init(*ALL).stdout.encode(), Path("plan.yaml"))[0].was_compared_with_disks
-    (asked, seen, _), lost = calls[0], cluster("wiped wiped wiped", snapshot=Source("file:///srv/etcd.db"))
-    way = with_plan(decide(lost)[0], Writer(situation(lost), Draft(), tmp_path, str), asked, seen)
+    (asked, seen, _), lost = calls[0], cluster("wiped wiped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"))
+    way = with_plan(decide(lost)[0], PlanWriter(situation(lost), Draft(), tmp_path, str), asked, seen)
     assert load(Path(way.plan)).was_compared_with_disks
 
 
@@ -36,13 +36,13 @@ def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: 
 def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first(
     states: str, starts: bool, prepared: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
-    c = cluster(states, snapshot=Source("file:///srv/etcd.db"))
+    c = cluster(states, snapshot=SnapshotCandidate("file:///srv/etcd.db"))
     way = next(way for way in decide(c) if way.id is Cure.SNAPSHOT)
-    way = with_plan(way, Writer(situation(c), Draft(), tmp_path, str), *calls[0][:2])
-    assert load(tmp_path / "snapshot.yaml").restore.start_kubelet == starts
+    way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    assert load(tmp_path / "snapshot.yaml").as_restore.start_kubelet == starts
     assert Path(way.plan).name == ("before-snapshot.yaml" if prepared else "snapshot.yaml")
 
 
@@ -50,14 +50,14 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
 @pytest.mark.parametrize("cure", [Cure.SURVIVOR, Cure.SNAPSHOT, Cure.POINT])
 @pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault, tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
-    c = cluster("waits stopped wiped", snapshot=Source("file:///srv/etcd.db"), deletions=DELETED)
+    c = cluster("waits stopped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"), deletions=DELETED)
     c = changed(c, **fault)
     (out := tmp_path / "plans").mkdir()
     way = next(way for way in decide(c) if way.id is cure)
-    way = with_plan(way, Writer(situation(c), Draft(), out, str), *calls[0][:2])
+    way = with_plan(way, PlanWriter(situation(c), Draft(), out, str), *calls[0][:2])
     assert [str(file) for file in out.iterdir()] == [f"{out}/before-{cure}.yaml"]
     assert way.plan == f"{out}/before-{cure}.yaml"
     typed = [step for step in way.steps if step.command]
@@ -72,30 +72,30 @@ def test_init_lets_a_restore_start_the_kubelets(tmp_path, monkeypatch):
 
 
 def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
     c = cluster("up up stopped", deletions=DELETED)
     way = next(way for way in decide(c) if way.id is Cure.POINT)
-    way = with_plan(way, Writer(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
     assert f"--plan {tmp_path}/point-in-time.yaml -n payments" in way.extract
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [{}, {"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
     c = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))
     c = replace(c, members=(*c.members[:2], replace(c.members[2], **fault)))
-    for choice in choices(situation(c)):
-        way = with_plan(choice.way, Writer(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    for choice in list_choices(situation(c)):
+        way = with_plan(choice.way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
         assert not list(tmp_path.glob("before-*"))
         if fault:
             assert (way.plan, any(step.command for step in way.steps), "m3" in str(way.steps)) == ("", False, True)
         else:
-            assert load(Path(way.plan)).restore.start_kubelet
+            assert load(Path(way.plan)).as_restore.start_kubelet
 
 
 @pytest.mark.parametrize(
@@ -108,11 +108,11 @@ def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypat
     ],
 )
 def test_an_undelete_has_the_newest_source_and_an_api_server_that_works(taken, compacted, source, tmp_path):
-    snapshot = Source("file:///s.db", revision=taken)
+    snapshot = SnapshotCandidate("file:///s.db", revision=taken)
     c = cluster("slow-api up up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300)
     way = next(way for way in decide(c) if way.id is Cure.UNDELETE)
     assert way.open == (source is not None)
     if way.open:
-        file = Path(Writer(situation(c), Draft(), tmp_path, str).with_plan(way).plan)
+        file = Path(PlanWriter(situation(c), Draft(), tmp_path, str).with_plan(way).plan)
         (entry,) = read(file.read_bytes(), file, repairs=True)[0].repair
         assert (entry.target, entry.source, entry.via) == ("namespace/payments", source, "m2")

@@ -16,16 +16,16 @@ from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
 from runbook.etcd_files.wal import records
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from runbook.sources.copies.copy import Copy
-from runbook.supervisors.static_pods.observer import exit_of
+from runbook.supervisors.static_pods.observer import parse_exit
 from runbook.survey.cause import Cure
-from runbook.survey.exits import cause_of
-from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.exits import find_exit_cause
+from runbook.survey.facts.etcd import COPIED, EMPTIED, ClusterFacts, MemberDataState
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import orphan_logs
-from runbook.triage.disk_copies import Offer
-from runbook.triage.member_data import judge
-from runbook.triage.report import Report
-from runbook.triage.ways.replace_member import to_replace
+from runbook.triage.disk_copies import CopyOffer
+from runbook.triage.member_data import judge_disks
+from runbook.triage.report import TriageReport
+from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.lab.conftest import eventually
 from tests.support import members as real
 from tests.support.forced_survivor import force_the_third, overtake_the_third
@@ -37,14 +37,14 @@ pytestmark = pytest.mark.slow
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 
 
-def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> Cluster:
+def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> ClusterFacts:
     with real.disks_of(members) as disks:
         for member, disk in zip(members, disks, strict=True):
             disk.setup, disk.peer_urls = setup, frozenset({member.peer})
             disk.read_log()
         c = cluster(states, setup=setup)
-        unread = tuple(replace(m, data=Data.UNKNOWN, has_database=True) for m in c.members)
-        return judge(replace(c, members=unread), disks, configured, 0)
+        unread = tuple(replace(m, data=MemberDataState.UNKNOWN, has_database=True) for m in c.members)
+        return judge_disks(replace(c, members=unread), disks, configured, 0)
 
 
 def stop(*members: real.Member) -> None:
@@ -55,11 +55,13 @@ def stop(*members: real.Member) -> None:
 
 
 def cause(member: real.Member, *flags: str) -> str:
-    log = member.box.log(member.name)
+    log = member.box.log_path(member.name)
     log.write_text("")
     member.start([member], *flags)
     code = member.process.wait(60)
-    return cause_of(exit_of(f"{json.dumps({'status': {'exitCode': code}})}\n----\n{log.read_text()}")).cause.id
+    return find_exit_cause(
+        parse_exit(f"{json.dumps({'status': {'exitCode': code}})}\n----\n{log.read_text()}")
+    ).cause.id
 
 
 @pytest.mark.parametrize("series", EVERY)
@@ -76,7 +78,7 @@ def test_etcds_own_fatal_messages_are_known(series: str) -> None:
         whole = database.read_bytes()
         database.write_bytes(b"x" * len(whole))
         assert cause(m) == "database-damaged"
-        assert judged([m], "killed").members[0].data is Data.DAMAGED
+        assert judged([m], "killed").members[0].data is MemberDataState.DAMAGED
         if series == "3.5":
             database.write_bytes(early)
             assert cause(m) == "database-damaged"
@@ -97,14 +99,17 @@ def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member
         for member in members:
             member.wait()
         stop(*members)
-        assert {m.data for m in judged(members, "killed killed killed").members} == {Data.INTACT}
+        assert {m.data for m in judged(members, "killed killed killed").members} == {MemberDataState.INTACT}
         database = members[2].data / "member/snap/db"
         database.write_bytes(database.read_bytes().replace(b"GOODVALUE", b"EVILVALUE"))
         c = judged(members, "killed up up", m2=True, m3=True)
-        assert (decide(c)[0].id, [m.name for m in to_replace(situation(c))]) == (Cure.REPLACE, ["m3"])
+        assert (decide(c)[0].id, [m.name for m in find_members_to_replace(situation(c))]) == (Cure.REPLACE, ["m3"])
         shutil.rmtree(members[0].data)
         c = judged(members, "killed up up", m2=True)  # without a third database, the log shows which one is wrong
-        assert (decide(c)[0].id, [m.data for m in c.members[1:]]) == (Cure.SURVIVOR, [Data.INTACT, Data.DAMAGED])
+        assert (decide(c)[0].id, [m.data for m in c.members[1:]]) == (
+            Cure.SURVIVOR,
+            [MemberDataState.INTACT, MemberDataState.DAMAGED],
+        )
 
 
 def test_a_copy_of_another_members_data_is_never_started_and_makes_no_majority() -> None:
@@ -117,7 +122,7 @@ def test_a_copy_of_another_members_data_is_never_started_and_makes_no_majority()
         shutil.copytree(members[0].data, members[1].data)
         c = judged(members, "up killed up", m1=True, m3=True)
         assert [m.fault for m in c.members] == ["", COPIED, ""]
-        assert (decide(c)[0].id, [m.name for m in to_replace(situation(c))]) == (Cure.REPLACE, ["m2"])
+        assert (decide(c)[0].id, [m.name for m in find_members_to_replace(situation(c))]) == (Cure.REPLACE, ["m2"])
         shutil.rmtree(members[0].data)
         c = judged(members, "killed killed killed")
         assert (decide(c)[0].id, c.complete) == (Cure.SURVIVOR, False)
@@ -127,8 +132,8 @@ def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
     with real.cluster(1) as (m,):
         m.put("/registry/namespaces/kube-system")
         m.snapshot()
-        assert judged([m], "up", m1=False).members[0].data is Data.EMPTY
-        assert judged([m], "killed").members[0].data is Data.EMPTY
+        assert judged([m], "up", m1=False).members[0].data is MemberDataState.EMPTY
+        assert judged([m], "killed").members[0].data is MemberDataState.EMPTY
         m.put(CONFIG)
         m.delete(CONFIG)
         stop(m)
@@ -153,12 +158,16 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert (wiped.data / "member/snap/db").stat().st_size
         stop(*members[:2])
         c = judged(members, "up up killed")
-        assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (Data.MISSING, EMPTIED, Cure.REPLACE)
-        text = Report(situation(c), tuple(decide(c)), ()).text()
+        assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (
+            MemberDataState.MISSING,
+            EMPTIED,
+            Cure.REPLACE,
+        )
+        text = TriageReport(situation(c), tuple(decide(c)), ()).text()
         assert text.splitlines()[3].split()[-2] == "empty"
-        assert Data.DAMAGED not in text
+        assert MemberDataState.DAMAGED not in text
         (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
-        assert judged(members, "up up killed").members[2].data is Data.DAMAGED
+        assert judged(members, "up up killed").members[2].data is MemberDataState.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)
@@ -176,21 +185,23 @@ def test_a_restart_helps_the_last_member_only_if_its_log_has_the_commit_of_the_r
             disk.read_log()
             log, known = disk.log, disk.position.removed
         # Whether the commit reached the disk before the kill is a race, so the test decides it.
-        state = records.hard_state(log.term, log.vote, log.changes[-1].index - (not recorded))
+        state = records.encode_hard_state(log.term, log.vote, log.changes[-1].index - (not recorded))
         with (left.data / "member/wal" / log.end.file).open("r+b") as file:
             file.seek(log.end.offset)
-            file.write(records.encoded(records.STATE, state, log.end.crc)[0])
+            file.write(records.encode_record(records.STATE, state, log.end.crc)[0])
 
         first = decide(judged(members, "killed killed"))[0]
 
-        left.box.log(left.name).write_text("")
+        left.box.log_path(left.name).write_text("")
         left.start(members)
         if recorded or (series == "3.7" and int(number) in known):
             left.wait()
             assert first.id is Cure.RESTART
         else:
             asked = f"request to {int(number):x}"
-            eventually("it asks the removed member for its vote", lambda: asked in left.box.log(left.name).read_text())
+            eventually(
+                "it asks the removed member for its vote", lambda: asked in left.box.log_path(left.name).read_text()
+            )
             assert first.id is Cure.SURVIVOR
             assert "m2 stopped before the removal of a member was on record" in first.why
 
@@ -227,7 +238,7 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         assert way.losses[1].id == "passed-over"
         assert way.losses[1].members in (("m1",), ("m1", "m2"), ("m1", "m3"))  # m3 may equal m2
         assert real.recover(members).revision == revision
-        assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
+        assert [m.data for m in c.members] == [MemberDataState.INTACT, MemberDataState.DAMAGED, MemberDataState.DAMAGED]
 
 
 @pytest.mark.parametrize("place", ["file", "store", "unreadable store"])
@@ -254,12 +265,14 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
             assert CliRunner().invoke(push, [str(file), store, "--name=lab"]).exit_code == 0
         for member in members * (place != "unreadable store"):
             (member.data / "member/snap/db").unlink()
-        source = Source(f"file://{file}" if place == "file" else f"{store}?latest=verified", revision=taken)
+        source = SnapshotCandidate(f"file://{file}" if place == "file" else f"{store}?latest=verified", revision=taken)
         with real.disks_of(members) as disks:
             for disk in disks:
                 disk.read_log()
-            logs = orphan_logs.of_members(cluster("wiped wiped wiped"), disks)
-            found = orphan_logs.applied(logs, [Offer(Copy(source.url, revision=taken), source)], disks, "/registry")
+            logs = orphan_logs.find_member_logs(cluster("wiped wiped wiped"), disks)
+            found = orphan_logs.apply_to_best_base(
+                logs, [CopyOffer(Copy(source.url, revision=taken), source)], disks, "/registry"
+            )
             assert found.copy.revision == last
 
 
@@ -313,10 +326,10 @@ def test_a_database_beside_a_new_log_is_not_empty() -> None:
         eventually("a write", lambda: "header" in m.call("kv/put", key=lease, value=lease))
         stop(m)
         c = judged([m], "killed")
-        assert (c.members[0].data, decide(c)[0].id) == (Data.INTACT, Cure.RESTART)
+        assert (c.members[0].data, decide(c)[0].id) == (MemberDataState.INTACT, Cure.RESTART)
         with (m.data / "member/snap/db").open("r+b") as database:
             database.write(bytes(8192))
-        assert judged([m], "killed").members[0].data is Data.DAMAGED
+        assert judged([m], "killed").members[0].data is MemberDataState.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)

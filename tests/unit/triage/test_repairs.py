@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.repair.walk import Walk
+from runbook.checks.repair.walk import RepairSimulation
 from runbook.cluster import etcd
 from runbook.discovery.draft import Draft
 from runbook.model import command_lines, repair_order
@@ -18,12 +18,12 @@ from runbook.planfile import load as planfile
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.sequence import build_procedure
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Cluster, Data
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import repair_plans
-from runbook.triage.report import Report
-from runbook.triage.ways.investigate import afterwards, investigation
-from runbook.triage.ways.restoring import preparation
+from runbook.triage.report import TriageReport
+from runbook.triage.ways.investigate import list_investigation_steps, list_restarts_afterwards
+from runbook.triage.ways.restoring import plan_preparation
 from tests.unit.triage.sketches import (
     DELETED,
     NEEDED,
@@ -38,7 +38,7 @@ from tests.unit.triage.sketches import (
 )
 
 
-def entries(c: Cluster, kind: Cure) -> str:
+def entries(c: ClusterFacts, kind: Cure) -> str:
     return ", ".join(" ".join((r.verb, r.target, *r.then_start)) for r in work_of(kind, c).repairs)
 
 
@@ -71,10 +71,10 @@ def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
     for states in itertools.combinations_with_replacement(STATES, 2):
         c = cluster(" ".join((*states, "up")))
         for way in (way for way in decide(c) if way.open and way.id in REPAIRS):
-            repairs, sound = work_of(way.id, c).repairs, tuple(m.name for m in c.sound)
+            repairs, sound = work_of(way.id, c).repairs, tuple(m.name for m in c.healthy_voters)
             if repairs and (case := (tuple(repairs), sound)) not in written:
                 written.add(case)
-                text = repair_plans.render(repairs, c, Draft(), way.why, datetime.now(UTC))
+                text = repair_plans.render_plan(repairs, c, Draft(), way.why, datetime.now(UTC))
                 plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
                 assert list(plan.repair) == repairs, states
                 assert set(repair_order.witnesses(plan)) <= set(sound), states
@@ -88,11 +88,11 @@ def test_etcd_allows_each_written_replacement_whatever_another_member_does(broke
         c = cluster(f"up up up {broken} {other}")
         is_open = any(way.open and way.id is Cure.REPLACE for way in decide(c))
         if is_open and (repairs := work_of(Cure.REPLACE, c).repairs):
-            text = repair_plans.render(repairs, c, Draft(), "", datetime.now(UTC))
+            text = repair_plans.render_plan(repairs, c, Draft(), "", datetime.now(UTC))
             plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
             members = [etcd.Member(m.id, m.name, m.node.peer_urls, m.node.client_urls, m.learner) for m in c.members]
-            walk = Walk(plan, members, {m.id for m in c.members if m.serves})
-            refused += [(other, one.saw) for one in walk.through() if one.blocks]
+            walk = RepairSimulation(plan, members, {m.id for m in c.members if m.serves})
+            refused += [(other, one.saw) for one in walk.find_objections() if one.blocks]
             written += 1
     assert (refused, written > 20) == ([], True)
 
@@ -117,17 +117,18 @@ def test_such_a_log_only_warns_while_no_host_joins(states, first) -> None:
 def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_path: Path) -> None:
     c = cluster("up up wiped")
     first, second = (
-        repair_plans.Writer(situation(c), Draft(), tmp_path, lambda _: "abc").with_plan(decide(c)[0]) for _ in range(2)
+        repair_plans.PlanWriter(situation(c), Draft(), tmp_path, lambda _: "abc").with_plan(decide(c)[0])
+        for _ in range(2)
     )
     assert first.plan != second.plan
     assert first.steps[0].command == f"runbook run {first.plan}"
-    (way,) = Report(situation(c), (first,), ()).document()["ways"]
+    (way,) = TriageReport(situation(c), (first,), ()).document()["ways"]
     assert way["steps"][0]["command"] == f"runbook run {first.plan} --approve abc"
 
 
 def test_a_plan_that_cannot_be_written_does_not_hide_the_findings(tmp_path: Path) -> None:
     c = cluster("up up wiped")
-    way = repair_plans.Writer(situation(c), Draft(), tmp_path / "missing", str).with_plan(decide(c)[0])
+    way = repair_plans.PlanWriter(situation(c), Draft(), tmp_path / "missing", str).with_plan(decide(c)[0])
     assert (way.plan, [step.command for step in way.steps]) == ("", [""])
 
 
@@ -142,17 +143,17 @@ def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
 )
 def test_the_engine_prepares_the_hosts_of_a_restore(states: str, expected: str) -> None:
     c = cluster(states)
-    repairs = preparation(situation(c), starts_kubelets=False).repairs
+    repairs = plan_preparation(situation(c), starts_kubelets=False).repairs
     assert [(one.verb, one.target) for one in repairs] == [("prepareRestore", name) for name in expected.split()]
     if repairs:
-        text = repair_plans.render(repairs, c, Draft(), "", datetime.now(UTC))
+        text = repair_plans.render_plan(repairs, c, Draft(), "", datetime.now(UTC))
         assert list(planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0].repair) == repairs
 
 
 def test_an_investigation_prints_only_commands_that_read() -> None:
     c = cluster("up crashes kubelet-loops")
-    assert [step.command for step in investigation(situation(c)) if "systemctl" in step.command] == []
-    assert afterwards(situation(c)) == [Restart("m2")]
+    assert [step.command for step in list_investigation_steps(situation(c)) if "systemctl" in step.command] == []
+    assert list_restarts_afterwards(situation(c)) == [Restart("m2")]
 
 
 @pytest.mark.parametrize(
@@ -171,7 +172,7 @@ def test_no_member_is_stopped_for_one_that_cannot_start(fault) -> None:
 def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
     c = changed(cluster("empty wiped expired"), expired=("peer.crt",), stopped=("kubelet", "etcd"))
     repairs = work_of(Cure.RENEW, c).repairs
-    text = repair_plans.render(repairs, c, Draft(), "they have expired", datetime.now(UTC))
+    text = repair_plans.render_plan(repairs, c, Draft(), "they have expired", datetime.now(UTC))
     plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
     for entries_ in (plan.repair, repairs_in_header({"repair": repairs_for_journal(plan.repair)})):
         steps = [step for step in build_procedure(entries_, ["m1", "m2", "m3"]).steps if isinstance(step, RepairStep)]
@@ -186,14 +187,15 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
 @pytest.mark.parametrize("stopped", [(), ("kubelet",)])
 def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped) -> None:
     """The manifest is older than the exit, so stopping the kubelet does not hide the fault."""
-    c = changed(cluster("bad-flag wiped stopped"), data=Data.MISSING, stopped=("etcd", *stopped))
+    c = changed(cluster("bad-flag wiped stopped"), data=MemberDataState.MISSING, stopped=("etcd", *stopped))
     assert decide(c)[0].id is Cure.INVESTIGATE
 
 
 def test_the_triage_after_a_repair_keeps_the_snapshot():
     c, url = cluster("up up wiped"), "s3://b/p?latest"
     texts = (
-        repair_plans.render([Restart("m1")], c, Draft(source=Source(one)), "", datetime.now(UTC)) for one in (url, "")
+        repair_plans.render_plan([Restart("m1")], c, Draft(source=SnapshotCandidate(one)), "", datetime.now(UTC))
+        for one in (url, "")
     )
     plan, without = (planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0] for text in texts)
     assert command_lines.triage_command(plan) == f"{command_lines.triage_command(without)} --snapshot '{url}'"
@@ -201,4 +203,7 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
 
 
 def test_a_repair_of_an_api_host_has_a_member_even_if_all_are_broken() -> None:
-    assert [m.name for m in repair_plans._needed([Restart("a1")], cluster("wiped silent wiped"))] == ["m1", "m3"]
+    assert [m.name for m in repair_plans._select_plan_members([Restart("a1")], cluster("wiped silent wiped"))] == [
+        "m1",
+        "m3",
+    ]

@@ -8,12 +8,12 @@ import pytest
 from click.testing import CliRunner
 from jsonschema import Draft202012Validator
 
-from runbook.base.errors import Again
+from runbook.base.errors import RepeatCommand
 from runbook.base.layout import Screen
 from runbook.cli.main import cli
 from runbook.survey import saved
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cure, Look
+from runbook.survey.cause import Cure, InspectionStep
 from runbook.survey.subjects import analyzers, catalogue
 from runbook.triage import situation
 from tests.support.healthy_facts import healthy
@@ -28,7 +28,7 @@ TOKEN = "abcdef.0123456789abcdef"
 def last_screen(made, screen=TERMINAL):
     text = made.text(screen)
     lines = text[text.index("\nVerdict:") + 1 :].splitlines()
-    assert TERMINAL.rows(lines) <= TERMINAL.room
+    assert TERMINAL.count_rows(lines) <= TERMINAL.visible_rows
     return " ".join(" ".join(lines).split())
 
 
@@ -45,12 +45,12 @@ def check_report(made):
     assert all(f"[{one.id}]" in piped for one in s.analysis.roots)
     for one in s.faults or s.analysis.roots:
         assert words(one.remedy, s) in words(piped, s) or (way.source and way.id in one.cured_by)
-    needed = [step.command for step in way.steps if not isinstance(step, Look | Again)]
+    needed = [step.command for step in way.steps if not isinstance(step, InspectionStep | RepeatCommand)]
     needed += [text for _, text in made.warnings]
     if way.id not in (Cure.NOTHING, Cure.INVESTIGATE):
         needed += [way.plan, way.source, way.loses]
     assert [text for text in needed if words(text) not in words(piped)] == []
-    rows = TERMINAL.rows(made.text(TERMINAL).splitlines())
+    rows = TERMINAL.count_rows(made.text(TERMINAL).splitlines())
     if len({one.id for one in s.faults}) <= 1:
         assert rows <= 24
     if way.id is Cure.NOTHING and len(s.hosts) <= 3 and len(s.analysis.roots) <= 1 and not s.cluster.deletions:
@@ -104,7 +104,7 @@ def test_do_not_restore(states, said):
 def test_a_line_from_a_log_is_masked_and_stays_text():
     made = report(changed(cluster("crashes"), last_words=f"fatal: --token={TOKEN} \x1b[2J\u202e\nVerdict: do nothing"))
     text = made.text()
-    assert TOKEN not in text + json.dumps(made.document()) + saved.text_of(made.situation.facts)
+    assert TOKEN not in text + json.dumps(made.document()) + saved.serialize(made.situation.facts)
     assert (text.replace("\n", "").isprintable(), text.count("\nVerdict:")) == (True, 1)
 
 
@@ -127,12 +127,12 @@ def triage(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("case", "code"), [({}, 0), ({"control_planes": 2}, 10), ({"hosts": {"m3": None}}, 9)])
 def test_exit_codes(triage, case, code):
-    text = saved.text_of(facts_of(case))
+    text = saved.serialize(facts_of(case))
     assert (triage(text)["exit_code"], triage(text, "--exit-code")["exit_code"]) == (0, code)
 
 
 def test_saved_facts_are_read_as_they_were(tmp_path):
-    (file := tmp_path / "facts.json").write_text(saved.text_of(healthy()))
+    (file := tmp_path / "facts.json").write_text(saved.serialize(healthy()))
     assert saved.read(file) == healthy()
 
 
@@ -150,24 +150,24 @@ def test_saved_facts_are_read_as_they_were(tmp_path):
     ],
 )
 def test_a_bad_file(triage, old, new, reference):
-    found = triage(saved.text_of(healthy(1)).replace(old, new, 1))
+    found = triage(saved.serialize(healthy(1)).replace(old, new, 1))
     assert (found["exit_code"], found["reference"]) == (2, reference)
 
 
 def test_what_only_a_later_release_knows_is_never_called_damage_or_skipped_in_silence(triage):
-    later = json.loads(saved.text_of(healthy(1))) | {"runbook": "9.0.0"}
+    later = json.loads(saved.serialize(healthy(1))) | {"runbook": "9.0.0"}
     later["facts"]["hosts"][0]["firmware"] = {}
     assert [one["id"] for one in triage(json.dumps(later))["not_checked"]] == ["unknown-facts"]
     assert triage(json.dumps(later).replace('"intact"', '"fine"'))["reference"] == "facts-later-release"
 
 
 def test_facts_without_the_disks_are_judged_too(triage):
-    found = triage(saved.text_of(replace(healthy(), etcd=None)))
+    found = triage(saved.serialize(replace(healthy(), etcd=None)))
     assert (found["recommended"], {m["data"] for m in found["members"]}) == ("nothing", {"unknown"})
 
 
 @pytest.mark.parametrize(("case", "way"), [({}, "investigate"), ({"hosts": {"m3": None}}, "restart")])
 def test_a_failing_analyzer_hides_no_other_and_proves_no_health(triage, monkeypatch, case, way):
     monkeypatch.setattr(situation, "analyzers", lambda: (Analyzer(lambda facts: facts.hosts[9]), *analyzers()))
-    found = triage(saved.text_of(facts_of(case)))
+    found = triage(saved.serialize(facts_of(case)))
     assert (found["recommended"], [one["id"] for one in found["not_checked"]]) == (way, ["analyzer-failed"])

@@ -9,7 +9,7 @@ from tests.support.survey_cases import facts_of
 
 
 def situation(m2, tmp_path):
-    (file := tmp_path / saved.NAME).write_text(saved.text_of(facts_of({"hosts": {"m2": m2}})))
+    (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of({"hosts": {"m2": m2}})))
     report = replay(saved.read(file), file)
     assert report.ways[0].id == "nothing"
     return report.situation
@@ -18,5 +18,5 @@ def situation(m2, tmp_path):
 @pytest.mark.parametrize("role", ["kubelet.conf", "kubelet-client"])
 def test_a_kubelet_that_would_not_start_again(role, tmp_path):
     s = situation({"certificates": {"files": {role: {"unreadable": "is empty"}}}}, tmp_path)
-    (step,) = restoring.preparation(s, starts_kubelets=False).by_hand
+    (step,) = restoring.plan_preparation(s, starts_kubelets=False).by_hand
     assert role in step

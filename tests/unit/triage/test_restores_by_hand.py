@@ -16,7 +16,7 @@ from runbook.members.recovery import as_copy
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.stores.sidecar import with_signature
 from runbook.stores.upload import rfc3339
-from runbook.triage.disk_copies import Aside
+from runbook.triage.disk_copies import SetAsideDirectory
 from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import Site
 from tests.support.local_copies import with_copies
@@ -76,7 +76,7 @@ def test_an_abandoned_log_does_not_hide_the_snapshot_after_a_restore(site, write
     follower = site.follow()
     time.sleep(2 if is_dated_early else 0)  # snapshots are ordered by their second
     abandoned = write(etcd, "accident", 30, minutes_ago=1)
-    follower.round()
+    follower.run_round()
     etcd.kill()
     shutil.rmtree(etcd.data)
     restore(etcd, good, etcd.data)
@@ -105,7 +105,7 @@ def test_a_log_hides_the_snapshot_that_it_continues_whatever_the_clocks_say(site
     for minutes in (1, 2):
         save(site, datetime.now(UTC) + timedelta(minutes=minutes))
     end = write(etcd, "shipped", 3)
-    follower.round()
+    follower.run_round()
 
     chosen = latest(site)
     assert (chosen.recovery_report.revision, chosen.warnings) == (end, ())
@@ -119,7 +119,7 @@ def log_around_a_snapshot(site):
 
     def ship(name):
         write(etcd, name, 3)
-        follower.round()
+        follower.run_round()
         return site.files(".log")[-1]
 
     before = ship("before")
@@ -166,7 +166,7 @@ def test_a_directory_on_which_no_etcd_has_run_comes_last_if_its_objects_cannot_b
     monkeypatch.setattr(as_copy, "with_writes", lambda copy, *_: copy)
 
     disk = CopiedDisk(directory, "m1")
-    facts = triage(site, aside=[leftover := Aside(disk, "/var/lib/etcd-from-backup/member")])
+    facts = triage(site, aside=[leftover := SetAsideDirectory(disk, "/var/lib/etcd-from-backup/member")])
     disk.close()
     assert [copy.source == leftover.url for copy in facts.copies if copy.chosen] == [not has_backup]
     assert facts.undecided == ()
@@ -185,7 +185,7 @@ def test_a_directory_on_which_no_etcd_has_run_stands_for_its_source(site, bump, 
     restore(etcd, source, directory := etcd.box.directory / "from-backup", *bump)
 
     disk = CopiedDisk(directory, "m1")
-    facts = triage(site, aside=[leftover := Aside(disk, "/var/lib/etcd-from-backup/member")])
+    facts = triage(site, aside=[leftover := SetAsideDirectory(disk, "/var/lib/etcd-from-backup/member")])
     disk.close()
     (chosen,) = (copy for copy in facts.copies if copy.chosen)
     assert (chosen.source == leftover.url, chosen.revision) == (is_after_the_backup, revision)

@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from runbook.survey.cause import Cure
-from runbook.survey.facts.services import Former, FormerManifest
+from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
 from runbook.triage.decision import WAYS, decide
-from runbook.triage.report import Report
+from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation
-from runbook.triage.ways.revert_manifests import failing, version_before_upgrade
+from runbook.triage.ways.revert_manifests import find_manifest_faults, version_before_upgrade
 from tests.support.survey_cases import facts_of
 
 API, MONTH = "kube-apiserver", 30 * 86_400
@@ -24,8 +24,8 @@ def situation(api, members=None, other_data="", control_planes=3, **copy):
     host = {"services": {"services": {API: api}}, "api": {"ready": api.get("running", True)}}
     facts = facts_of({"hosts": {"m1": host}, "members": members or {}, "control_planes": control_planes})
     first, *others = facts.hosts
-    former = Former(first.place, (FormerManifest(API, "/root/copy.yaml", **copy),), other_data=other_data)
-    return Situation.of(replace(facts, hosts=(replace(first, former=former), *others)))
+    former = FormerManifestChoice(first.place, (FormerManifest(API, "/root/copy.yaml", **copy),), other_data=other_data)
+    return Situation.from_facts(replace(facts, hosts=(replace(first, former=former), *others)))
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,9 @@ def test_only_evidence_against_the_manifest_makes_a_recommendation(api, more, is
 
 def test_a_former_manifest_that_would_serve_old_data_is_only_offered():
     facts = situation(TYPO).facts
-    first, *others = decide(Situation.of(replace(facts, etcd=replace(facts.etcd, needs_restore="it went back"))))
+    first, *others = decide(
+        Situation.from_facts(replace(facts, etcd=replace(facts.etcd, needs_restore="it went back")))
+    )
     assert first.id is not Cure.REVERT
     assert [way.why_not for way in others if way.id is Cure.REVERT] == ["it went back"]
 
@@ -56,20 +58,20 @@ def test_a_former_manifest_that_would_serve_old_data_is_only_offered():
 def test_the_last_screen_names_the_cause_and_an_offered_plan():
     s = situation(TYPO, other_data="two revisions")
     ways = [replace(way, plan="plan.yaml") if way.id is Cure.REVERT else way for way in decide(s)]
-    screen = " ".join(Report(s, tuple(ways), ()).text().partition("Verdict:")[2].split())
+    screen = " ".join(TriageReport(s, tuple(ways), ()).text().partition("Verdict:")[2].split())
     assert (TYPO["invalid"] in screen, WAYS[Cure.REVERT].title in screen) == (True, True)
 
 
 @pytest.mark.parametrize("api", [{"changed_ago": 60}, {**DOWN, "changed_ago": 60}], ids=["healthy", "stopped"])
 def test_no_search_without_a_failure(api):
     s = situation(api)
-    assert (failing(s, s.facts.hosts[0]), version_before_upgrade(s)) == ([], "")
+    assert (find_manifest_faults(s, s.facts.hosts[0]), version_before_upgrade(s)) == ([], "")
 
 
 @pytest.mark.parametrize(("moved_to", "faults"), [("/root/kube-apiserver.yaml", []), ("", ["manifest-missing"])])
 def test_no_search_for_a_manifest_that_a_restart_puts_back(moved_to, faults):
     s = situation({**DOWN, "configured": False, "moved_to": moved_to})
-    assert [one.id for one in failing(s, s.facts.hosts[0])] == faults
+    assert [one.id for one in find_manifest_faults(s, s.facts.hosts[0])] == faults
 
 
 @pytest.mark.parametrize(
@@ -80,7 +82,7 @@ def test_no_search_for_a_manifest_that_a_restart_puts_back(moved_to, faults):
 def test_an_upgrade_can_be_half_done_with_equal_images(left, configured, problems, back_to):
     services = {"upgrade_backup": "/saved", "upgrade_left": left}
     facts = facts_of({"control_planes": 1, "hosts": {"m1": {"services": services}}})
-    s = Situation.of(replace(facts, kubeadm_version=configured))
+    s = Situation.from_facts(replace(facts, kubeadm_version=configured))
     assert ([one.id for one in s.analysis.problems], version_before_upgrade(s)) == (problems, back_to)
 
 
@@ -89,13 +91,13 @@ def test_a_dead_cluster_is_not_told_of_a_short_outage():
     assert "stays down" in WAYS[Cure.REVERT].judge(dead).outage
     assert "stays down" not in WAYS[Cure.REVERT].judge(situation(TYPO)).outage
     only_api_server = situation(TYPO, control_planes=1)
-    assert only_api_server.cluster.quorum
+    assert only_api_server.cluster.has_quorum
     assert "stays down" in WAYS[Cure.REVERT].judge(only_api_server).outage
 
 
 def test_api_servers_that_nobody_has_asked_are_not_called_down():
     facts = situation(TYPO).facts
-    only_m1_was_read = Situation.of(replace(facts, hosts=facts.hosts[:1]))
+    only_m1_was_read = Situation.from_facts(replace(facts, hosts=facts.hosts[:1]))
     assert "stays down" not in WAYS[Cure.REVERT].judge(only_m1_was_read).outage
 
 

@@ -9,20 +9,20 @@ import pytest
 from runbook.discovery.draft import Draft
 from runbook.model.plan import Worker
 from runbook.planfile.load import load
-from runbook.survey.cause import TO_RUN_ETCD, Cure
+from runbook.survey.cause import NEEDS_TO_RUN_ETCD, Cure
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.client import Route, Routes
 from runbook.survey.facts.kubelet import Daemon, Kubelet
-from runbook.survey.facts.nodes import Nodes, NodeState, Pulse
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.nodes import LeaseState, Nodes, NodeState
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import decision
 from runbook.triage.decision import RESTORES, WAYS
-from runbook.triage.repair_plans import Writer
+from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank
 from tests.unit.triage.sketches import NEEDED, REPAIRS, STATES, changed, cluster, decide, facts_of, report, situation
 
-SNAPSHOT = Source("file:///s", revision=400)
+SNAPSHOT = SnapshotCandidate("file:///s", revision=400)
 FAULTS = {
     "10.0.0.9": {"lost_addresses": ("10.0.0.9",)},
     "etcd/ca.crt": {"lost_files": ("etcd/ca.crt",)},
@@ -40,17 +40,17 @@ def check(c):
     assert first.rank <= Rank.OTHERWISE
     assert sorted(way.id for way in ways) == sorted(WAYS)
     assert all(way.why_not and way.loses and way.outage for way in others if way.open)
-    assert first.id not in RESTORES or not c.viable
+    assert first.id not in RESTORES or not c.is_viable
     if first.id is Cure.NOTHING:
         assert not any(one.is_fault for one in s.analysis.problems)
-        assert all(m.serves and not m.broken and (m.silent or m.api_ready) for m in c.members)
+        assert all(m.serves and not m.is_broken and (m.is_silent or m.api_ready) for m in c.members)
     assert decide(replace(c, members=c.members[::-1]))[0].id is first.id
     for way in (way for way in ways if way.open and way.id in REPAIRS):
-        work = WAYS[way.id].work(s)
+        work = WAYS[way.id].plan_work(s)
         assert work.repairs or work.by_hand
         started = {one.target for one in work.repairs if one.may_start_etcd}
         started |= {name for one in work.repairs for name in one.then_start}
-        assert not [one for one in s.analysis.roots if one.host in started and one.prevents & TO_RUN_ETCD]
+        assert not [one for one in s.analysis.roots if one.host in started and one.prevents & NEEDS_TO_RUN_ETCD]
 
 
 @pytest.mark.slow
@@ -99,16 +99,16 @@ def test_each_member_that_is_to_be_replaced_must_have_its_address(at):
 def test_dead_workers_and_a_dead_load_balancer_block_no_way(states, deletions, tmp_path):
     facts = facts_of(c := cluster(states, deletions=deletions))
     route = Route("admin", "/etc/kubernetes/admin.conf", "https://10.0.1.2:6443", error="connection refused")
-    nodes = Nodes((NodeState("w1", "w1", ready="Unknown", lease=Pulse.STALE),), watched=12)
+    nodes = Nodes((NodeState("w1", "w1", ready="Unknown", lease=LeaseState.STALE),), watched=12)
     worker = HostFacts(Worker("w1"), kubelet=Kubelet(Daemon("kubelet", state="activating", failure="exit code 1")))
     hosts = (
         *(replace(host, routes=Routes((route,)), nodes=nodes) for host in facts.hosts),
         worker,
     )
-    s, usual = Situation.of(replace(facts, hosts=hosts)), decide(c)[0].id
+    s, usual = Situation.from_facts(replace(facts, hosts=hosts)), decide(c)[0].id
     assert {"endpoint-unreachable", "kubelet-fails"} <= {one.id for one in s.faults}
     assert decision.decide(s)[0].id is (Cure.INVESTIGATE if usual is Cure.NOTHING else usual)
-    assert WAYS[usual].work(s) == WAYS[usual].work(situation(c))
+    assert WAYS[usual].plan_work(s) == WAYS[usual].plan_work(situation(c))
     for one, awaits_node in ((s, False), (situation(c), True)) if usual is Cure.REPLACE else ():
-        way = Writer(one, Draft(), tmp_path, str).with_plan(decision.decide(one)[0])
+        way = PlanWriter(one, Draft(), tmp_path, str).with_plan(decision.decide(one)[0])
         assert load(Path(way.plan), repairs=True).verify.nodes_ready == awaits_node

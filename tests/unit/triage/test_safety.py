@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.wal.reader import Reader
+from runbook.etcd_files.wal.reader import WalReader
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.procedures.etcd.repair.sequence import build_procedure
 from runbook.survey.cause import Cure
-from runbook.triage.disk_reading import _with_etcds_view
-from runbook.triage.member_data import judge
+from runbook.triage.disk_reading import _with_alarms
+from runbook.triage.member_data import judge_disks
 from tests.unit.triage.sketches import cluster, decide, work_of
 
 
 @pytest.mark.parametrize("third", ["no-ssh", "silent"])
 def test_a_corrupt_member_without_a_login_is_removed_before_the_alarm_is_cleared(third: str) -> None:
-    c = _with_etcds_view(cluster(f"up up {third}"), {(3, "CORRUPT")})
+    c = _with_alarms(cluster(f"up up {third}"), {(3, "CORRUPT")})
     assert [way.id for way in decide(c) if way.open] == [Cure.REPLACE]
     steps = [step.id() for step in build_procedure(work_of(Cure.REPLACE, c).repairs, ("m1", "m2")).steps]
     assert steps[-3:-1] == ["RemoveMember-1", "DisarmCorrupt-1"]
@@ -30,9 +30,9 @@ def test_an_empty_majority_does_not_replace_the_last_good_disk(tmp_path: Path, o
     with contextlib.ExitStack() as held:
         disks = [held.enter_context(contextlib.closing(CopiedDisk(tmp_path, f"m{n}"))) for n in (1, 2, 3)]
         for disk, cluster_id, revision in zip(disks, (1, 1, old_cluster_id), (900, 900, 50_000), strict=True):
-            disk.log = replace(Reader().log(), cluster_id=cluster_id, last_index=revision)
+            disk.log = replace(WalReader().log(), cluster_id=cluster_id, last_index=revision)
             disk.position = replace(disk.position, revision=revision)
-        assert judge(cluster("up up stopped"), disks, {"m1": True, "m2": True}, 0).quorum
-        c = judge(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
+        assert judge_disks(cluster("up up stopped"), disks, {"m1": True, "m2": True}, 0).has_quorum
+        c = judge_disks(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
     assert c.dispute
     assert [way.id for way in decide(c) if way.open] == [Cure.INVESTIGATE]

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey.facts.etcd import Data
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import MemberDataState
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.unit.triage.sketches import changed, cluster, decide
 
 
@@ -13,7 +13,7 @@ from tests.unit.triage.sketches import changed, cluster, decide
     ("states", "fault", "facts", "ways"),
     [
         ("wiped", "database-damaged", {}, "investigate snapshot salvage"),
-        ("wiped", "database-damaged", {"snapshot": Source("file:///s")}, "snapshot salvage"),
+        ("wiped", "database-damaged", {"snapshot": SnapshotCandidate("file:///s")}, "snapshot salvage"),
         ("wiped", "log-damaged", {"survivor": "member://freshest"}, "survivor salvage"),
         ("wiped", "old-log-damaged", {"survivor": "member://freshest"}, "survivor"),
         ("wiped up up", "database-damaged", {}, "replace-member"),
@@ -22,14 +22,14 @@ from tests.unit.triage.sketches import changed, cluster, decide
 )
 def test_the_open_ways(states, fault, facts, ways):
     c = cluster(states)
-    c = replace(c, members=(replace(c.members[0], data=Data.DAMAGED, fault=fault), *c.members[1:]), **facts)
+    c = replace(c, members=(replace(c.members[0], data=MemberDataState.DAMAGED, fault=fault), *c.members[1:]), **facts)
     found = {way.id: way for way in decide(c) if way.open}
     assert list(found) == ways.split()
     assert "salvage" not in found or found["salvage"].source == "member://m1?salvage=true"
 
 
 def first_is_damaged(states, **facts):
-    return changed(cluster(states, **facts), data=Data.DAMAGED, fault="database-damaged")
+    return changed(cluster(states, **facts), data=MemberDataState.DAMAGED, fault="database-damaged")
 
 
 def salvage(c):
@@ -44,7 +44,7 @@ def test_no_salvage_while_a_majority_may_have_its_data(states, is_open):
 @pytest.mark.parametrize(("complete", "is_open"), [(True, False), (False, True)])
 def test_no_salvage_if_a_survivor_has_every_write(complete, is_open):
     c = first_is_damaged("wiped wiped wiped", survivor="member://freshest", complete=complete)
-    assert salvage(changed(c, 1, data=Data.DAMAGED, fault="old-log-damaged")).open == is_open
+    assert salvage(changed(c, 1, data=MemberDataState.DAMAGED, fault="old-log-damaged")).open == is_open
 
 
 def test_no_salvage_onto_a_host_where_etcd_cannot_start():

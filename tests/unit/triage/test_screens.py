@@ -7,15 +7,15 @@ import pyrage
 import pytest
 from click.testing import CliRunner
 
-from runbook.base.age_keys import IDENTITY
+from runbook.base.age_keys import IDENTITY_VARIABLE
 from runbook.cli.main import cli
 from runbook.discovery import draft as drafting
 from runbook.discovery import init
 from runbook.survey import saved
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import run
-from runbook.triage.examine import Options
-from runbook.triage.grouping import merged
+from runbook.triage.examine import TriageOptions
+from runbook.triage.grouping import merge_sentences
 from tests.support.golden import golden
 from tests.support.survey_cases import facts_of
 from tests.unit.discovery.test_init import ALL, Desk
@@ -23,7 +23,7 @@ from tests.unit.triage import sketches
 from tests.unit.triage.test_report import TERMINAL, check_report
 
 DISABLED = {"hosts": {"all": {"kubelet": {"daemon": {"at_boot": "disabled"}}}}}
-BACKUP = Source("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)
+BACKUP = SnapshotCandidate("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)
 PLANS = Path("incidents/2026-04-09/prod-eu1/plans")
 LOGIN = {
     "identity_file": Path("/home/responder/.ssh/prod_ed25519"),
@@ -34,28 +34,28 @@ LOGIN = {
 @pytest.fixture
 def live(tmp_path, monkeypatch):
     """Return a triage that finds the given facts, and really writes its plans."""
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
-    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
     (asked, seen, source), draft = calls[0], plan_from(*calls[0]).draft
     asked = replace(asked, verb="triage", out=None, ssh=replace(asked.ssh, **LOGIN))
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("RUNBOOK_STATE_DIR", "state")
     PLANS.mkdir(parents=True)
-    monkeypatch.setattr(run.Finder, "ask_hosts", lambda _, request: (request, seen, source))
-    monkeypatch.setattr(run.FormerManifests, "added_to", lambda _, situation, *more: situation)
-    monkeypatch.setattr(run.PlanChecks, "blockers", lambda *_: [])
+    monkeypatch.setattr(run.HostFinder, "ask_hosts", lambda _, request: (request, seen, source))
+    monkeypatch.setattr(run.FormerManifestSearch, "search", lambda _, situation, *more: situation)
+    monkeypatch.setattr(run.PlanChecks, "find_blockers", lambda *_: [])
 
     def triage(facts, out=PLANS):
-        monkeypatch.setattr(run, "_examined", lambda *_: (facts, draft, seen))
-        return run.run(asked, Options(0), out, lambda _: "0" * 64)
+        monkeypatch.setattr(run, "_collect_facts", lambda *_: (facts, draft, seen))
+        return run.run_triage(asked, TriageOptions(0), out, lambda _: "0" * 64)
 
     return triage
 
 
 def test_three_healthy_hosts_with_one_risk():
     text = run.replay(facts_of(DISABLED), Path("facts.json")).text(TERMINAL)
-    assert TERMINAL.rows(text.splitlines()) <= 12
+    assert TERMINAL.count_rows(text.splitlines()) <= 12
     golden(text)
 
 
@@ -95,11 +95,11 @@ def test_a_warning_about_data_is_whole_and_last_however_long():
 @pytest.mark.parametrize("sentence", ["on {0}, type `kubectl delete node {0}`", "remove /etc/{0}.crt on {0}"])
 def test_hosts_are_not_merged_within_a_command_or_a_path(sentence):
     sentences = {host: sentence.format(host) for host in ("m1", "m2")}
-    assert merged(sentences.items()) == list(sentences.values())
+    assert merge_sentences(sentences.items()) == list(sentences.values())
 
 
 def test_only_explain_shows_what_was_ruled_out(tmp_path):
-    (file := tmp_path / saved.NAME).write_text(saved.text_of(facts := facts_of(DISABLED)))
+    (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts := facts_of(DISABLED)))
     short, long = (CliRunner().invoke(cli, ["triage", f"--facts={file}", *more]).stdout for more in ([], ["--explain"]))
     for way in run.replay(facts, file).ways[1:]:
         assert (way.why in short, way.why in long) == (False, True)
@@ -112,11 +112,11 @@ def test_an_encrypted_snapshot_gets_a_plan_only_with_its_key(live, given, monkey
     keys = {name: pyrage.x25519.Identity.generate() for name in ("other", "right")}
     for name, key in keys.items():
         Path(name).write_text(str(key))
-    monkeypatch.setenv(IDENTITY, "" if given == "none" else given)
+    monkeypatch.setenv(IDENTITY_VARIABLE, "" if given == "none" else given)
     snapshot = replace(BACKUP, recipients=(str(keys["right"].to_public()),))
     made = live(sketches.facts_of(sketches.cluster("wiped wiped wiped", snapshot=snapshot)))
     assert bool(list(PLANS.glob("*.yaml"))) == (given == "right")
-    assert (IDENTITY in made.text()) == (given != "right")
+    assert (IDENTITY_VARIABLE in made.text()) == (given != "right")
 
 
 @pytest.mark.slow

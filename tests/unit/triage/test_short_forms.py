@@ -10,24 +10,24 @@ from runbook.base.layout import UNLIMITED
 from runbook.supervisors.observation import Exit
 from runbook.survey.cause import Cure
 from runbook.survey.causes.exits import UNKNOWN
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.grouping import evidence_of
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.grouping import describe_evidence
 from runbook.triage.run import replay
-from runbook.triage.verdict import Answer, Saving
-from runbook.triage.way import by_hand, stop_etcd
+from runbook.triage.verdict import Brevity, VerdictScreen
+from runbook.triage.way import advise_stopping_etcd, by_hand
 from tests.support.healthy_facts import healthy
 from tests.unit.triage.sketches import API, ASIDE, NEEDED, changed, cluster, facts_of, report, situation, work_of
 from tests.unit.triage.test_report import TERMINAL, check_report, last_screen
 
 
 def form(made, saving):
-    return "\n".join(Answer(made.situation, made.ways, made.histories, made.warnings, UNLIMITED, saving).lines())
+    return "\n".join(VerdictScreen(made.situation, made.ways, made.histories, made.warnings, UNLIMITED, saving).lines())
 
 
 @pytest.mark.parametrize("sentence", ["m{0} has revision {0}00", "/data{0} on m{0} is full"])
 def test_other_figures_are_not_likewise(sentence):
-    finding = [UNKNOWN.seen(f"m{n}", sentence.format(n)) for n in (1, 2)]
-    assert evidence_of(finding) == [one.evidence for one in finding]
+    finding = [UNKNOWN.report(f"m{n}", sentence.format(n)) for n in (1, 2)]
+    assert describe_evidence(finding) == [one.evidence for one in finding]
 
 
 @pytest.mark.parametrize(("line", "alike"), [("fatal: odd peer 10.0.0.{}:2380", True), ("fatal: odd /data{}", False)])
@@ -47,7 +47,7 @@ def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
     made = replay(replace(facts, hosts=tuple(map(expiring, facts.hosts, (28, 1, 9)))), Path("facts.json"))
     risks = {one.host: one.evidence for one in made.situation.analysis.roots}
     assert f"{risks['m2']} (with other figures also on m1, m3)" in last_screen(made)
-    assert TERMINAL.rows(made.text(TERMINAL).splitlines()) <= 12
+    assert TERMINAL.count_rows(made.text(TERMINAL).splitlines()) <= 12
     assert all(text in made.text(explain=True) for text in risks.values())
 
 
@@ -60,19 +60,19 @@ def test_data_that_a_run_has_replaced_is_called_so():
 
 
 def test_a_backup_that_was_found_and_the_log_that_continues_it_are_named():
-    backup = Source("host://m1/backup/a.db", revision=600, searched=("/backup",))
+    backup = SnapshotCandidate("host://m1/backup/a.db", revision=600, searched=("/backup",))
     log = replace(ASIDE, url=f"{backup.url}?until=700", what="the log of m1 continues the snapshot")
     made = report(cluster("wiped wiped wiped", snapshot=backup, replay=log))
     assert f"the newest good backup on the hosts; {log.what}" in last_screen(made)
 
 
-@pytest.mark.parametrize("saving", Saving)
+@pytest.mark.parametrize("saving", Brevity)
 def test_no_plan_is_named_without_the_work_before_it(saving):
     made = report(cluster("waits silent silent"))
     steps = (by_hand("keep m2, m3 powered off"), NextStep("runbook run survivor.yaml"))
     ways = [replace(way, plan="survivor.yaml", steps=steps) if way.id is Cure.SURVIVOR else way for way in made.ways]
     text = form(replace(made, ways=ways), saving)
-    assert ("survivor.yaml" in text) == ("powered off" in text) == (saving < Saving.OTHER_PLANS)
+    assert ("survivor.yaml" in text) == ("powered off" in text) == (saving < Brevity.OTHER_PLANS)
 
 
 def test_only_quoted_text_is_cut():
@@ -80,7 +80,7 @@ def test_only_quoted_text_is_cut():
     made = report(
         changed(changed(c, last_words=f"fatal: {'and so on, ' * 30}the end"), 2, why="no answer, " * 12 + "ever")
     )
-    seen, text = {one.host: one.evidence for one in made.situation.faults}, form(made, Saving.QUOTES)
+    seen, text = {one.host: one.evidence for one in made.situation.faults}, form(made, Brevity.QUOTES)
     assert len(seen["m3"]) > 150
     assert (seen["m3"] in text, seen["m1"] in text, "the end" in text) == (True, False, True)
 
@@ -120,4 +120,4 @@ def test_work_before_a_restore_says_how():
 
 def test_stopping_etcd_says_how():
     c = changed(cluster("up"), unit="etcd.service")
-    assert "`systemctl stop etcd.service" in stop_etcd(situation(c), c.members[0], "it is empty")
+    assert "`systemctl stop etcd.service" in advise_stopping_etcd(situation(c), c.members[0], "it is empty")

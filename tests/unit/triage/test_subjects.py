@@ -4,15 +4,15 @@ from runbook.base.layout import Screen
 from runbook.model.services import COMPONENTS
 from runbook.triage.decision import decide
 from runbook.triage.situation import Situation
-from runbook.triage.verdict import Answer, Saving
+from runbook.triage.verdict import Brevity, VerdictScreen
 from tests.support.survey_cases import facts_of
 
 FILLER = "rpc error: code = Unknown desc = " * 3
 
 
 def shortest_verdict(host):
-    situation = Situation.of(facts_of({"hosts": {"m1": host}}))
-    return " ".join(Answer(situation, decide(situation), (), (), Screen.current(), Saving.QUOTES).verdict())
+    situation = Situation.from_facts(facts_of({"hosts": {"m1": host}}))
+    return " ".join(VerdictScreen(situation, decide(situation), (), (), Screen.current(), Brevity.QUOTES).verdict())
 
 
 def test_the_sandbox_image_and_its_remedy_stand_once():

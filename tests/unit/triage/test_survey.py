@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.divergence import Point
-from runbook.cluster.etcd import HashKV, statuses
+from runbook.cluster.divergence import RevisionPoint
+from runbook.cluster.etcd import HashKV, answering_endpoints
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
 from runbook.members.recovery.fingerprint import Fingerprint
@@ -18,11 +18,11 @@ from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import Data, Listed
+from runbook.survey.facts.etcd import MemberDataState, MemberListEntry
 from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.setup import Registered
+from runbook.survey.facts.setup import RegisteredNodes
 from runbook.triage import hashes, membership
-from runbook.triage.disk_reading import _with_etcds_view
+from runbook.triage.disk_reading import _with_alarms
 from tests.support.local_copies import listing
 from tests.unit.triage.sketches import cluster, decide, facts_of
 
@@ -35,23 +35,25 @@ def test_renamed_and_copied_directories_are_found(tmp_path: Path) -> None:
     for place in (*wanted, "etcd/member", "etcd/.run.restored/member"):
         (tmp_path / "var/lib" / place / "snap").mkdir(parents=True)
         (tmp_path / "var/lib" / place / "snap/db").touch()
-    assert {one.path for one in listing("set_aside", tmp_path).every("data")} == {f"/var/lib/{one}" for one in wanted}
+    assert {one.path for one in listing("set_aside", tmp_path).hits_of_kind("data")} == {
+        f"/var/lib/{one}" for one in wanted
+    }
     assert [one.path for one in listing("of_runs", tmp_path).hits] == ["/var/lib/etcd/.run.old", "/var/lib/.moved.old"]
 
 
 def completed(states: str, *names: str, live: bool = False):
     """The member list has these names: ``-`` never started, and ``+`` marks a learner."""
     roster = tuple(
-        Listed(n, name.strip("-+"), (f"https://cp{n}:2380",), "+" in name) for n, name in enumerate(names, 1)
+        MemberListEntry(n, name.strip("-+"), (f"https://cp{n}:2380",), "+" in name) for n, name in enumerate(names, 1)
     )
     c = cluster(states, roster=() if live else roster, voters=sum(not one.learner for one in roster))
     plan = Plan("p", tuple(m.node for m in c.members))
-    return membership.completed(c, plan, Draft(), [], roster if live else (), facts_of(c))
+    return membership.match_member_list(c, plan, Draft(), [], roster if live else (), facts_of(c))
 
 
 def test_a_voter_that_never_started_has_no_data() -> None:
     c = completed("waits", "m1", "-")
-    assert [(m.node.host, m.started, m.data) for m in c.members[1:]] == [("cp2", False, Data.MISSING)]
+    assert [(m.node.host, m.started, m.data) for m in c.members[1:]] == [("cp2", False, MemberDataState.MISSING)]
     assert decide(c)[0].id is Cure.SURVIVOR
 
 
@@ -62,8 +64,8 @@ def test_one_disk_of_three_does_not_show_that_a_member_never_started() -> None:
 
 def test_members_without_a_host_and_learners_come_from_the_list() -> None:
     c = completed("up up", "m1", "m2", "m3", "-+", live=True)
-    assert [(m.id, m.silent, m.learner) for m in c.members[2:]] == [(3, True, False), (4, True, True)]
-    assert (c.voters, c.viable) == (3, True)
+    assert [(m.id, m.is_silent, m.learner) for m in c.members[2:]] == [(3, True, False), (4, True, True)]
+    assert (c.voters, c.is_viable) == (3, True)
 
 
 def test_a_reset_host_that_is_no_member_any_more_is_left_alone() -> None:
@@ -88,20 +90,20 @@ def fingerprints(*histories: str) -> dict[str, Fingerprint]:
     ],
 )
 def test_only_a_majority_at_one_revision_condemns(histories: tuple, corrupt: list[str], disputed: bool) -> None:
-    c = hashes.of_disks(cluster("stopped up up"), fingerprints(*histories))
-    assert ([m.name for m in c.broken], c.disputed) == (corrupt, disputed)
+    c = hashes.vote_on_fingerprints(cluster("stopped up up"), fingerprints(*histories))
+    assert ([m.name for m in c.broken_members], c.hashes_disagree) == (corrupt, disputed)
 
 
 def test_a_member_that_cannot_be_compared_is_not_intact() -> None:
     prints = fingerprints("", "ab", "ab")
-    c = hashes.of_disks(cluster("stopped up up"), prints | {"m1": replace(prints["m1"], revision=5)})
+    c = hashes.vote_on_fingerprints(cluster("stopped up up"), prints | {"m1": replace(prints["m1"], revision=5)})
     assert ([m.data for m in c.members], decide(c)[0].id) == (["unknown", "intact", "intact"], Cure.RESTART)
 
 
 @pytest.mark.parametrize(("revision", "way"), [(10, Cure.REPLACE), (90, Cure.INVESTIGATE)])
 def test_a_member_without_a_login_is_outvoted_only_if_it_is_behind(revision: int, way: Cure) -> None:
-    points = {"m1": Point(100, 50), "m2": Point(100, 50), "m3": Point(100, revision)}
-    first = decide(hashes.of_statuses(cluster("up up no-ssh"), points))[0]
+    points = {"m1": RevisionPoint(100, 50), "m2": RevisionPoint(100, 50), "m3": RevisionPoint(100, revision)}
+    first = decide(hashes.vote_on_statuses(cluster("up up no-ssh"), points))[0]
     assert (first.id, bool(first.losses)) == (way, way is Cure.REPLACE)
 
 
@@ -109,21 +111,21 @@ def test_hashes_after_different_compactions_are_not_compared() -> None:
     said = [
         HashKV("", 1, n, 900, number, compacted, None) for n, number, compacted in ((1, 5, 80), (2, 5, 80), (3, 6, 70))
     ]
-    assert not hashes.of_etcd(cluster("up up no-ssh"), said, 900).broken
+    assert not hashes.vote_on_hashkv(cluster("up up no-ssh"), said, 900).broken_members
     said[2] = replace(said[2], compact_revision=80)
-    assert [m.name for m in hashes.of_etcd(cluster("up up no-ssh"), said, 900).broken] == ["m3"]
+    assert [m.name for m in hashes.vote_on_hashkv(cluster("up up no-ssh"), said, 900).broken_members] == ["m3"]
 
 
 def test_the_hashes_overrule_an_alarm_that_blames_a_member_of_the_majority() -> None:
-    assert [m.name for m in _with_etcds_view(cluster("hash-1 hash-1 diverged"), {(1, "CORRUPT")}).broken] == ["m3"]
+    assert [m.name for m in _with_alarms(cluster("hash-1 hash-1 diverged"), {(1, "CORRUPT")}).broken_members] == ["m3"]
 
 
 def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1}
     serving = HostFacts(
-        NODE, member=MemberState(*statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
+        NODE, member=MemberState(*answering_endpoints(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
     )
-    listed = replace(serving, registered=Registered((KubeNode("m1", True, "", True, ()),)))
+    listed = replace(serving, registered=RegisteredNodes((KubeNode("m1", True, "", True, ()),)))
     assert membership.lacks_nodes([serving, HostFacts(NODE)])
     assert not membership.lacks_nodes([listed, HostFacts(NODE)])
     assert not membership.lacks_nodes([HostFacts(NODE), HostFacts(NODE)])
@@ -138,5 +140,5 @@ def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late()
     ],
 )
 def test_an_alarm_without_an_id_does_not_blame_a_majority_with_equal_hashes(states, broken, way) -> None:
-    c = _with_etcds_view(cluster(states), {(0, "CORRUPT")})
-    assert ([m.name for m in c.broken], decide(c)[0].id) == (broken, way)
+    c = _with_alarms(cluster(states), {(0, "CORRUPT")})
+    assert ([m.name for m in c.broken_members], decide(c)[0].id) == (broken, way)

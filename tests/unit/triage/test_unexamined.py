@@ -4,45 +4,47 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.cluster.data_location import Location, OpenDatabase
-from runbook.cluster.mounts import Mount
+from runbook.cluster.data_location import DataLocation, OpenDatabase
+from runbook.cluster.mounts import UnmountedDisk
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data
-from runbook.survey.facts.snapshot import Source
-from runbook.survey.members import Process
+from runbook.survey.facts.etcd import MemberDataState
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.survey.members import EtcdProcess
 from runbook.triage import unexamined
 from runbook.triage.decision import with_fence_first
 from tests.unit.triage.sketches import cluster, decide, facts_of, warnings
 
-UNMOUNTED = Location((Mount("/var/lib/etcd", "/etc/fstab"),))
-SPARE = Location((Mount("/var/lib/etcd", "/etc/fstab", at_boot=False),))
-DELETED = Location(running_on=OpenDatabase("/proc/7/fd/9", "/var/lib/etcd/member/snap/db (deleted)"))
+UNMOUNTED = DataLocation((UnmountedDisk("/var/lib/etcd", "/etc/fstab"),))
+SPARE = DataLocation((UnmountedDisk("/var/lib/etcd", "/etc/fstab", at_boot=False),))
+DELETED = DataLocation(running_on=OpenDatabase("/proc/7/fd/9", "/var/lib/etcd/member/snap/db (deleted)"))
 
 
 def marked(c, locations):
-    return unexamined.marked(c, locations, facts_of(c))
+    return unexamined.mark_unexamined(c, locations, facts_of(c))
 
 
-@pytest.mark.parametrize("location", [UNMOUNTED, SPARE, Location(off_volume="--data-dir=/x"), Location(unknown="slow")])
+@pytest.mark.parametrize(
+    "location", [UNMOUNTED, SPARE, DataLocation(off_volume="--data-dir=/x"), DataLocation(unknown="slow")]
+)
 @pytest.mark.parametrize("states", ["wiped", "empty", "stopped", "wiped up up", "empty up up", "wiped wiped stopped"])
-def test_a_person_looks_first(states: str, location: Location) -> None:
-    c = marked(cluster(states, snapshot=Source("file:///s.db", revision=5)), {"m1": location})
+def test_a_person_looks_first(states: str, location: DataLocation) -> None:
+    c = marked(cluster(states, snapshot=SnapshotCandidate("file:///s.db", revision=5)), {"m1": location})
     assert [way.id for way in decide(c) if way.open and way.id is not Cure.FENCE] == [Cure.INVESTIGATE]
-    assert c.members[0].data is not Data.MISSING
+    assert c.members[0].data is not MemberDataState.MISSING
 
 
 @pytest.mark.parametrize(
     ("states", "location", "kind"),
     [("up up up", UNMOUNTED, Cure.NOTHING), ("up", SPARE, Cure.NOTHING), ("wiped up up", DELETED, Cure.REPLACE)],
 )
-def test_it_is_only_a_warning_if_the_data_is_known(states: str, location: Location, kind: Cure) -> None:
+def test_it_is_only_a_warning_if_the_data_is_known(states: str, location: DataLocation, kind: Cure) -> None:
     c = marked(cluster(states), {"m1": location})
     assert (decide(c)[0].id, list(dict(warnings(c)))) == (kind, ["data-misplaced"])
 
 
 def test_advice_for_data_on_no_volume_names_the_real_manifest(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unexamined, "process_of", lambda *_: Process(settings_file="etcd-external.yaml"))
-    (member,) = marked(cluster("empty"), {"m1": Location(off_volume="--data-dir=/x")}).members
+    monkeypatch.setattr(unexamined, "process_of", lambda *_: EtcdProcess(settings_file="etcd-external.yaml"))
+    (member,) = marked(cluster("empty"), {"m1": DataLocation(off_volume="--data-dir=/x")}).members
     assert member.unexamined.remedy.startswith("in etcd-external.yaml on m1")
 
 
@@ -51,6 +53,6 @@ def test_an_only_member_may_serve_an_old_copy_from_below_the_mount_point() -> No
 
 
 def test_an_empty_cluster_is_fenced_only_beside_members_with_the_data() -> None:
-    alone = cluster("empty", snapshot=Source("file:///s.db", revision=5))
+    alone = cluster("empty", snapshot=SnapshotCandidate("file:///s.db", revision=5))
     assert with_fence_first(decide(marked(alone, {"m1": UNMOUNTED})))[0].id is Cure.INVESTIGATE
     assert with_fence_first(decide(marked(cluster("empty up up"), {"m1": UNMOUNTED})))[0].id is Cure.FENCE

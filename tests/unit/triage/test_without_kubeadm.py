@@ -9,10 +9,10 @@ import pytest
 
 from runbook.cluster.identity import BY_WORKLOADS
 from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.disks import CopiedDisk, State, Verdict
+from runbook.members.recovery.disks import CopiedDisk, DiskState, DiskVerdict
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.etcd import MemberDataState
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import deletions, member_data
 from runbook.triage.way import Way
 from tests.unit.members.recovery import test_election
@@ -23,7 +23,7 @@ from tests.unit.triage.sketches import cluster, decide, work_of
 @pytest.fixture(autouse=True)
 def deployments(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(test_election, "CONFIG", "/registry/deployments/kube-system/coredns")
-    monkeypatch.setattr(deletions, "events", lambda _disk: [])
+    monkeypatch.setattr(deletions, "read_events", lambda _disk: [])
 
 
 class Read(CopiedDisk):
@@ -33,7 +33,7 @@ class Read(CopiedDisk):
         self.log, self.entries, self.position, self.setup = found.log, found.entries, found.database, BY_WORKLOADS
 
     def verify(self, horizon=None):
-        return Verdict(State.VERIFIED) if self.log else Verdict(State.DAMAGED, "no-log")
+        return DiskVerdict(DiskState.VERIFIED) if self.log else DiskVerdict(DiskState.DAMAGED, "no-log")
 
     def may_contradict(self, other):
         """There is no file to compare."""
@@ -41,10 +41,10 @@ class Read(CopiedDisk):
 
 
 def way(states: str, *disks, snapshot: int = 0) -> Way:
-    source = Source("file:///s.db", revision=snapshot) if snapshot else Source()
+    source = SnapshotCandidate("file:///s.db", revision=snapshot) if snapshot else SnapshotCandidate()
     found, read = cluster(states, stacked=False, setup=BY_WORKLOADS, snapshot=source), list(map(Read, disks))
-    said = {d.name: d.candidate().configured for d, m in zip(read, found.members, strict=True) if m.answers}
-    return decide(member_data.judge(found, read, said, 0))[0]
+    said = {d.name: d.candidate().logs_setup for d, m in zip(read, found.members, strict=True) if m.answers}
+    return decide(member_data.judge_disks(found, read, said, 0))[0]
 
 
 def new(*nodes: int, **how):
@@ -97,8 +97,10 @@ def test_a_member_that_has_only_lost_its_log_is_replaced() -> None:
     assert way("up up killed", *others, replace(last, log=None, entries=Kept())).id is Cure.REPLACE
 
 
-@pytest.mark.parametrize("data", [Data.CORRUPT, Data.DAMAGED, Data.EMPTY, Data.FOREIGN])
-def test_a_renewal_lets_no_api_server_read_wrong_data(data: Data) -> None:
+@pytest.mark.parametrize(
+    "data", [MemberDataState.CORRUPT, MemberDataState.DAMAGED, MemberDataState.EMPTY, MemberDataState.FOREIGN]
+)
+def test_a_renewal_lets_no_api_server_read_wrong_data(data: MemberDataState) -> None:
     def work(state: str):
         found = cluster(f"up up {state}", stacked=False)
         last = replace(found.members[2], data=data, expired=("server.crt",))

@@ -5,25 +5,27 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.surveyed import Seen
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.checks.undelete.afterwards import UndeletedWork
 from runbook.checks.undelete.beforehand import LIVE_OBJECTS, LiveObjects, Undeletable
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import parcel
-from runbook.view.preview.repair import question
+from runbook.view.preview.repair import format_prompt
 from tests.support import repair_plans
 from tests.support.golden import golden
 from tests.unit.undelete.test_rules import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, packed, thing, volume
 
 
 def judged(made, *live, plan=PLAN, unserved=""):
-    items = [item for item in parcel.items(made) if item.id.kind != unserved]
+    items = [item for item in parcel.read_items(made) if item.id.kind != unserved]
     lines = [f"served\t{item.id.kind}\tthings\t{item.api_version}\ttrue" for item in items]
     lines += [f"whole\t{json.dumps(one)}" for one in live]
     results = (Result(0), Result(0, " ".join(item.api_version for item in items)))
     facts = {LIVE_OBJECTS.field: {plan.node("m1"): LiveObjects(Result(0, "\n".join(lines)), {})}}
-    return list(Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), Seen({"m1": results}, facts)))
+    return list(
+        Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), SurveyAnswers({"m1": results}, facts))
+    )
 
 
 def test_the_question():
@@ -38,7 +40,11 @@ def test_the_question():
         thing("Pod", "a", owner=thing("ReplicaSet", "web")),
     )
     held = thing("Book", "main", {**DYING, "finalizers": ["example.com/drop"]})
-    golden(question(PLAN, RunInputs(), procedure_for_plan(PLAN), judged(made, thing("Namespace", "shop", DYING), held)))
+    golden(
+        format_prompt(
+            PLAN, RunInputs(), procedure_for_plan(PLAN), judged(made, thing("Namespace", "shop", DYING), held)
+        )
+    )
 
 
 @pytest.mark.parametrize(("live", "unserved"), [([], ""), ([SHOP], "Book.example.com")])
@@ -52,7 +58,7 @@ def test_a_missing_namespace_or_definition_blocks_unless_the_plan_is_partial(liv
     ("had", "wants", "has", "severity"), [(2, 2, 1, "blocks"), (2, 2, 2, "ok"), (1, 2, 1, "ok"), (3, 1, 1, "ok")]
 )
 def test_a_workload_must_be_as_available_as_it_was(had, wants, has, severity):
-    (item,) = parcel.items(packed({**WEB, "status": {"availableReplicas": had}}))
+    (item,) = parcel.read_items(packed({**WEB, "status": {"availableReplicas": had}}))
     now = {**WEB, "spec": {"replicas": wants}, "status": {"observedGeneration": 1, "availableReplicas": has}}
-    said = f"item\t{json.dumps(vars(item))}\ncreated\t{item.word}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
+    said = f"item\t{json.dumps(vars(item))}\ncreated\t{item.script_name}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
     assert [one.severity for one in UndeletedWork().judge(PLAN, RunInputs(), {"m1": (Result(0, said),)})] == [severity]

@@ -11,9 +11,9 @@ from click.testing import CliRunner
 
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from runbook.operate.undelete.deletion_sources import DeletionSources
-from runbook.undelete.history import History
+from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.unit.undelete.test_rules import SHOP, thing
@@ -30,7 +30,7 @@ def without_a_run(world, monkeypatch):
     def text(_, entries):
         return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
 
-    monkeypatch.setattr("runbook.discovery.repair_writer.for_undelete", text)
+    monkeypatch.setattr("runbook.discovery.repair_writer.make_undelete_plan", text)
     monkeypatch.setattr("runbook.operate.run.run_first_checks", checked)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)
     monkeypatch.setattr("runbook.operate.run._create_and_run", lambda *_: pytest.fail("a run was started"))
@@ -44,7 +44,9 @@ def undelete(*words):
 def test_a_typo_leads_to_the_nearest_name_and_to_a_question(tmp_path, monkeypatch):
     (path := tmp_path / "db").write_bytes(snapshot(keyspace([(2, b"/registry/namespaces/shop", b"{}")])))
     with path.open("rb") as file:
-        monkeypatch.setattr(DeletionSources, "_find_state_before_deletion", lambda *_: (History(opened(file), []), 0))
+        monkeypatch.setattr(
+            DeletionSources, "_find_state_before_deletion", lambda *_: (DeletionHistory(open_database(file), []), 0)
+        )
         done, result = undelete("ns/shpo", "ns/blog", "--yes")
     first = shlex.split(result["next"][0])
     assert (done.exit_code, first[1:4], "--yes" in first) == (3, ["undelete", "namespaces/shop", "ns/blog"], False)

@@ -43,7 +43,7 @@ def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
     world.delete(empty)
     both = world.undelete("pvc/data -n shop")["deleted-twice"]
     assert world.live[key(CLAIM)]["spec"]["volumeName"] == "disk"
-    assert ("pv/disk" in both.saw, "pv/empty" in both.saw, len(KeptCopy.every())) == (True, True, 2)
+    assert ("pv/disk" in both.saw, "pv/empty" in both.saw, len(KeptCopy.list_all())) == (True, True, 2)
     assert [one.saw for one in undelete_doubts(world.past)] == [both.saw]
 
 
@@ -64,7 +64,7 @@ def test_a_password_that_is_not_back_is_named_and_outlasts_finish(lost):
     lost.put(thing("Namespace", "shop"), secret("new"))
     lost.compact()
     assert lost.undelete("ns/shop")["differing"].data["names"] == lost.not_back == ["secret/shop/db"]
-    (copy,) = KeptCopy.every()
+    (copy,) = KeptCopy.list_all()
     assert shlex.split(lost.finish().splitlines()[-1]) == ["rm", str(copy.path)]
     lost.delete(OLD)
     lost.undelete("secret/shop/db")
@@ -87,7 +87,7 @@ def test_the_volume_is_saved_before_anybody_names_it(world):
     world.compact()
     world.undelete("ns/shop", "pv/disk")
     world.finish()
-    assert (key(volume()) in world.live, KeptCopy.every()) == (True, [])
+    assert (key(volume()) in world.live, KeptCopy.list_all()) == (True, [])
 
 
 def test_one_object_saves_its_whole_deletion_and_brings_only_itself(lost):
@@ -127,8 +127,8 @@ def test_what_cannot_be_read_is_saved_named_and_kept(world):
     assert world.not_back == ["secrets/shop/db"]
     assert not [one for one in world.findings if one.severity == "blocks"]
     world.finish()
-    (copy,) = KeptCopy.every()
-    assert copy.required(b"key").index().stored(key(OLD))[1] == b"k8s:enc:aescbc:v1:gone:x"
+    (copy,) = KeptCopy.list_all()
+    assert copy.require_deletion(b"key").index().read_stored(key(OLD))[1] == b"k8s:enc:aescbc:v1:gone:x"
 
 
 @pytest.mark.parametrize("compacts", [False, True])
@@ -140,7 +140,7 @@ def test_after_a_rollback_the_first_copy_is_taken_again(lost, compacts):
         lost.compact()
     lost.undelete("ns/shop")
     lost.finish()
-    assert (password(lost), KeptCopy.every()) == ("old", [])
+    assert (password(lost), KeptCopy.list_all()) == ("old", [])
 
 
 @pytest.mark.parametrize(("created", "taken"), [(-60, "old"), (None, "old"), (1800, "new")])
@@ -173,7 +173,7 @@ def test_finish_asks_the_cluster_before_it_removes_the_copy(lost, meanwhile, sta
         lost.put(secret("new"))
     lost.answers = meanwhile != "down"
     lost.finish()
-    assert bool(KeptCopy.every()) == stays
+    assert bool(KeptCopy.list_all()) == stays
 
 
 def test_a_resumed_run_takes_the_deletion_that_was_agreed(lost):
@@ -203,7 +203,7 @@ def test_another_clusters_copy_is_not_taken(lost):
 
 
 def test_a_copy_of_a_later_release_is_reported(lost):
-    KeptCopy.called("later").write(b'{"format": "runbook/deletion/v2"}\n', b"key")
+    KeptCopy.with_name("later").write(b'{"format": "runbook/deletion/v2"}\n', b"key")
     assert "create" in lost.save("ns/shop")
     with pytest.raises(Refused) as refusal:
         lost.save("ns/blog")
@@ -215,10 +215,10 @@ def test_a_copy_that_is_a_parcel_is_found_by_its_objects(world, typed):
     world.put(SHOP, OLD, WEB)
     world.delete(SHOP)
     world.compact()
-    KeptCopy.of(PLAN).write(packed(SHOP, OLD, WEB), b"key")
+    KeptCopy.for_plan(PLAN).write(packed(SHOP, OLD, WEB), b"key")
     world.undelete(typed)
     world.finish()
-    assert (password(world), key(WEB) in world.live, KeptCopy.every()) == ("old", True, [])
+    assert (password(world), key(WEB) in world.live, KeptCopy.list_all()) == ("old", True, [])
 
 
 @pytest.mark.parametrize("is_foreign", [False, True])
@@ -239,7 +239,7 @@ def test_a_dependent_that_the_garbage_collector_has_yet_to_delete_is_not_back(wo
     world.delete(BOOK)
     world.undelete("book/shop/main")
     world.finish()
-    assert (world.not_back, len(KeptCopy.every())) == (["secret/shop/db"], 1)
+    assert (world.not_back, len(KeptCopy.list_all())) == (["secret/shop/db"], 1)
 
 
 @pytest.mark.parametrize("anew", [False, True])
@@ -250,7 +250,7 @@ def test_a_held_back_version_keeps_the_copy_until_it_is_back(world, anew):
         world.put(thing("Deployment", "web"))
     assert ("rollouts-lost" in world.undelete("deploy/shop/web")) == anew
     world.finish()
-    assert bool(KeptCopy.every()) == anew
+    assert bool(KeptCopy.list_all()) == anew
 
 
 def test_what_was_saved_from_a_backup_wins_over_what_was_made_anew(world):
@@ -275,7 +275,7 @@ def test_a_finished_run_does_not_capture_the_next_accident(lost):
 
 
 def test_the_deletion_itself_wins_over_a_parcel_of_it(lost):
-    KeptCopy.of(PLAN).write(packed(SHOP), b"key")
+    KeptCopy.for_plan(PLAN).write(packed(SHOP), b"key")
     lost.undelete("namespace/shop")
     assert password(lost) == "old"
 
@@ -311,20 +311,20 @@ def test_after_a_rollback_no_copy_waits_for_the_objects_of_another(several, comp
     if compacts:
         several.compact()
     several.undelete(*SEVERAL)
-    assert (len(several.finish().splitlines()), KeptCopy.every()) == (1, [])
+    assert (len(several.finish().splitlines()), KeptCopy.list_all()) == (1, [])
 
 
 def test_only_the_copy_that_has_a_lost_object_stays_for_it(several):
     several.put(secret("new"))
     several.undelete(*SEVERAL)
     several.finish()
-    assert [key(OLD) in copy.required(b"key").objects for copy in KeptCopy.every()] == [True]
+    assert [key(OLD) in copy.require_deletion(b"key").objects for copy in KeptCopy.list_all()] == [True]
 
 
 def test_several_copies_share_each_sentence(several):
     for _ in ("new", "kept"):
         several.save(*SEVERAL)
-        assert several.screen.getvalue().splitlines()[1:] == [f"  {copy.path}" for copy in KeptCopy.every()]
+        assert several.screen.getvalue().splitlines()[1:] == [f"  {copy.path}" for copy in KeptCopy.list_all()]
         several.compact()
     assert [one.data["names"] for one in several.findings if one.data.get("about") == "kept"] == [list(SEVERAL)]
 
@@ -335,5 +335,5 @@ def test_a_limit_waits_for_a_claim_that_was_named_beside_it(world):
     world.put(SHOP, claim, limit)
     world.delete(claim, limit)
     world.save("pvc/shop/data", "limitrange/shop/max")
-    first, second = parcel.items(world.plan.deleted_objects)
+    first, second = parcel.read_items(world.plan.deleted_objects)
     assert (first.over_limit, second.wave) == (True, Wave.CLAIM_LIMITS)

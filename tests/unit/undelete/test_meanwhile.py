@@ -19,7 +19,7 @@ def held(world):
 
 def aside(found, body):
     (file,) = found["meanwhile"].data["copies"]
-    return KeptCopy.called(file).required(b"key").index().object(key(body)).body
+    return KeptCopy.with_name(file).require_deletion(b"key").index().object(key(body)).body
 
 
 @pytest.mark.parametrize("typed", ["book/shop/main", "secret/shop/db"])
@@ -78,4 +78,4 @@ def test_a_new_claim_returns_with_its_volume_but_nothing_of_the_next_namespace(w
 def test_a_status_a_mark_and_a_strangers_write_are_not_named(held):
     held.put({**DB, "status": {"replicas": 1}}, dying(OLD), thing("Secret", "theirs"), thing("Pod", "a", owner=DB))
     held.delete(BOOK, OLD, DB)
-    assert ("meanwhile" in held.save("book/shop/main"), len(KeptCopy.every())) == (False, 1)
+    assert ("meanwhile" in held.save("book/shop/main"), len(KeptCopy.list_all())) == (False, 1)

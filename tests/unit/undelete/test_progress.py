@@ -10,5 +10,5 @@ def test_objects_are_shown_although_so_few_bytes_would_not_be(monkeypatch):
     monkeypatch.setattr(
         activity, "active_uploads", lambda: {"m1": UploadProgress(5000, 120, is_on_host=True, counts_objects=True)}
     )
-    monkeypatch.setattr(activity, "away", lambda *_: {})
-    assert "120 of 5000" in activity.activity(SimpleNamespace(history=SimpleNamespace(header={})), None)
+    monkeypatch.setattr(activity, "find_silent_hosts", lambda *_: {})
+    assert "120 of 5000" in activity.describe_activity(SimpleNamespace(history=SimpleNamespace(header={})), None)

@@ -6,7 +6,7 @@ import pytest
 
 from runbook.base.errors import NotFound
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.view.report.aftercare import _after_an_undelete
+from runbook.view.report.aftercare import _undelete_tasks
 from tests.unit.undelete.test_rules import SHOP, WEB, key, thing
 
 PASSWORD = thing("Secret", "db", data={"password": "old"})
@@ -29,7 +29,7 @@ def follow(world, command):
 
 
 def commands(world):
-    return [task["command"] for task in _after_an_undelete(world.past)]
+    return [task["command"] for task in _undelete_tasks(world.past)]
 
 
 def owned_by(owner):
@@ -46,7 +46,7 @@ def test_the_rest_is_named_and_outlasts_the_compaction_and_finish(uninstalled):
     uninstalled.undelete("secret/shop/db")
     uninstalled.finish()
     assert uninstalled.live[key(PASSWORD)]["data"] == PASSWORD["data"]
-    assert len(KeptCopy.every()) == 1, "the record is not back"
+    assert len(KeptCopy.list_all()) == 1, "the record is not back"
 
 
 def test_the_results_lead_to_all_objects_and_then_to_helm(uninstalled):
@@ -58,7 +58,7 @@ def test_the_results_lead_to_all_objects_and_then_to_helm(uninstalled):
     assert set(map(key, RELEASE)) <= uninstalled.live.keys()
     assert commands(uninstalled) == ["helm rollback web 2 -n shop"]
     uninstalled.finish()
-    assert not KeptCopy.every()
+    assert not KeptCopy.list_all()
 
 
 @pytest.mark.parametrize("declined_earlier", [False, True])
@@ -101,6 +101,6 @@ def test_a_password_that_a_new_installation_has_replaced_is_saved(uninstalled):
 
 def test_a_dry_run_names_the_objects_and_saves_none(uninstalled):
     _, command = uninstalled.save("cm/shop/settings", save_copies=False)["also-deleted"].data["task"]
-    assert not KeptCopy.every()
+    assert not KeptCopy.list_all()
     uninstalled.undelete(*shlex.split(command)[2:5])
     assert set(map(key, RELEASE)) <= uninstalled.live.keys()

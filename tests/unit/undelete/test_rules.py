@@ -11,19 +11,19 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
-from runbook.etcd_files.objects.index import Index, Wanted
-from runbook.members.recovery.rebuild import opened
+from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.members.recovery.rebuild import open_database
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
 from runbook.planfile.load import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
-from runbook.undelete import parcel, scopes, sight, undoing, volumes, work
-from runbook.undelete.deletion import captured
+from runbook.undelete import cluster_objects, parcel, scopes, undoing, volumes, work
+from runbook.undelete.deletion import capture
 from runbook.undelete.item import id_of
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.undelete.packing import Packing
-from runbook.undelete.reading import Reader
-from runbook.undelete.volumes import Fate
+from runbook.undelete.packing import ParcelBuilder
+from runbook.undelete.reading import ObjectReader
+from runbook.undelete.volumes import VolumeFate
 from runbook.view.preview import document, summary
 from tests.support import repair_plans
 from tests.support.golden import golden
@@ -65,23 +65,25 @@ def packed(root, *others, read=Index.object, partial=False):
     history = [(at, *pair) for at, pair in enumerate([*stored, *((name, None) for name, _ in stored)], 1)]
     with tempfile.TemporaryFile(buffering=0) as file:
         file.write(keyspace(history))
-        packing = Packing(read, partial=partial)
-        index = Index("a.db", opened(file), Wanted(), (), len(stored))
-        packing.add(captured(index, [key(root)], read), [key(root)], named=True)
-        return packing.packed()
+        packing = ParcelBuilder(read, partial=partial)
+        index = Index("a.db", open_database(file), WantedKeys(), (), len(stored))
+        packing.add(capture(index, [key(root)], read), [key(root)], named=True)
+        return packing.build()
 
 
 def names(made):
-    return [item.id.name for item in parcel.items(made)]
+    return [item.id.name for item in parcel.read_items(made)]
 
 
 def seen(made, *others, own=()):
-    found = sight.parsed("".join(f"whole\t{json.dumps(one)}\n" for one in (*own, *others)))
-    found.items, uids = parcel.items(made), {id_of(one): one["metadata"]["uid"] for one in own}
-    found.created = {item.word: uids[item.id] for item in found.items if item.id in uids}
+    found = cluster_objects.parse_objects("".join(f"whole\t{json.dumps(one)}\n" for one in (*own, *others)))
+    found.items, uids = parcel.read_items(made), {id_of(one): one["metadata"]["uid"] for one in own}
+    found.created = {item.script_name: uids[item.id] for item in found.items if item.id in uids}
     for one in found.live.values():
         kind, dot, group = one.id.kind.partition(".")
-        found.served[one.id.kind] = sight.Resource(f"{kind.lower()}s{dot}{group}", one.get("apiVersion"), True)
+        found.served[one.id.kind] = cluster_objects.Resource(
+            f"{kind.lower()}s{dot}{group}", one.get("apiVersion"), True
+        )
     return found
 
 
@@ -110,7 +112,7 @@ def test_a_namespace_comes_in_order_and_names_what_is_left_out():
         SHOP, WEB, BOOK, CLAIM, thing("LimitRange", "small"), thing("Secret", "far", {"namespace": "b"}), *left
     )
     assert names(made) == ["shop", "data", "small", "main", "web"]
-    assert {note.id: note.names for note in parcel.notes(made)} == {
+    assert {note.id: note.names for note in parcel.read_notes(made)} == {
         "finished": ["jobs/shop/done"],
         "controlled": ["pods/shop/web-1"],
         "terminating": ["secrets/shop/going"],
@@ -132,7 +134,7 @@ def test_an_old_token_is_dropped():
 @pytest.mark.parametrize("version", ["2", "1", None])
 def test_with_kms_the_api_server_must_have_that_very_version(version):
     def ask(command):
-        if sight.LOOK in command.argv:
+        if cluster_objects.LOOK in command.argv:
             return Result(0, "served\tSecret\tsecrets\tv1\ttrue\n")
         assert command.argv[-1].endswith("/shop/secrets?limit=25&resourceVersion=2&resourceVersionMatch=Exact")
         items = [thing("Secret", "db", {"resourceVersion": version})]
@@ -141,7 +143,7 @@ def test_with_kms_the_api_server_must_have_that_very_version(version):
         )
 
     read, secret = (
-        Reader(ask, sight.host_of(PLAN, RunInputs())).object,
+        ObjectReader(ask, cluster_objects.host_of(PLAN, RunInputs())).object,
         thing("Secret", "db", stored=b"k8s:enc:kms:v2:a:x"),
     )
     if version == "2":
@@ -150,67 +152,70 @@ def test_with_kms_the_api_server_must_have_that_very_version(version):
     with pytest.raises(Refused) as refusal:
         packed(SHOP, secret, read=read)
     assert refusal.value.reference == "undelete-unreadable"
-    assert [note.id for note in parcel.notes(packed(SHOP, secret, read=read, partial=True))] == ["unreadable"]
+    assert [note.id for note in parcel.read_notes(packed(SHOP, secret, read=read, partial=True))] == ["unreadable"]
 
 
 @pytest.mark.parametrize(
     ("policy", "live", "fate", "retained"),
     [
-        ("Retain", [volume()], Fate.WAITS, False),
-        ("Retain", [volume("Delete")], Fate.WAITS, True),
-        ("Delete", [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM], Fate.FINE, False),
+        ("Retain", [volume()], VolumeFate.WAITS, False),
+        ("Retain", [volume("Delete")], VolumeFate.WAITS, True),
+        ("Delete", [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM], VolumeFate.FINE, False),
         (
             "Delete",
             [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM, thing("Namespace", "shop", DYING)],
-            Fate.WAITS,
+            VolumeFate.WAITS,
             True,
         ),
-        ("Delete", [volume("Delete", name="other")], Fate.TAKEN, False),
-        ("Delete", [volume("Delete"), {**CLAIM, "spec": {"volumeName": "new"}}], Fate.PASSED_OVER, True),
-        ("Delete", [dying(volume("Delete"))], Fate.DYING, True),
-        ("Delete", [dying(volume("Delete", name="other"))], Fate.DYING, False),
-        ("Delete", [], Fate.DELETED, False),
-        ("Retain", [], Fate.FORGOTTEN, False),
+        ("Delete", [volume("Delete", name="other")], VolumeFate.TAKEN, False),
+        ("Delete", [volume("Delete"), {**CLAIM, "spec": {"volumeName": "new"}}], VolumeFate.PASSED_OVER, True),
+        ("Delete", [dying(volume("Delete"))], VolumeFate.DYING, True),
+        ("Delete", [dying(volume("Delete", name="other"))], VolumeFate.DYING, False),
+        ("Delete", [], VolumeFate.DELETED, False),
+        ("Retain", [], VolumeFate.FORGOTTEN, False),
     ],
 )
 def test_the_fate_of_a_volume(policy, live, fate, retained):
     now = seen(packed(CLAIM, volume(policy)), *live)
     assert [found for _, found in volumes.fates(now)] == [fate]
-    assert (bool(patches(work.retaining(now))), bool(patches(work.freeing(now)))) == (retained, fate is Fate.WAITS)
-    assert (parcel.Form.NEW_VOLUME in work.creating(now, partial=False)) == (fate is Fate.DELETED)
+    assert (bool(patches(work.retain_changes(now))), bool(patches(work.free_changes(now)))) == (
+        retained,
+        fate is VolumeFate.WAITS,
+    )
+    assert (parcel.ObjectForm.NEW_VOLUME in work.creation_list(now, partial=False)) == (fate is VolumeFate.DELETED)
 
 
 def with_its_volume(policy, *live):
     now = seen(packed(CLAIM, volume(policy)), *live)
-    now.items += parcel.items(packed(volume(policy)))
+    now.items += parcel.read_items(packed(volume(policy)))
     return now
 
 
 def test_a_volume_that_comes_back_is_retained_while_its_deletion_is_under_way():
     now = with_its_volume("Delete", dying(volume("Delete")))
-    assert patches(work.retaining(now)) == [{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}]
-    assert not volumes.emptied(now)
+    assert patches(work.retain_changes(now)) == [{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}]
+    assert not volumes.find_emptied(now)
 
 
 def test_a_volume_that_comes_back_without_its_data_is_named():
-    assert [one.name for one in volumes.emptied(with_its_volume("Delete"))] == ["disk"]
-    assert not volumes.emptied(with_its_volume("Retain"))
+    assert [one.name for one in volumes.find_emptied(with_its_volume("Delete"))] == ["disk"]
+    assert not volumes.find_emptied(with_its_volume("Retain"))
 
 
 @pytest.mark.parametrize(("made_at", "refused"), [("13:00:00", True), ("13:59:59", False), ("14:00:01", False)])
 def test_the_undo_spares_orphans_that_the_new_owner_has_adopted(made_at, refused):
     web = thing("Deployment", "web", {"creationTimestamp": "2026-04-09T14:00:00Z"})
     pod = thing("Pod", "a", {"creationTimestamp": f"2026-04-09T{made_at}Z"}, web)
-    assert bool(undoing.objection(seen(packed(WEB), pod, own=[web]))) == refused
+    assert bool(undoing.describe_objection(seen(packed(WEB), pod, own=[web]))) == refused
 
 
 def test_only_own_objects_are_linked_and_only_to_owners_that_stay():
     made, secret, new = packed(BOOK, thing("Secret", "db", owner=BOOK)), thing("Secret", "db"), thing("Book", "main")
-    (patch,) = patches(work.linking(seen(made, new, own=[secret])))
+    (patch,) = patches(work.owner_changes(seen(made, new, own=[secret])))
     assert [one["uid"] for one in patch["metadata"]["ownerReferences"]] == [new["metadata"]["uid"]]
-    assert not patches(work.linking(seen(made, new, secret)))
-    assert not patches(work.linking(seen(made, thing("Book", "main", DYING), own=[secret])))
-    assert not patches(work.linking(seen(made, new, own=[thing("Secret", "db", owner=WEB)])))
+    assert not patches(work.owner_changes(seen(made, new, secret)))
+    assert not patches(work.owner_changes(seen(made, thing("Book", "main", DYING), own=[secret])))
+    assert not patches(work.owner_changes(seen(made, new, own=[thing("Secret", "db", owner=WEB)])))
 
 
 def test_the_default_account_only_gains():
@@ -223,7 +228,7 @@ def test_the_default_account_only_gains():
         imagePullSecrets=[{"name": "b"}],
     )
     gained = {"imagePullSecrets": [{"name": "b"}, {"name": "a"}], "metadata": {"resourceVersion": "9"}}
-    assert patches(work.completing(seen(packed(old), new))) == [gained]
+    assert patches(work.service_account_changes(seen(packed(old), new))) == [gained]
 
 
 @pytest.mark.parametrize(
@@ -238,16 +243,16 @@ def test_the_default_account_only_gains():
 )
 def test_the_undo_refuses(own, other, named):
     with pytest.raises(ParseError, match=named):
-        list(undoing.deleting(seen(packed(SHOP, WEB, BOOK, CLAIM), other, own=own)))
+        list(undoing.delete_changes(seen(packed(SHOP, WEB, BOOK, CLAIM), other, own=own)))
 
 
 def test_the_undo_deletes_by_uid_and_accepts_what_controllers_make():
     made = packed(SHOP, WEB, CLAIM)
     derived = (thing("Pod", "a", owner=WEB), thing("ServiceAccount", "default"), volume(uid=CLAIM["metadata"]["uid"]))
-    (change,) = undoing.deleting(seen(made, *derived, own=[SHOP, WEB, CLAIM]))
+    (change,) = undoing.delete_changes(seen(made, *derived, own=[SHOP, WEB, CLAIM]))
     _, path, options = change.line.split("\t")
     assert (path, json.loads(options)["preconditions"]) == ("/api/v1/namespaces/shop", {"uid": SHOP["metadata"]["uid"]})
-    assert [one.of.name for one in undoing.deleting(seen(made, SHOP, CLAIM, own=[WEB]))] == ["web"]
+    assert [one.first_object.name for one in undoing.delete_changes(seen(made, SHOP, CLAIM, own=[WEB]))] == ["web"]
 
 
 def test_the_kept_copy_needs_the_hosts_secret(tmp_path, monkeypatch):
@@ -282,19 +287,23 @@ def test_the_preview_needs_no_object():
 
 
 def test_the_undo_of_a_namespace_looks_for_dependents_everywhere():
-    calls = [line.split("\t") for line in scopes.lines(scopes.Purpose.UNDO, parcel.items(packed(SHOP)))]
+    calls = [line.split("\t") for line in scopes.lines(scopes.Purpose.UNDO, parcel.read_items(packed(SHOP)))]
     assert ["optional", scopes.ALL, ""] in calls
-    assert "far" in undoing.objection(seen(packed(SHOP), thing("Secret", "far", {"namespace": "b"}, SHOP), own=[SHOP]))
+    assert "far" in undoing.describe_objection(
+        seen(packed(SHOP), thing("Secret", "far", {"namespace": "b"}, SHOP), own=[SHOP])
+    )
 
 
 @pytest.mark.parametrize(("spec", "refused"), [({"leaseDurationSeconds": 15}, False), ({"holderIdentity": "a"}, True)])
 def test_the_undo_spares_a_lease_that_never_expires(spec, refused):
-    assert bool(undoing.objection(seen(packed(SHOP), thing("Lease", "lock", spec=spec), own=[SHOP]))) == refused
+    assert (
+        bool(undoing.describe_objection(seen(packed(SHOP), thing("Lease", "lock", spec=spec), own=[SHOP]))) == refused
+    )
 
 
 @pytest.mark.parametrize(("depth", "code"), [("optional", 0), ("meta", 1)])
 def test_only_an_optional_list_may_fail(depth, code):
     kubectl = ("sh", "-c", '[ "$0" = get ] && { echo "$4"; exit 1; }; echo secrets v1 true Secret')
-    words = ("sh", "-euc", sight.LOOK, "sh", "", "", f"{depth}\t*\t", *kubectl)
+    words = ("sh", "-euc", cluster_objects.LOOK, "sh", "", "", f"{depth}\t*\t", *kubectl)
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert (done.returncode, "{range .items[*]}meta" in done.stdout) == (code, True)

@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-from runbook.undelete import parcel, sight, undoing
-from runbook.undelete.work import creating
+from runbook.undelete import cluster_objects, parcel, undoing
+from runbook.undelete.work import creation_list
 from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen, thing
 from tests.unit.undelete.test_what_returns import held_back
 
@@ -36,7 +36,7 @@ def test_a_look_fails_with_each_call_of_a_program(tmp_path, program):
     (tmp_path / "created").touch()
     for call in itertools.count(1):
         counter = tmp_path / str(call)
-        done = run(failing(program, call, counter) + sight.LOOK, tmp_path, "p", "", *kubectl())
+        done = run(failing(program, call, counter) + cluster_objects.LOOK, tmp_path, "p", "", *kubectl())
         if len(counter.read_text()) < call:
             break
         assert done.returncode, call
@@ -45,7 +45,7 @@ def test_a_look_fails_with_each_call_of_a_program(tmp_path, program):
 
 @pytest.mark.parametrize(("table", "code", "ends"), [(CORE, 1, 0), (APPS, 1, 1), (CORE, 137, 137), ("", 0, 1)])
 def test_a_partial_list_of_kinds_needs_the_core_group(table, code, ends):
-    assert run(sight.LOOK, "", "", "meta\tNamespace\t", *kubectl(table, code)).returncode == ends
+    assert run(cluster_objects.LOOK, "", "", "meta\tNamespace\t", *kubectl(table, code)).returncode == ends
 
 
 @pytest.mark.parametrize(
@@ -60,15 +60,15 @@ def test_a_partial_list_of_kinds_needs_the_core_group(table, code, ends):
     ],
 )
 def test_a_group_that_is_down_is_not_taken_for_empty(scope, down, ends):
-    assert run(sight.LOOK, "", "", f"{scope}\t", *kubectl(CORE, 1, down)).returncode == ends
+    assert run(cluster_objects.LOOK, "", "", f"{scope}\t", *kubectl(CORE, 1, down)).returncode == ends
 
 
 def test_changes_fail_with_awk(tmp_path):
     (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
     broken = "awk() { false; }"
-    assert run(broken + sight.CHANGE, work, "true").returncode
-    assert run(broken + sight.CREATE, tmp_path, work, "0", "true").returncode
-    assert not run(sight.CHANGE, work, "true").returncode
+    assert run(broken + cluster_objects.CHANGE, work, "true").returncode
+    assert run(broken + cluster_objects.CREATE, tmp_path, work, "0", "true").returncode
+    assert not run(cluster_objects.CHANGE, work, "true").returncode
 
 
 @pytest.mark.parametrize("program", ["awk", "cut", "grep", "gzip", "sort", "sync", "uniq"])
@@ -76,14 +76,14 @@ def test_no_failed_program_lets_a_creation_succeed_without_its_requests(tmp_path
     (tmp_path / "objects.gz").write_bytes(gzip.compress(b"needs\tstatus\ta\nend\n"))
     (tmp_path / "list").write_text("1\ta\texact\n")
     broken = f"sync() {{ :; }}; {program}() {{ return 126; }}"
-    done = run(broken + sight.CREATE, tmp_path, "list", "0", "sh", "-c", r'printf "a\tuid\n"')
+    done = run(broken + cluster_objects.CREATE, tmp_path, "list", "0", "sh", "-c", r'printf "a\tuid\n"')
     assert done.returncode or all((tmp_path / name).read_text() for name in ("wanted", "created", "done.status"))
 
 
 def test_objects_that_cannot_be_read_do_not_count_as_given_to_their_managers(tmp_path):
     (work := tmp_path / "list").write_text("manage\ta\x1f[]\t{}\n")
     late = "sleep() { limit=0; }"
-    assert run(late + sight.CHANGE, work, "sh", "-c", '[ "$0" != get ]').returncode == 1
+    assert run(late + cluster_objects.CHANGE, work, "sh", "-c", '[ "$0" != get ]').returncode == 1
 
 
 def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
@@ -96,7 +96,7 @@ def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
     words = "\x1f".join(f"{uid}\x1f{json.dumps(managers)}" for uid, managers in old.items())
     (work := tmp_path / "list").write_text(f"manage\t{words}\t{{}}\n")
     fake = f'cd {tmp_path}; cat >"$0"; [ "$0" != get ] || cat live'
-    assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
+    assert run(cluster_objects.CHANGE, work, "sh", "-c", fake).returncode == 0
     assert (tmp_path / "replace").read_text() == "".join(shown(*pair).split("\t")[2] for pair in old.items())
 
 
@@ -105,12 +105,14 @@ def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
 def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, refused, left_out):
     made = packed(SHOP, WEB, *held_back())
     (tmp_path / "objects.gz").write_bytes(made)
-    (tmp_path / "list").write_text(creating(seen(made), partial=True))
-    answers = (f"{word}\tuid\t{parcel.compact(body)}\n" for word, body in parcel.bodies(made) if refused not in word)
+    (tmp_path / "list").write_text(creation_list(seen(made), partial=True))
+    answers = (
+        f"{word}\tuid\t{parcel.compact_json(body)}\n" for word, body in parcel.read_bodies(made) if refused not in word
+    )
     (tmp_path / "answers").write_text("".join(answers))
     fake = '[ "$0" != create ] || grep -F -f - answers | cut -f 1,2'
     clock = 'sleep() { :; }; cut() { [ "$5" != /proc/uptime ] || { seq 9 >>t; wc -l <t; return; }; command cut "$@"; }'
-    assert run(clock + sight.CREATE, tmp_path, "list", "0", "sh", "-c", fake).returncode == 0
+    assert run(clock + cluster_objects.CREATE, tmp_path, "list", "0", "sh", "-c", fake).returncode == 0
     created = {word.rpartition("/")[2] for word in (tmp_path / "created").read_text().split()}
     assert set(names(made)) - created == left_out
 
@@ -118,16 +120,19 @@ def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, r
 @pytest.mark.parametrize(("reason", "code"), [("NotFound", 0), ("Conflict", 1), ("Forbidden", 1)])
 def test_an_object_that_the_garbage_collector_has_taken_is_no_refusal(tmp_path, reason, code):
     (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
-    assert run(sight.CHANGE, work, "sh", "-c", f'echo "Error from server ({reason}): a" >&2; exit 1').returncode == code
+    assert (
+        run(cluster_objects.CHANGE, work, "sh", "-c", f'echo "Error from server ({reason}): a" >&2; exit 1').returncode
+        == code
+    )
     assert (reason in (tmp_path / "list.refusals").read_text()) == bool(code)
 
 
 def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it(tmp_path):
     objects = held_back()
-    changes = undoing.deleting(seen(packed(SHOP, *objects), own=objects))
+    changes = undoing.delete_changes(seen(packed(SHOP, *objects), own=objects))
     (work := tmp_path / "list").write_text("".join(one.line for one in changes))
     fake = f'case $2 in */db) sleep 0.1 ;; esac; echo "${{2##*/}}" >>{tmp_path}/order'
-    assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
+    assert run(cluster_objects.CHANGE, work, "sh", "-c", fake).returncode == 0
     order = (tmp_path / "order").read_text().split()
     assert order.index("db") < order.index("db-0")
 
@@ -135,29 +140,31 @@ def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it
 @pytest.mark.parametrize("fate", ["cut", "cut and resumed", "cut and torn", "emptied", "removed", "overtaken"])
 def test_the_undo_names_an_object_whose_record_may_be_lost(tmp_path, fate):
     made = packed(WEB)
-    (item,), new = parcel.items(made), thing("Deployment", "web")
+    (item,), new = parcel.read_items(made), thing("Deployment", "web")
     (tmp_path / "objects.gz").write_bytes(made)
-    (tmp_path / "rest.work").write_text(creating(seen(made), partial=False))
+    (tmp_path / "rest.work").write_text(creation_list(seen(made), partial=False))
     (record := tmp_path / "created").write_text("earlier\tuid\n")
 
     def create(sync=":"):
         fake = 'touch asked; [ "$0" != get ] || echo "apps/v1 Deployment shop web <none>"'
-        return run(f"sync() {{ {sync}; }}" + sight.CREATE, tmp_path, "rest.work", "0", "sh", "-c", fake).returncode
+        return run(
+            f"sync() {{ {sync}; }}" + cluster_objects.CREATE, tmp_path, "rest.work", "0", "sh", "-c", fake
+        ).returncode
 
     if "cut" in fate:
         assert create("[ ! -e asked ] || exit 9") == 9
     if fate not in ("cut", "cut and torn"):
         assert create() == create() == 0
     if fate in ("emptied", "cut and torn"):
-        record.write_text("" if fate == "emptied" else f"{item.word}\t{new['metadata']['uid'][:9]}")
+        record.write_text("" if fate == "emptied" else f"{item.script_name}\t{new['metadata']['uid'][:9]}")
     if fate == "removed":
         record.unlink()
-    look = run(sight.LOOK, tmp_path, "undo", "none", *kubectl())
+    look = run(cluster_objects.LOOK, tmp_path, "undo", "none", *kubectl())
     assert look.returncode == 0
 
     def beside(*live):
-        return sight.parsed(look.stdout + "".join(f"whole\t{json.dumps(one)}\n" for one in live))
+        return cluster_objects.parse_objects(look.stdout + "".join(f"whole\t{json.dumps(one)}\n" for one in live))
 
-    assert (str(item.id) in undoing.objection(beside(new))) == (fate != "overtaken")
+    assert (str(item.id) in undoing.describe_objection(beside(new))) == (fate != "overtaken")
     assert not undoing.remaining(beside(new))
-    assert undoing.objection(beside()) == undoing.objection(beside(WEB)) == ""
+    assert undoing.describe_objection(beside()) == undoing.describe_objection(beside(WEB)) == ""

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.model.step import Result, RunInputs
-from runbook.undelete import account, managers, parcel, sight, work
-from runbook.undelete.reading import Reader
+from runbook.undelete import cluster_objects, managers, parcel, source_comparison, work
+from runbook.undelete.reading import ObjectReader
 from runbook.view.report.aftercare import undelete_shortfalls
 from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, patches, seen, thing
 
@@ -23,14 +23,14 @@ def definition(*versions, owner=None, **spec):
 
 def order(made, *live):
     """The names in the order of their first turn; a wait is ``ready`` or ``bound``."""
-    rows = (line.split("\t") for line in work.creating(seen(made, *live), partial=False).splitlines())
+    rows = (line.split("\t") for line in work.creation_list(seen(made, *live), partial=False).splitlines())
     return list(
         dict.fromkeys(wave if wave in ("ready", "bound") else word.rpartition("/")[2] for wave, word, _ in rows)
     )
 
 
 def body_of(made, name):
-    return next(one for _, one in parcel.bodies(made) if one["metadata"]["name"] == name)
+    return next(one for _, one in parcel.read_bodies(made) if one["metadata"]["name"] == name)
 
 
 def pod(name, owner, version="", status=READY, **meta):
@@ -84,7 +84,7 @@ def test_held_back_pods_and_their_revision_come_before_the_stateful_set():
     assert absent["volumes"] == [{"name": "data", "persistentVolumeClaim": {"claimName": "data-db-1"}}]
     for updated, wanted in ((1, [{"status": {"currentRevision": "old"}}]), (3, [])):
         live = {**db, "status": {"currentRevision": "new", "updatedReplicas": updated}}
-        assert patches(work.reminding(seen(made, own=[live]))) == wanted
+        assert patches(work.status_changes(seen(made, own=[live]))) == wanted
 
 
 def test_a_rollout_is_named_before_the_prompt_and_if_it_has_gone_on(world):
@@ -129,9 +129,9 @@ def test_a_cron_jobs_running_job_is_named_created_and_active_again(world):
     world.put(SHOP, billing, job := thing("Job", "now", owner=billing))
     world.delete(SHOP)
     assert "job.batch/shop/now" in world.save("ns/shop")["jobs"].saw
-    (patch,) = patches(work.reminding(seen(world.plan.deleted_objects, own=[billing, job])))
+    (patch,) = patches(work.status_changes(seen(world.plan.deleted_objects, own=[billing, job])))
     assert [one["uid"] for one in patch["status"]["active"]] == [job["metadata"]["uid"]]
-    assert not patches(work.reminding(seen(world.plan.deleted_objects, own=[billing | patch, job])))
+    assert not patches(work.status_changes(seen(world.plan.deleted_objects, own=[billing | patch, job])))
 
 
 def test_an_operators_objects_come_back_and_its_missing_pods_are_named(world):
@@ -147,8 +147,8 @@ def test_an_operators_objects_come_back_and_its_missing_pods_are_named(world):
 def test_a_new_pod_stands_in_for_one_old_pod_of_the_same_controller():
     old, new = thing("ReplicaSet", "old"), thing("ReplicaSet", "new")
     now = seen(packed(SHOP), pod("x", old), pod("y", new))
-    now.expected = [item for name in "ab" for item in parcel.items(packed(pod(name, old)))]
-    assert [item.id.name for item in account.not_made(now)] == ["b"]
+    now.expected = [item for name in "ab" for item in parcel.read_items(packed(pod(name, old)))]
+    assert [item.id.name for item in source_comparison.find_not_recreated(now)] == ["b"]
 
 
 def test_the_claim_of_an_ephemeral_volume_is_left_to_its_pod():
@@ -177,23 +177,23 @@ def test_a_pod_keeps_only_the_node_that_its_author_has_set(field, node):
 
 def test_the_field_managers_come_back_with_the_new_owner_and_spare_a_later_apply():
     def entry(manager, operation="Apply", owner=BOOK):
-        fields = {"f:ownerReferences": {"k:" + parcel.compact({"uid": owner["metadata"]["uid"]}): {}}}
+        fields = {"f:ownerReferences": {"k:" + parcel.compact_json({"uid": owner["metadata"]["uid"]}): {}}}
         return {"manager": manager, "operation": operation, "fieldsV1": {"f:metadata": fields}}
 
     made, new = packed(thing("Secret", "db", {"managedFields": [entry("helm")]}, BOOK)), thing("Book", "main")
     live = thing("Secret", "db", owner=new)
     for is_own in (True, False):
         now = seen(made, live, own=[live] if is_own else [])
-        now.managers = dict(rest.split("\t") for _, rest in parcel.requests(made, "fields"))
+        now.managers = dict(rest.split("\t") for _, rest in parcel.read_requests(made, "fields"))
         now.live[now.items[0].id].body["metadata"]["managedFields"] = [entry("runbook", "Update"), entry("later")]
         wanted = [{"metadata": {"managedFields": [entry("helm", owner=new), entry("later")]}}]
-        assert patches(managers.restoring(now)) == (wanted if is_own else [])
+        assert patches(managers.restore_changes(now)) == (wanted if is_own else [])
 
 
 def test_an_api_service_that_holds_the_deletion_is_named():
     own, other = (thing("APIService", f"v1.{name}", spec={"service": {"namespace": name}}) for name in ("shop", "b"))
     now = seen(packed(SHOP), dying(SHOP), own, other)
-    for said in (work.still_deleting(now), work.setting_aside(now, "admin.conf")):
+    for said in (work.describe_pending_deletions(now), work.describe_setting_aside(now, "admin.conf")):
         assert ("apiservice/v1.shop" in said, "v1.b" in said) == (True, False)
 
 
@@ -211,7 +211,9 @@ def test_a_version_that_is_no_longer_served_is_converted(world, remembers, strat
         page = {"apiVersion": "example.com/v1", "kind": "BookList", "metadata": {}, "items": [converted]}
         return Result(0 if remembers else 1, json.dumps(page)) if "Exact" in command.argv[-1] else world.answer(command)
 
-    found = Reader(ask, sight.host_of(PLAN, RunInputs())).object(Index("", world.database(), Wanted(), ()), key(BOOK))
+    found = ObjectReader(ask, cluster_objects.host_of(PLAN, RunInputs())).object(
+        Index("", world.database(), WantedKeys(), ()), key(BOOK)
+    )
     assert found.body["apiVersion"] == f"example.com/{version}"
 
 
@@ -252,11 +254,11 @@ def test_a_dependent_that_the_garbage_collector_has_not_reached_gets_the_new_own
     made = packed(BOOK, secret)
     linked = thing("Secret", "db", {"uid": secret["metadata"]["uid"]}, new)
     wanted = {name: linked["metadata"][name] for name in ("uid", "ownerReferences")}
-    assert patches(work.linking(seen(made, secret, own=[new]))) == [{"metadata": wanted}]
+    assert patches(work.owner_changes(seen(made, secret, own=[new]))) == [{"metadata": wanted}]
     orphaned = thing("Secret", "db", {"uid": secret["metadata"]["uid"]})
     for other in (linked, orphaned, dying(secret), thing("Secret", "db", owner=BOOK)):
-        assert not patches(work.linking(seen(made, other, own=[new])))
-    assert not patches(work.linking(seen(made, secret, BOOK)))
+        assert not patches(work.owner_changes(seen(made, other, own=[new])))
+    assert not patches(work.owner_changes(seen(made, secret, BOOK)))
 
 
 def test_a_dependent_is_doomed_too_if_somebody_else_has_made_its_owner_anew(world):

@@ -14,14 +14,14 @@ from runbook.checks.asking import Survey
 from runbook.checks.surveyed import ExaminingCheck
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from runbook.model.step import Result, RunInputs
 from runbook.operate.undelete import deleted_copies, deleted_objects
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.runs.run_history import RunHistory
 from runbook.survey.facts import Facts
-from runbook.undelete import parcel, sight, work
-from runbook.undelete.history import History
+from runbook.undelete import cluster_objects, parcel, work
+from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import id_of
 from tests.support import repair_plans
 from tests.support.snapshot_file import keyspace, revision
@@ -71,12 +71,12 @@ class World:
         marks = dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(self.compacted))
         file = self.held.enter_context(tempfile.TemporaryFile(buffering=0))  # noqa: SIM115 - the fixture closes it
         file.write(keyspace(left, meta=marks if self.compacted else {}))
-        return opened(file)
+        return open_database(file)
 
     def history(self, source, entry):
         if "until=" in source:
             raise NotFound("not deleted", reference="deletion-not-found", wanted=entry.target, nearest=[])
-        return History(self.backups.get(source) or self.database(), [])
+        return DeletionHistory(self.backups.get(source) or self.database(), [])
 
     def ask(self, questions):
         return {host: [self.answer(one) for one in commands] for host, commands in questions.items()}
@@ -87,8 +87,8 @@ class World:
             return Result(1, err="connection refused")
         if words[0] == "date":
             return Result(0, str(int(time.time()) + AHEAD))
-        if sight.LOOK in words:
-            return Result(0, "\n".join(self._look(words[words.index(sight.LOOK) + 3])))
+        if cluster_objects.LOOK in words:
+            return Result(0, "\n".join(self._look(words[words.index(cluster_objects.LOOK) + 3])))
         if "api-versions" in words:
             return Result(0, " ".join(self.kinds.values()))
         if "--raw" not in words:
@@ -112,11 +112,11 @@ class World:
         yield from (f"whole\t{json.dumps(one)}" for one in self.live.values())
 
     def judged(self, check, plan):
-        survey = Survey(self, [sight.host_of(plan, RunInputs())], Facts(), str)
+        survey = Survey(self, [cluster_objects.host_of(plan, RunInputs())], Facts(), str)
         survey.ask([check])
         answers = survey.answers(check)
         if isinstance(check, ExaminingCheck):
-            answers.examined = check.examine(plan, RunInputs(), answers, self)
+            answers.examine_result = check.examine(plan, RunInputs(), answers, self)
         return list(check.judge(plan, RunInputs(), answers))
 
     def save(self, *entries, **how):
@@ -130,10 +130,10 @@ class World:
     def undelete(self, *entries):
         found = self.save(*entries)
         self.packed = self.plan.deleted_objects
-        seen = sight.parsed("\n".join(self._look("")))
-        seen.items = parcel.items(self.packed)
-        wanted = {item.word for item in work.to_create(seen)}
-        self.created = {word: one for word, one in parcel.bodies(self.packed) if word in wanted}
+        seen = cluster_objects.parse_objects("\n".join(self._look("")))
+        seen.items = parcel.read_items(self.packed)
+        wanted = {item.script_name for item in work.to_create(seen)}
+        self.created = {word: one for word, one in parcel.read_bodies(self.packed) if word in wanted}
         for one in self.created.values():
             one["metadata"] |= {"uid": str(uuid.uuid4()), "creationTimestamp": now()}
             self.put(one)

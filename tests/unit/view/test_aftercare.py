@@ -15,9 +15,9 @@ from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.report import aftercare, data_loss, document, html
-from runbook.view.report.aftercare import verified
-from runbook.view.report.data_loss import Lost
-from runbook.view.status_page.content import content
+from runbook.view.report.aftercare import list_verified
+from runbook.view.report.data_loss import RunLoss
+from runbook.view.status_page.content import build_content
 from tests.fake.desk import Desk
 from tests.support.golden import golden
 
@@ -48,7 +48,7 @@ def test_the_result_has_the_loss_and_the_work_by_hand(desk: Desk) -> None:
     assert f"{UPGRADE} (on m1, m2)" in said
     assert "chronyd" not in said, "that advice was for before the restore"
     history = replay_run(all_runs()[0])
-    assert [todo["why"] for todo in aftercare.to_do(history, None)] == [UPGRADE], (
+    assert [todo["why"] for todo in aftercare.list_manual_tasks(history, None)] == [UPGRADE], (
         "without the plan, the journal is enough"
     )
 
@@ -60,13 +60,13 @@ def test_a_closed_run_repeats_nothing(desk: Desk) -> None:
     assert "kube-proxy" not in said, "the run is closed"
 
 
-def since_snapshot(loss: Loss | None, why: str = "") -> Lost:
-    return Lost(data_loss.SINCE_SNAPSHOT, LossCount(loss, why), taken=SNAPSHOT["taken"])
+def since_snapshot(loss: Loss | None, why: str = "") -> RunLoss:
+    return RunLoss(data_loss.SINCE_SNAPSHOT, LossCount(loss, why), taken=SNAPSHOT["taken"])
 
 
 LOSSES = {
-    "nothing": Lost("nothing"),
-    "since-restore": Lost("since-restore"),
+    "nothing": RunLoss("nothing"),
+    "since-restore": RunLoss("since-restore"),
     "not-counted": since_snapshot(None),
     "unchanged": since_snapshot(Loss()),
     "deleted": since_snapshot(Loss(310, 110, 63)),
@@ -76,16 +76,16 @@ LOSSES = {
 
 @pytest.mark.parametrize("case", LOSSES)
 def test_the_loss_in_one_sentence(case: str) -> None:
-    golden(aftercare.loss(LOSSES[case]))
+    golden(aftercare.describe_loss(LOSSES[case]))
 
 
 @pytest.mark.parametrize(("created", "deleted"), [(0, 0), (4, 0), (0, 2)])
 def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None:
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
     counts = Loss(created, 0, deleted)
-    said, why = aftercare.loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
+    said, why = aftercare.describe_loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
     assert why == "earlier writes"
-    assert said != aftercare.loss(since_snapshot(counts))
+    assert said != aftercare.describe_loss(since_snapshot(counts))
     golden(said)
 
 
@@ -110,8 +110,8 @@ def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:
 
 def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
     found = {"on": "", "saw": "seen", "do": "ADVICE", "seen": "before"}
-    assert "ADVICE" in aftercare.warning({**found, "reference": "members"})
-    assert "ADVICE" not in aftercare.warning({**found, "reference": "clock"})
+    assert "ADVICE" in aftercare.describe_warning({**found, "reference": "members"})
+    assert "ADVICE" not in aftercare.describe_warning({**found, "reference": "clock"})
 
 
 def test_the_pages_of_a_run(desk: Desk) -> None:
@@ -122,12 +122,12 @@ def test_the_pages_of_a_run(desk: Desk) -> None:
         Finding("EndpointAnswers", "m2", Severity.WARNS, "no route"),
     ]
     history = replay_run(desk.restore())
-    assert verified(history) == ["3 nodes Ready"]
-    assert [saw for _, _, saw, _ in content(history, None).parts["findings"]] == [
+    assert list_verified(history) == ["3 nodes Ready"]
+    assert [saw for _, _, saw, _ in build_content(history, None).parts["findings"]] == [
         "known bugs",
         "its clock is 9 s behind",
         "no route",
     ]
-    report = document.contents(history.lines, history)
+    report = document.gather_contents(history.lines, history)
     report["lost"] = replace(report["lost"], count=LossCount(Loss(5, 110)))
-    assert "<p>5 objects created" in html.page(report)
+    assert "<p>5 objects created" in html.render_page(report)

@@ -17,8 +17,8 @@ from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.view.progress.rows import Mark
 from runbook.view.status_page import content as board
-from runbook.view.status_page.content import Content, content, follow
-from runbook.view.status_page.server import page
+from runbook.view.status_page.content import PageContent, build_content, make_content_reader
+from runbook.view.status_page.server import render_page
 from tests.examples import examples
 from tests.fake.desk import Desk
 from tests.support import lifelike
@@ -36,17 +36,17 @@ def runs() -> Iterator[dict[str, lifelike.Told]]:
         yield {name: make() for name, make in lifelike.ALL.items()}
 
 
-def at(run: lifelike.Told, step: str, to: str, *, working: bool = True) -> Content:
+def at(run: lifelike.Told, step: str, to: str, *, working: bool = True) -> PageContent:
     """The page as soon as a step is in this state."""
     end = next(i for i, line in enumerate(run.lines, 1) if line.get("step") == step and line.get("to") == to)
-    return content(replay(run.lines[:end]), ENGINE if working else None, run.plan)
+    return build_content(replay(run.lines[:end]), ENGINE if working else None, run.plan)
 
 
-def ended(run: lifelike.Told) -> Content:
-    return content(replay(run.lines), None, run.plan)
+def ended(run: lifelike.Told) -> PageContent:
+    return build_content(replay(run.lines), None, run.plan)
 
 
-def items(found: Content, part: str) -> list[board.Item]:
+def items(found: PageContent, part: str) -> list[board.Item]:
     listed = found.parts[part]
     assert not isinstance(listed, str)
     return list(listed)
@@ -67,7 +67,7 @@ def test_the_page_ends_with_the_run_but_waits_for_a_halted_one(
 ) -> None:
     found = ended(runs[run])
     assert (str(found.parts["mood"]).split()[0], found.over) == (mood, over)
-    assert ("http-equiv" in page(found)[0]) is not over, "without a script, the page is reloaded"
+    assert ("http-equiv" in render_page(found)[0]) is not over, "without a script, the page is reloaded"
 
 
 def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dict[str, lifelike.Told]) -> None:
@@ -97,7 +97,7 @@ def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifel
     steps = items(ended(runs["halted"]), "steps")
     assert {hosts for kind, *_, hosts in steps if kind == "good"} == {""}
     (unknown,) = [hosts for kind, *_, hosts in steps if kind == "bad"]
-    assert board.WORDS[Mark.UNKNOWN] in unknown
+    assert board.MARK_WORDS[Mark.UNKNOWN] in unknown
     assert "m1" in unknown
 
 
@@ -129,25 +129,25 @@ def test_after_the_restore_the_work_by_hand_comes_first(runs: dict[str, lifelike
 
 def test_while_a_process_has_locked_the_run_it_is_not_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     run = Desk(tmp_path, monkeypatch).restore()
-    read = follow(run)
+    read = make_content_reader(run)
     with run.lock_directory():
         assert not read().over
     assert read().over
     run.plan_path.unlink()
-    assert items(follow(run)(), "steps") == items(read(), "steps"), "the journal is enough"
+    assert items(make_content_reader(run)(), "steps") == items(read(), "steps"), "the journal is enough"
 
 
 def test_each_state_of_a_step_has_a_sign_and_each_mark_a_word() -> None:
-    assert set(board.SIGNS) == set(STEP_STATES)
-    assert set(board.WORDS) == set(Mark) - {Mark.NONE}
+    assert set(board.CLASS_AND_MARK) == set(STEP_STATES)
+    assert set(board.MARK_WORDS) == set(Mark) - {Mark.NONE}
 
 
 def test_every_moment_of_every_run_has_a_page(runs: dict[str, lifelike.Told]) -> None:
     for run in runs.values():
         for end in range(1, len(run.lines), 23):
             for plan in (run.plan, None):
-                assert page(content(replay(run.lines[:end]), ENGINE, plan))[0]
-    assert page(content(replay([]), None))[0]
+                assert render_page(build_content(replay(run.lines[:end]), ENGINE, plan))[0]
+    assert render_page(build_content(replay([]), None))[0]
 
 
 @settings(max_examples=examples(200), deadline=None)
@@ -155,8 +155,8 @@ def test_every_moment_of_every_run_has_a_page(runs: dict[str, lifelike.Told]) ->
 def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     text = f"x{text}y"
     plain = "z" * len(printable(text))
-    hostile, harmless = (content(replay(told(value)), ENGINE) for value in (text, plain))
-    parsed, expected = (LexborHTMLParser(page(found)[0]) for found in (hostile, harmless))
+    hostile, harmless = (build_content(replay(told(value)), ENGINE) for value in (text, plain))
+    parsed, expected = (LexborHTMLParser(render_page(found)[0]) for found in (hostile, harmless))
     assert skeleton(parsed.root) == skeleton(expected.root)
     assert [node.text() for node in parsed.css("#plan")] == [printable(text)]
 
@@ -165,7 +165,7 @@ def test_a_silent_host_is_named(runs: dict[str, lifelike.Told]) -> None:
     run = runs["plain"]
     end = next(i for i, line in enumerate(run.lines, 1) if line.get("step") == "StartApiServers")
     engine = replace(ENGINE, silent={"m3": (datetime.now(UTC) - timedelta(seconds=12)).isoformat()})
-    now_for = str(content(replay(run.lines[:end]), engine, run.plan).parts["now-for"])
+    now_for = str(build_content(replay(run.lines[:end]), engine, run.plan).parts["now-for"])
     assert "m3" in now_for
     assert "m1" not in now_for
 

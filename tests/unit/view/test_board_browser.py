@@ -42,7 +42,7 @@ def run() -> Iterator[lifelike.Told]:
 @pytest.fixture
 def site(tmp_path: Path, run: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     """A run in its outage."""
-    set_waits(monkeypatch, board_look=0.1)
+    set_waits(monkeypatch, board_poll=0.1)
     site = Site(tmp_path, run.lines, run.plan)
     site.grow(next(i for i, line in enumerate(run.lines) if line.get("step") == "StartApiServers"))
     with site.up():

@@ -17,7 +17,7 @@ from selectolax.lexbor import LexborHTMLParser
 from runbook.lab.pki import SERVER, Authority
 from runbook.view.report.html import TITLES
 from runbook.view.status_page import server
-from runbook.view.status_page.access import Access
+from runbook.view.status_page.access import PageAccess
 from tests.support import lifelike
 from tests.support.page_site import Site
 from tests.waits import set_waits
@@ -36,7 +36,7 @@ def told() -> Iterator[lifelike.Told]:
 @pytest.fixture
 def still(tmp_path: Path, told: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Site:
     """A site that is not up yet; its run is half done."""
-    set_waits(monkeypatch, board_look=0.02)
+    set_waits(monkeypatch, board_poll=0.02)
     site = Site(tmp_path, told.lines, told.plan)
     site.grow(len(told.lines) // 2)
     return site
@@ -74,7 +74,7 @@ def test_without_token_and_cookie_there_is_nothing_to_see(site: Site, path: str,
 
 
 def test_each_server_has_other_secrets() -> None:
-    one, two = Access(), Access()
+    one, two = PageAccess(), PageAccess()
     assert len({one.token, two.token, one.session, two.session}) == 4
     assert min(map(len, (one.token, one.session))) >= 43, "256 bits"
     assert not {one.token, one.session} & set(re.findall(r"[\w-]+", repr(one)))
@@ -98,9 +98,9 @@ def test_a_forwarded_port_and_an_address_are_good(site: Site, host: str) -> None
 
 
 def test_the_name_that_was_given_is_good() -> None:
-    access = Access("Ops.example.com")
-    assert access.expects("ops.example.com:8443")
-    assert not access.expects("example.com")
+    access = PageAccess("Ops.example.com")
+    assert access.is_expected_host("ops.example.com:8443")
+    assert not access.is_expected_host("example.com")
 
 
 @pytest.mark.parametrize("hosts", [(), ("localhost", "evil.example"), ("localhost", "localhost")])
@@ -189,7 +189,7 @@ def test_nothing_is_logged(site: Site, capfd: pytest.CaptureFixture[str]) -> Non
 def test_an_error_of_the_page_is_reported_without_the_request(
     site: Site, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(server, "page", Mock(side_effect=KeyError("\x1b[2J")))
+    monkeypatch.setattr(server, "render_page", Mock(side_effect=KeyError("\x1b[2J")))
     with pytest.raises(ConnectionError):
         site.ask(Cookie=f"{site.cookie}; a=b")
     out, err = capfd.readouterr()
@@ -305,7 +305,7 @@ def test_a_slow_reader_is_cut_off_and_delays_no_other(still: Site, pause: float)
 
 
 def test_too_many_connections_are_closed_at_once(still: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "CONNECTIONS", 3)
+    monkeypatch.setattr(server, "MAX_CONNECTIONS", 3)
     with still.up(), contextlib.ExitStack() as stack:
         address = ("127.0.0.1", still.server.port)
         for number in range(1, 4):
@@ -326,7 +326,7 @@ def test_over_tls_the_cookie_is_for_tls_only(still: Site, tmp_path: Path) -> Non
         file.write_bytes(pem)
     still.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     still.tls.load_cert_chain(*files)
-    still.access = Access(secure=True)
+    still.access = PageAccess(secure=True)
     browser = ssl.create_default_context(cadata=authority.crt.decode())
     with still.up():
         address = ("127.0.0.1", still.server.port)

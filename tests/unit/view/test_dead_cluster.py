@@ -39,9 +39,9 @@ def replacing_m2(state, up=(1, 3), more=()):
 
 def test_a_repairs_reports_say_what_was_broken():
     history = replacing_m2("complete")
-    report = html.page(document.contents(history.lines, history))
+    report = html.render_page(document.gather_contents(history.lines, history))
     assert "Repair of etcd" in report
-    assert "Repair of etcd" in server.page(content.content(history, None))[0]
+    assert "Repair of etcd" in server.render_page(content.build_content(history, None))[0]
     assert "At most" not in report
     for text in (report, document.markdown(history.lines, history)):
         assert "Before the repair, etcd served on 2 of 3 members, but not on m2" in text
@@ -49,7 +49,7 @@ def test_a_repairs_reports_say_what_was_broken():
 
 def test_a_repairs_report_keeps_a_loss_that_was_warned_of():
     history = replacing_m2("complete", more=[Finding("NewerData", "m2", Severity.WARNS, "has other writes")])
-    assert "At most the writes that only m2 had" in html.page(document.contents(history.lines, history))
+    assert "At most the writes that only m2 had" in html.render_page(document.gather_contents(history.lines, history))
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,9 @@ def test_a_repairs_report_keeps_a_loss_that_was_warned_of():
 def test_a_halted_repair_says_whether_etcd_serves(up, said):
     history = replacing_m2("halted", up)
     assert said in explanation.describe_meaning(history)
-    halt = Halted("halted", reference="step-failed", true="a host\n" * 30, means=explanation.describe_meaning(history))
+    halt = Halted(
+        "halted", reference="step-failed", facts="a host\n" * 30, meaning=explanation.describe_meaning(history)
+    )
     assert said in " ".join(" ".join(halt.text(Screen(80, 24)).splitlines()[-23:]).split())
 
 
@@ -75,7 +77,7 @@ def test_a_lost_connection_is_told_once():
 def test_a_damaged_disk_gets_no_tick_in_a_run():
     disk = Finding("WhatIsLost", "", Severity.OK, "m2: database has no bucket", data={"usable": False})
     lines = [line("run", 0, **HEADER), journalled(disk), step(1, "Preflight", "DONE")]
-    assert f"- {disk.saw}" in [one["text"] for one in document.timeline(lines, replay(lines))]
+    assert f"- {disk.saw}" in [one["text"] for one in document.build_timeline(lines, replay(lines))]
 
 
 @pytest.mark.parametrize(("count", "warnings"), [(3, 7), (32, 3)])
@@ -135,5 +137,8 @@ def test_nothing_is_advised_for_an_impossible_rollback(check, by, data):
     lines = [line("run", 0, **HEADER), journalled(first), step(1, "Preflight", "DONE")]
     lines += [{**journalled(advice), "step": "CheckWayBack"}, step(2, "CheckWayBack", "DONE")]
     history = replay(lines)
-    for shown in (str(document.timeline(lines, history)), server.page(content.content(history, None))[0]):
+    for shown in (
+        str(document.build_timeline(lines, history)),
+        server.render_page(content.build_content(history, None))[0],
+    ):
         assert (advice.saw in shown) == (not data)

@@ -12,9 +12,9 @@ from runbook.model.repairs import Replace, repairs_for_journal
 from runbook.model.step import Result
 from runbook.runs.directory import all_runs
 from runbook.runs.run_history import RunHistory
-from runbook.view.preview.follow_up import follow_up, sentence
+from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.report import aftercare
-from runbook.view.status_page.content import follow
+from runbook.view.status_page.content import make_content_reader
 from tests.fake.desk import Desk
 from tests.support.healthy_cluster import BOUND, PLAN, findings
 
@@ -59,12 +59,12 @@ FULL = {
 
 
 def test_a_cluster_without_add_ons_needs_nothing():
-    assert follow_up(PLAN, BOUND, looked().data) == []
+    assert list_follow_up_tasks(PLAN, BOUND, looked().data) == []
 
 
 @pytest.mark.parametrize("failing", [(), ("m1", "m3")])
 def test_what_was_found_is_named(failing):
-    *certain, address = follow_up(PLAN, BOUND, looked(**FULL, failing=failing).data)
+    *certain, address = list_follow_up_tasks(PLAN, BOUND, looked(**FULL, failing=failing).data)
     assert [(todo["when"], todo["command"]) for todo in certain] == [
         ("", f"{KUBECTL} -n kube-system rollout restart daemonset kube-proxy"),
         ("", f"{KUBECTL} -n calico-system rollout restart daemonset calico-node"),
@@ -75,8 +75,8 @@ def test_what_was_found_is_named(failing):
 
 
 def test_without_an_answer_every_item_has_its_condition():
-    work = follow_up(PLAN, BOUND, looked(**FULL, failing=("m1", "m2", "m3")).data)
-    assert work == follow_up(PLAN, BOUND)
+    work = list_follow_up_tasks(PLAN, BOUND, looked(**FULL, failing=("m1", "m2", "m3")).data)
+    assert work == list_follow_up_tasks(PLAN, BOUND)
     assert [bool(todo["when"]) for todo in work] == [True] * 4
 
 
@@ -95,12 +95,12 @@ def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monk
         desk.type("status").out,
         desk.type("report").out,
         LexborHTMLParser(desk.type("report", "--output", "html").out).body.text(),
-        " ".join(text for item in follow(run)().parts["next"] for text in item),
+        " ".join(text for item in make_content_reader(run)().parts["next"] for text in item),
     )
     for text in map(letters, shown):
         assert ("daemonsetkubeproxy" in text) == bool(count)
         for todo in work:
-            assert letters(sentence(todo)) in text
+            assert letters(describe_task(todo)) in text
             assert letters(todo["command"]) in text
 
 
@@ -116,6 +116,6 @@ def test_clients_are_restarted_after_a_repair_that_gives_a_history_up(state, dis
     history = RunHistory(
         {}, status=state, header={"repair": repairs_for_journal([Replace("m3", discard_writes=discards)])}
     )
-    assert bool(aftercare.to_do(history, None)) == told
-    assert ("restart all kubelets" in " ".join(aftercare.text(history, None))) == told
-    assert ("You lost:" in " ".join(aftercare.essentials(history, None))) == told
+    assert bool(aftercare.list_manual_tasks(history, None)) == told
+    assert ("restart all kubelets" in " ".join(aftercare.format_tasks_and_warnings(history, None))) == told
+    assert ("You lost:" in " ".join(aftercare.format_loss(history, None))) == told

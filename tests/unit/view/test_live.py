@@ -17,11 +17,11 @@ from runbook.model.plan import Plan, Worker
 from runbook.model.step import RunInputs, Target, format_for_journal
 from runbook.procedures.etcd.steps.outage import StartEtcd, StopEtcd
 from runbook.procedures.replay import replay
-from runbook.view.progress.activity import activity, if_interrupted, phase, sending
-from runbook.view.progress.layout import Fold, fold
-from runbook.view.progress.listener import Start
-from runbook.view.progress.live import Live
-from runbook.view.progress.rows import Mark, Row
+from runbook.view.progress.activity import describe_activity, describe_phase, describe_uploads, explain_interruption
+from runbook.view.progress.layout import FoldedSteps, fold_steps
+from runbook.view.progress.listener import RunStart
+from runbook.view.progress.live import LiveView
+from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
 from tests.fake.desk import Desk
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
@@ -34,20 +34,20 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_a, **_k: [])
 
 
-def view(plan_: Plan, width: int = 120, height: int = 40) -> tuple[Live, Console, io.StringIO]:
+def view(plan_: Plan, width: int = 120, height: int = 40) -> tuple[LiveView, Console, io.StringIO]:
     out = io.StringIO()
     console = Console(file=out, force_terminal=True, width=width, height=height, _environ={})
-    live = Live(out, console)
+    live = LiveView(out, console)
     return live, console, out
 
 
-def drawn(live: Live, console: Console) -> str:
+def drawn(live: LiveView, console: Console) -> str:
     with console.capture() as capture:
         console.print(live.view())
     return capture.get()
 
 
-def plainly(live: Live, width: int = 120, height: int = 40) -> list[str]:
+def plainly(live: LiveView, width: int = 120, height: int = 40) -> list[str]:
     console = Console(file=io.StringIO(), width=width, height=height, _environ={})
     with console.capture() as capture:
         console.print(live.view())
@@ -66,7 +66,7 @@ def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatc
     run = desk.restore()
     desk.type("finish", "--yes")
     live, _, _ = view(desk.plan)
-    live.start(Start(desk.plan, PROCEDURE, run.id, run.read_lines()))
+    live.start(RunStart(desk.plan, PROCEDURE, run.id, run.read_lines()))
     live.stop(None, replay(run.read_lines()))
     assert "Stop etcd" not in "".join(plainly(live))
 
@@ -74,7 +74,7 @@ def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatc
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
     life, until = lines_until("StopEtcd", "ACTING")
     live, _, out = view(plan(3))
-    live.start(Start(plan(3), PROCEDURE, RUN))
+    live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[: until + 1]:
             live(one)
@@ -96,7 +96,7 @@ def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
 def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     life, until = lines_until("StopEtcd", "ACTING")
     live, _, _ = view(plan(3), width)
-    live.start(Start(plan(3), PROCEDURE, RUN))
+    live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[:until]:
             live(one)
@@ -110,8 +110,8 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     assert max(map(len, rows)) <= width
     heading = next(i for i, row in enumerate(rows) if row.endswith("time"))
     said = " ".join(row.strip() for row in rows[:heading])
-    assert live.board
-    reason = live.board.waiting_for()
+    assert live.tracker
+    reason = live.tracker.waiting_for()
     assert reason.startswith("m1, m2, m3: etcd ")
     assert reason in said
     golden(reason)
@@ -121,7 +121,7 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
 def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
     life, _ = lines_until("VerifyCluster", "DONE")
     live, _, out = view(plan(3))
-    live.start(Start(plan(3), PROCEDURE, RUN))
+    live.start(RunStart(plan(3), PROCEDURE, RUN))
     for one in life.lines:
         live(one)
     live.stop(Halted("x", reference="internal-error"), replay(life.lines))
@@ -134,7 +134,7 @@ def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
 def test_marks_have_colours_and_hosts_no_markup() -> None:
     nasty = replace(plan(1), workers=(Worker("[red]w[/red]"),))
     live, console, out = view(nasty)
-    live.start(Start(nasty, PROCEDURE, "[bold]run"))
+    live.start(RunStart(nasty, PROCEDURE, "[bold]run"))
     try:
         base = {"seq": 1, "at": "2026-04-09T14:00:10.000000Z", "epoch": 1}
         live(
@@ -163,7 +163,7 @@ def test_marks_have_colours_and_hosts_no_markup() -> None:
 def test_it_fits_the_terminal(size: tuple[int, int]) -> None:
     many = replace(plan(5), workers=tuple(Worker(f"worker-{i:02}.example.internal") for i in range(20)))
     live, _, _ = view(many, *size)
-    live.start(Start(many, PROCEDURE, RUN))
+    live.start(RunStart(many, PROCEDURE, RUN))
     try:
         rows = plainly(live, *size)
     finally:
@@ -175,8 +175,8 @@ def test_it_fits_the_terminal(size: tuple[int, int]) -> None:
 
 def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     live, _, out = view(plan(1))
-    live.start(Start(plan(1), PROCEDURE, RUN))
-    everywhere(monkeypatch, "runbook.view.progress.layout.table", lambda *_: 1 / 0)
+    live.start(RunStart(plan(1), PROCEDURE, RUN))
+    everywhere(monkeypatch, "runbook.view.progress.layout.build_table", lambda *_: 1 / 0)
     live({"event": "step"})
     live.stop(None, replay([]))
     assert "(ZeroDivisionError)" in out.getvalue()
@@ -194,7 +194,7 @@ def test_an_absent_host_has_done_nothing_until_it_is_back() -> None:
     said = set()
     for one in life.lines[absent:]:
         board.take(one)
-        said.add(phase(board))
+        said.add(describe_phase(board))
     assert board.rows["SwapData"].marks == dict.fromkeys(("m1", "m2", "m3"), Mark.DONE)
     assert "m3 catches up" in said
     assert not {"complete", "halted"} & said
@@ -203,10 +203,10 @@ def test_an_absent_host_has_done_nothing_until_it_is_back() -> None:
 # Folding.
 
 
-def table_of(states: str) -> list[Row]:
+def table_of(states: str) -> list[StepRow]:
     """Steps by their states' first letters: d(one), a(cting), p(ending), u(ndoing), U(NDONE)."""
     names = {"d": "DONE", "a": "ACTING", "p": "PENDING", "u": "UNDOING", "U": "UNDONE", "f": "FAILED"}
-    return [Row(i, StopEtcd(), (), names[state]) for i, state in enumerate(states, start=1)]
+    return [StepRow(i, StopEtcd(), (), names[state]) for i, state in enumerate(states, start=1)]
 
 
 @pytest.mark.parametrize(
@@ -226,15 +226,15 @@ def table_of(states: str) -> list[Row]:
     ],
 )
 def test_steps_that_are_over_are_folded_first(states: str, room: int, wanted: str) -> None:
-    lines = fold(table_of(states), room)
-    shown = [f"{x.rows[0].number}-{x.rows[-1].number}" if isinstance(x, Fold) else str(x.number) for x in lines]
+    lines = fold_steps(table_of(states), room)
+    shown = [f"{x.rows[0].number}-{x.rows[-1].number}" if isinstance(x, FoldedSteps) else str(x.number) for x in lines]
     assert " ".join(shown) == wanted
 
 
 def test_steps_that_never_started_are_folded_at_the_end() -> None:
-    lines = fold(table_of("Upppp"), 20, over=True)
-    assert [isinstance(one, Fold) for one in lines] == [False, True]
-    assert len(fold(table_of("ddfpp"), 20, over=True)) == 4
+    lines = fold_steps(table_of("Upppp"), 20, over=True)
+    assert [isinstance(one, FoldedSteps) for one in lines] == [False, True]
+    assert len(fold_steps(table_of("ddfpp"), 20, over=True)) == 4
 
 
 # What the run does now.
@@ -252,15 +252,17 @@ def test_an_unreachable_host_is_named_and_nothing_else_is_waited_for(monkeypatch
     now = replay(board.lines).known_until
     silent = {"m1": 0.3, "m3": 22.0, "worker-400": 30.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence_by_host", lambda: dict(silent))
-    said = activity(board, now)
+    said = describe_activity(board, now)
     assert re.match(r"m3 .*\(22 s\).* 60 s", said)
     golden(said)
     silent["m3"] = 1.0
-    assert activity(board, now).startswith("waiting for m3: etcd")
+    assert describe_activity(board, now).startswith("waiting for m3: etcd")
     board.take({**base, "event": "lost", "said": "gone"})
-    assert activity(board, now).startswith("waiting for m3: etcd"), "the connection knows better than the journal"
+    assert describe_activity(board, now).startswith("waiting for m3: etcd"), (
+        "the connection knows better than the journal"
+    )
     silent.clear()
-    assert activity(board, now).startswith(said.partition("(")[0])
+    assert describe_activity(board, now).startswith(said.partition("(")[0])
 
 
 def test_an_upload_tells_how_far_the_slowest_is() -> None:
@@ -270,19 +272,19 @@ def test_an_upload_tells_how_far_the_slowest_is() -> None:
             return 46.0 * 2**20
 
     files = {"m1": Steady(788 << 20, 600 << 20), "m2": Steady(788 << 20, 412 << 20)}
-    assert sending(files) == "uploading 412 of 788 MiB (52 %), 46 MiB/s, 8 s left; slowest: m2"
-    assert sending({"m2": UploadProgress(788 << 20, 0)}) == "uploading 0 of 788 MiB (0 %), to m2"
-    assert sending({"m2": UploadProgress(788 << 20, 788 << 20)}) == "", "the host verifies the checksum"
+    assert describe_uploads(files) == "uploading 412 of 788 MiB (52 %), 46 MiB/s, 8 s left; slowest: m2"
+    assert describe_uploads({"m2": UploadProgress(788 << 20, 0)}) == "uploading 0 of 788 MiB (0 %), to m2"
+    assert describe_uploads({"m2": UploadProgress(788 << 20, 788 << 20)}) == "", "the host verifies the checksum"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["StageSnapshot", "StopEtcd"])
 def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
     life, until = lines_until(step, "ACTING")
-    effect = if_interrupted(replay(life.lines[:until]), RUN)[0]
+    effect = explain_interruption(replay(life.lines[:until]), RUN)[0]
     golden(effect)
     live, _, _ = view(plan(3))
-    live.start(Start(plan(3), PROCEDURE, RUN))
+    live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[:until]:
             live(one)
@@ -298,7 +300,7 @@ def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
     after = replay([*life.lines[:until], halted])
     assert any(effect in row for row in rows)
     assert any(run_commands.advice_for_run(after, RUN)[0].command in row for row in rows)
-    assert len(if_interrupted(replay(life.lines[:until]), RUN)) >= 3
+    assert len(explain_interruption(replay(life.lines[:until]), RUN)) >= 3
 
 
 def test_an_undo_is_called_by_its_own_name() -> None:
@@ -310,7 +312,7 @@ def test_an_undo_is_called_by_its_own_name() -> None:
     titles, phases = set(), set()
     for one in life.lines[before:]:
         board.take(one)
-        phases.add(phase(board))
+        phases.add(describe_phase(board))
         if row := board.current():
             titles.add(row.title)
             assert StartEtcd().name() not in (row.title, row.work)
@@ -325,7 +327,7 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
     before = len(life.lines)
     assert life.session("backward") == "rolled-back"
     live, _, _ = view(plan(3))
-    live.start(Start(plan(3), PROCEDURE, RUN, life.lines[:before]))
+    live.start(RunStart(plan(3), PROCEDURE, RUN, life.lines[:before]))
     first = []
     try:
         for one in life.lines[before:]:
@@ -355,7 +357,7 @@ def test_the_state_before_a_command_is_not_shown_while_it_works(state: str, comm
     base = {"seq": 1, "epoch": 1, "at": "2026-04-09T14:00:10+00:00"}
     earlier_lines = [{**base, "event": "state", "from": "outage", "to": state}]
     live, _, _ = view(plan(3))
-    live.start(Start(plan(3), PROCEDURE, RUN, earlier_lines))
+    live.start(RunStart(plan(3), PROCEDURE, RUN, earlier_lines))
     try:
         live({**base, "event": "engine", "command": command})
         assert plainly(live)[0].startswith(f"{wanted}, ")

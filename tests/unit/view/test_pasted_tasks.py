@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 def test_a_task_mentions_a_command_without_backticks(tmp_path, monkeypatch):
     desk = Desk(tmp_path, monkeypatch)
     task = {"id": "grow", "why": "also after `kubeadm reset`", "on": "", "command": "true", "when": ""}
-    monkeypatch.setattr(aftercare, "follow_up", lambda *_: [task])
+    monkeypatch.setattr(aftercare, "list_follow_up_tasks", lambda *_: [task])
     assert '"kubeadm reset"' in desk.type("run", str(desk.plan_path), "--yes").out
     assert '"kubeadm reset"' in desk.type("status").out
 
@@ -24,4 +24,4 @@ def test_pages_do_not_show_a_sentence_as_code(tmp_path, monkeypatch):
     steps = run_commands.superseded_advice("runbook adopt", history.run_id)
     monkeypatch.setattr(run_commands, "advice_for_run", lambda *_: steps)
     assert "\n- ask who took " in document.markdown(history.lines, history)
-    assert [command for _, command, _ in content._next(history, None, {"follow_up": []})] == ["", "runbook adopt"]
+    assert [command for _, command, _ in content._next_items(history, None, {"follow_up": []})] == ["", "runbook adopt"]

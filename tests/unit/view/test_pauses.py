@@ -16,11 +16,11 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view import run_list, status
-from runbook.view.notify.events import Events
-from runbook.view.progress.activity import phase
+from runbook.view.notify.events import EventDetector
+from runbook.view.progress.activity import describe_phase
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import document, html, markdown, terminal
-from runbook.view.status_page.content import content
+from runbook.view.status_page.content import build_content
 
 RUN = "production-eu1-20260409t140000z-abcd"
 MESSAGE = "Ask: do the volumes match?"
@@ -83,19 +83,19 @@ COMPLETE = [
 
 def screens(lines: list[Line]) -> dict[str, str]:
     history = replay(lines)
-    report = document.contents(lines, history)
+    report = document.gather_contents(lines, history)
     return {
-        "status": status.text(status.document(lines, history), history),
+        "status": status.format_status(status.document(lines, history), history),
         "runs": run_list.format_runs([run_list.build_row(history, is_running=False)], Screen(80)),
-        "markdown": markdown.text(report),
-        "terminal": terminal.text(report, Screen(80)),
-        "html": html.page(report).partition("<body>")[2],
-        "page": json.dumps(content(history, None).parts),
+        "markdown": markdown.render_report(report),
+        "terminal": terminal.render_report(report, Screen(80)),
+        "html": html.render_page(report).partition("<body>")[2],
+        "page": json.dumps(build_content(history, None).parts),
     }
 
 
 def posts(lines: list[Line], on: tuple[str, ...], form: Any = "generic", earlier: int = 0) -> list[dict[str, Any]]:
-    events = Events("prod", RUN, RESTORE.effects, lines[:earlier])
+    events = EventDetector("prod", RUN, RESTORE.effects, lines[:earlier])
     webhook = Webhook(SecretFrom("URL"), on, form)
     adapted = [notification.adapt_to(webhook) for notification in map(events.take, lines[earlier:]) if notification]
     return [notification.document(form) for notification in adapted if notification]
@@ -186,14 +186,14 @@ def test_a_late_rollback_does_not_look_like_a_restore() -> None:
     board = Tracker(None, RESTORE, COMPLETE)
     assert board.is_starting
     board.take(line(499, "engine", command="rollback"))
-    assert (board.is_starting, phase(board)) == (True, "starting")
+    assert (board.is_starting, describe_phase(board)) == (True, "starting")
     board.take(late_rollback(500, "complete")[0])
     assert not board.is_starting
     assert "rollback" in posts([*COMPLETE, *late_rollback(500, "complete")], EVENTS)[-1]["message"]
 
 
 def test_the_page_does_not_call_a_skipped_step_needless() -> None:
-    (row,) = (row for row in content(replay(COMPLETE), None).parts["steps"] if "hold Argo" in row)
+    (row,) = (row for row in build_content(replay(COMPLETE), None).parts["steps"] if "hold Argo" in row)
     assert "did not succeed" in row[-1]
 
 
@@ -210,6 +210,6 @@ def test_runs_and_the_report_fit_a_terminal() -> None:
 
 @pytest.mark.parametrize("text", ["a | b", "**x** `y`", "[ 1/15] https://a.example", "c:\\ \\| #", "- 1."])
 def test_text_reaches_a_terminal_as_it_was_written(text: str) -> None:
-    assert terminal.render(markdown.escaped(text), Screen(80)) == [text]
+    assert terminal.render(markdown.escape(text), Screen(80)) == [text]
     table = "\n".join(markdown.table(("a", "", "b"), [(text, "", text)]))
     assert terminal.render(table, Screen(80))[1] == f"{text}    {text}"

@@ -25,9 +25,9 @@ from runbook.model.step import EMPTY_PROBE, Action, Command, Phase, Probe, RunIn
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
-from runbook.view.preview.follow_up import follow_up
+from runbook.view.preview.follow_up import list_follow_up_tasks
 from runbook.view.preview.never_restored import NEVER_RESTORED
-from runbook.view.preview.quoting import Scripts, quote
+from runbook.view.preview.quoting import ScriptNames, quote
 from runbook.view.preview.text import render
 from tests.fake.sessions import PROCEDURE, plan
 from tests.support.golden import golden
@@ -58,7 +58,7 @@ PLANS = [plan(1), plan(3), plan(5, wal=True), rich_plan()]
 
 
 def targets(plan: Plan, step: Step) -> list[Target]:
-    inputs = outlook.placeholders(plan, BOUND)
+    inputs = outlook.with_placeholders(plan, BOUND)
     nodes: list[Target] = [Target(plan, inputs, node) for node in plan.nodes]
     workers = [Target(plan, inputs, w) for w in plan.workers]
     if isinstance(step, CheckStep):
@@ -136,7 +136,7 @@ class Small(Step, id="Small"):
 
     undo_short = "remove it"
     phase: ClassVar[Phase] = Phase.OUTAGE
-    after = "the small thing was done"
+    state_when_done = "the small thing was done"
 
     def ready(self, target: Target) -> Probe:
         return (
@@ -209,13 +209,13 @@ def test_the_outage_the_barriers_and_the_consent_are_marked() -> None:
 
 def test_what_is_never_restored_covered_and_left_to_people() -> None:
     text = render(rich_plan(), BOUND, PROCEDURE)
-    for told in (*NEVER_RESTORED, *preview.OUTAGE_COVERS):
+    for told in (*NEVER_RESTORED, *preview.OUTAGE_EFFECTS):
         assert told in text
     golden(*NEVER_RESTORED)
     assert "-n kube-system rollout restart daemonset kube-proxy" in text
     assert "/registry/masterleases/" in text
     assert " 3 min)" in text
-    by_hand = follow_up(plan(3), BOUND)
+    by_hand = list_follow_up_tasks(plan(3), BOUND)
     assert all(set(todo) == {"why", "on", "command", "when"} for todo in by_hand)
     assert shlex.split(by_hand[0]["command"])[0] == "kubectl"
     assert any("argocd" in todo["command"] for todo in by_hand)
@@ -265,7 +265,7 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
 
 
 def test_the_run_and_its_holder_are_placeholders_in_a_real_run_too() -> None:
-    real = replace(BOUND, run="prod-20260409t140000z-1a2b", holder="ops@laptop")
+    real = replace(BOUND, run="prod-20260409t140000z-1a2b", user_at_machine="ops@laptop")
     assert render(rich_plan(), real, PROCEDURE) == render(rich_plan(), BOUND, PROCEDURE)
     assert preview.document(rich_plan(), real, PROCEDURE) == preview.document(rich_plan(), BOUND, PROCEDURE)
 
@@ -334,7 +334,7 @@ class Odd(Step, id="Odd"):
 
     remains_after_rollback = "it was said aloud"
     phase: ClassVar[Phase] = Phase.OUTAGE
-    after = "the secret was said"
+    state_when_done = "the secret was said"
 
     def do(self, target: Target) -> Sequence[Action]:
         extra = [Command(("echo", "a\x1b[31mb\u202e"))] if target.name == "m2" else []
@@ -369,7 +369,7 @@ def test_no_control_character_reaches_the_terminal() -> None:
 
 
 def test_a_long_text_without_a_name_is_numbered() -> None:
-    named = Scripts()
+    named = ScriptNames()
     assert named.line(Command(("sh", "-c", Script("KNOWN", "a\nb"), "x y"))) == "sh -c <KNOWN> 'x y'"
     assert named.line(Command(("sh", "-c", "c\nd"))) == "sh -c <PLAN-1>"
     assert named.used == {"KNOWN": "a\nb", "PLAN-1": "c\nd"}

@@ -99,7 +99,7 @@ def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
     mine = preview.digest(full_plan(), BOUND, PROCEDURE)
     other_text = replace(full_plan(), text=b"# a comment\nthe plan", file=Path("/elsewhere/p.yaml"))
     assert preview.digest(other_text, BOUND, PROCEDURE) == mine
-    assert preview.digest(full_plan(), replace(BOUND, run="r-1", holder="me@here"), PROCEDURE) == mine
+    assert preview.digest(full_plan(), replace(BOUND, run="r-1", user_at_machine="me@here"), PROCEDURE) == mine
 
 
 @pytest.mark.parametrize("field", ["sha256", "etcdctl_sha256", "etcdutl_sha256"])

@@ -29,7 +29,7 @@ from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.progress import json_lines
 from runbook.view.progress import listener as progress
 from runbook.view.progress import plain as plain_lines
-from runbook.view.progress.listener import Start
+from runbook.view.progress.listener import RunStart
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker
 from tests.fake.hosts import FakeHosts, Fuse
@@ -62,8 +62,8 @@ def plain(
     lines: Sequence[Line], earlier_lines: Sequence[Line] = (), error: Halted | None = None, nodes: int = 3
 ) -> str:
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=0)
-    view.start(Start(plan(nodes), PROCEDURE, RUN, earlier_lines))
+    view = plain_lines.PlainView(out, patience=0)
+    view.start(RunStart(plan(nodes), PROCEDURE, RUN, earlier_lines))
     for line in lines:
         view(line)
     view.stop(error, replay([*earlier_lines, *lines]))
@@ -139,8 +139,8 @@ def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
     life.session("forward")
     before = len(life.lines)
     view = io.StringIO()
-    shown = plain_lines.Plain(view, patience=0.0)
-    shown.start(Start(life.plan, PROCEDURE, RUN, life.lines[:before]))
+    shown = plain_lines.PlainView(view, patience=0.0)
+    shown.start(RunStart(life.plan, PROCEDURE, RUN, life.lines[:before]))
     assert life.session("backward") == "rolled-back"
     for said in life.lines[before:]:
         shown(said)
@@ -178,8 +178,8 @@ def test_failures_findings_and_late_hosts_are_told() -> None:
 
 def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=15)
-    view.start(Start(plan(3), PROCEDURE, RUN))
+    view = plain_lines.PlainView(out, patience=15)
+    view.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", at=began.isoformat()))
@@ -196,7 +196,7 @@ def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
         view.stop(None, replay([]))
 
 
-def ended(view: plain_lines.Plain, out: io.StringIO, began: datetime, seconds: int) -> str:
+def ended(view: plain_lines.PlainView, out: io.StringIO, began: datetime, seconds: int) -> str:
     """What is said after so many seconds of silence."""
     before = len(out.getvalue())
     view.tick(began + timedelta(seconds=seconds))
@@ -206,9 +206,9 @@ def ended(view: plain_lines.Plain, out: io.StringIO, began: datetime, seconds: i
 def test_a_wait_says_what_is_lacking() -> None:
     """Not the whole list of what is to be shown, but what the hosts were last seen to lack."""
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=15)
+    view = plain_lines.PlainView(out, patience=15)
     inputs = RunInputs(RUN)
-    view.start(Start(plan(3), PROCEDURE, RUN, inputs=inputs))
+    view.start(RunStart(plan(3), PROCEDURE, RUN, inputs=inputs))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step="StartEtcd", at=began.isoformat()))
@@ -232,8 +232,8 @@ def test_a_wait_says_what_is_lacking() -> None:
 def test_a_stop_says_why_it_waits() -> None:
     """On a dead cluster it takes minutes, and the script's own words tell a responder nothing."""
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=15)
-    view.start(Start(plan(3), PROCEDURE, RUN))
+    view = plain_lines.PlainView(out, patience=15)
+    view.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step="StopApiServers", at=began.isoformat()))
@@ -253,21 +253,21 @@ def test_a_host_that_stops_answering_is_named_at_once(monkeypatch: pytest.Monkey
     silence = {"m1": 0.2, "m3": 3.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence_by_host", lambda: dict(silence))
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=0)
-    view.start(Start(plan(3), PROCEDURE, RUN))
+    view = plain_lines.PlainView(out, patience=0)
+    view.start(RunStart(plan(3), PROCEDURE, RUN))
     view(step("ACTING"))
     view(line("begin", step="SwapData", host="m3", key="k.0", action="x"))
     for _ in range(3):
-        view.look(datetime.now(UTC))
+        view.report_connections(datetime.now(UTC))
     said = out.getvalue()
     assert said.count("? m3 ") == 1
     silence.pop("m3")  # nobody waits for it any more
-    view.look(datetime.now(UTC))
+    view.report_connections(datetime.now(UTC))
     assert out.getvalue() == said
     silence["m3"] = 3.0
-    view.look(datetime.now(UTC))
+    view.report_connections(datetime.now(UTC))
     silence["m3"] = 0.1
-    view.look(datetime.now(UTC))
+    view.report_connections(datetime.now(UTC))
     golden(lines_with(unclocked(out.getvalue()), "  ? m3 ", "  m3: "))
     view.stop(None, replay([]))
 
@@ -287,9 +287,9 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
 
 def test_a_wait_to_begin_says_what_is_lacking() -> None:
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=15)
+    view = plain_lines.PlainView(out, patience=15)
     inputs, whole = RunInputs(RUN), replace(plan(3), verify=Verify(secrets=("default/known",)))
-    view.start(Start(whole, PROCEDURE, RUN, inputs=inputs))
+    view.start(RunStart(whole, PROCEDURE, RUN, inputs=inputs))
     try:
         view({**line("state", to="outage", why=""), "from": "preparing"})
         for one in PROCEDURE.steps[:11]:
@@ -307,7 +307,7 @@ def test_the_views_hear_what_hosts_answer() -> None:
     heard: list[tuple[str, str]] = []
     life = Life(plan(1))
     hosts = FakeHosts(life.world, [Target(life.plan, RunInputs(RUN), node) for node in life.plan.nodes], 1, Fuse())
-    watched = progress.Watched(hosts, lambda host, command, result: heard.append((host, str(command.argv[0]))))
+    watched = progress.WatchedHosts(hosts, lambda host, command, result: heard.append((host, str(command.argv[0]))))
     assert watched.ask({"m1": [Command(("ss", "-Hltn"), changes=False)]})["m1"][0].ok
     assert heard == [("m1", "ss")]
     assert watched.wait_idle_and_claim(["m1"], 1)["m1"].code == 95
@@ -358,8 +358,8 @@ def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
 
 def test_the_watch_speaks_by_itself() -> None:
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=0.05)
-    view.start(Start(plan(1), PROCEDURE, RUN))
+    view = plain_lines.PlainView(out, patience=0.05)
+    view.start(RunStart(plan(1), PROCEDURE, RUN))
     view(step("ACTING", at=datetime.now(UTC).isoformat()))
     told = threading.Event()
     for _ in range(100):
@@ -391,7 +391,7 @@ class Broken(io.StringIO):
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_a_view_that_cannot_be_written_stops_nothing(output: str) -> None:
     view = make_listener(output, Broken(), Broken())
-    view.start(Start(plan(1), PROCEDURE, RUN))
+    view.start(RunStart(plan(1), PROCEDURE, RUN))
     view(step("ACTING"))
     view.stop(None, replay([]))
 
@@ -399,8 +399,8 @@ def test_a_view_that_cannot_be_written_stops_nothing(output: str) -> None:
 @given(st.lists(st.dictionaries(st.sampled_from(["event", "step", "host", "saw", "code", "to"]), st.integers())))
 def test_lines_of_another_program_stop_nothing(strange: list[dict[str, Any]]) -> None:
     out = io.StringIO()
-    for view in (plain_lines.Plain(out, patience=0), json_lines.Json(out)):
-        view.start(Start(plan(1), PROCEDURE, RUN))
+    for view in (plain_lines.PlainView(out, patience=0), json_lines.JsonView(out)):
+        view.start(RunStart(plan(1), PROCEDURE, RUN))
         for one in strange:
             view(one)
         view.stop(None, replay([]))
@@ -453,10 +453,12 @@ def test_marks_follow_the_journal() -> None:
 
 
 def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: "the snapshot on m1: 120 of 500 MiB")
+    everywhere(
+        monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: "the snapshot on m1: 120 of 500 MiB"
+    )
     out = io.StringIO()
-    view = plain_lines.Plain(out, patience=15)
-    view.start(Start(plan(3), PROCEDURE, RUN))
+    view = plain_lines.PlainView(out, patience=15)
+    view.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
@@ -464,7 +466,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
         assert re.search(r"\[ 1/15\] … 20 s, the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
         view(step("DONE", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view(step("ACTING", at=began.isoformat()))
-        everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: "")
+        everywhere(monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: "")
         view.tick(began + timedelta(seconds=60))
         assert out.getvalue().count("the snapshot on m1") == 1, "the copy has ended"
     finally:
@@ -476,7 +478,7 @@ def test_the_lock_that_is_released_at_the_end_leaves_its_mark_alone() -> None:
     life.session("forward")
     board = Tracker(plan(3), PROCEDURE, life.lines)
     assert all(mark is Mark.DONE for row in board.rows.values() for mark in row.marks.values())
-    assert not board.open
+    assert not board.running_commands
     assert board.current() is None
     assert board.waiting_for() == ""
 
@@ -502,10 +504,12 @@ def test_json_is_one_line_an_event_and_a_result() -> None:
     life = halted_life()
     out = io.StringIO()
     view = make_listener("json", io.StringIO(), out)
-    view.start(Start(plan(3), PROCEDURE, RUN))
+    view.start(RunStart(plan(3), PROCEDURE, RUN))
     for one in life.lines:
         view(one)
-    view.stop(Halted("it halted", reference="internal-error", true="a", means="b", next=("c", "d")), replay(life.lines))
+    view.stop(
+        Halted("it halted", reference="internal-error", facts="a", meaning="b", next=("c", "d")), replay(life.lines)
+    )
     heading, *events = [json.loads(entry) for entry in out.getvalue().splitlines()]
     assert (heading["event"], heading["format"]) == ("format", "runbook/events/v1")
     assert all(e["message"] for e in events)
@@ -523,8 +527,8 @@ def test_json_of_a_run_that_ended_well() -> None:
     life = Life(plan(1))
     life.session("forward")
     out = io.StringIO()
-    view = json_lines.Json(out)
-    view.start(Start(plan(1), PROCEDURE, RUN))
+    view = json_lines.JsonView(out)
+    view.start(RunStart(plan(1), PROCEDURE, RUN))
     view.stop(None, replay(life.lines))
     result = json.loads(out.getvalue().splitlines()[-1])
     assert (result["state"], result["exit_code"], result["error"]) == ("complete", 0, None)
@@ -545,14 +549,14 @@ def test_the_live_view_is_for_terminals_that_want_it(monkeypatch: pytest.MonkeyP
     def kind(output: str, err: io.StringIO) -> str:
         return type(make_listener(output, err, io.StringIO())).__name__
 
-    assert kind("text", Terminal()) == "Live"
-    assert kind("text", io.StringIO()) == "Plain"
-    assert kind("json", Terminal()) == "Json"
+    assert kind("text", Terminal()) == "LiveView"
+    assert kind("text", io.StringIO()) == "PlainView"
+    assert kind("json", Terminal()) == "JsonView"
     monkeypatch.setenv("NO_COLOR", "1")
-    assert kind("text", Terminal()) == "Plain"
+    assert kind("text", Terminal()) == "PlainView"
     monkeypatch.delenv("NO_COLOR")
     monkeypatch.setenv("TERM", "dumb")
-    assert kind("text", Terminal()) == "Plain"
+    assert kind("text", Terminal()) == "PlainView"
 
 
 def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
@@ -567,8 +571,8 @@ def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
         line("closed", 9, elsewhere=True),
     ):
         out = io.StringIO()
-        view = plain_lines.Plain(out, patience=0)
-        view.start(Start(life.plan, PROCEDURE, RUN, life.lines))
+        view = plain_lines.PlainView(out, patience=0)
+        view.start(RunStart(life.plan, PROCEDURE, RUN, life.lines))
         view(refused)
         view.stop(Halted("refused", reference="internal-error"), replay([*life.lines, refused]))
         assert "[API down" not in out.getvalue(), "before it is refused nobody knows better either"
@@ -605,11 +609,11 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     )
     whole, inputs = replace(plan(3), nodes=nodes, workers=(Worker("w1"),)), RunInputs(RUN)
     out, began = io.StringIO(), datetime.now(UTC)
-    view = plain_lines.Plain(out, patience=0)
-    view.start(Start(whole, PROCEDURE, RUN, inputs=inputs))
+    view = plain_lines.PlainView(out, patience=0)
+    view.start(RunStart(whole, PROCEDURE, RUN, inputs=inputs))
     view(step("ACTING", step=one.id(), at=began.isoformat()))
-    assert view.board
-    row = view.board.current()
+    assert view.tracker
+    row = view.tracker.current()
     assert row
     said = [ended(view, out, began, 42)]
     for number, action in enumerate(one.do(row.targets[0])):

@@ -27,7 +27,7 @@ from runbook.cli.output import make_listener
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.view.progress import json_lines, listener, relay
-from runbook.view.progress.listener import Start
+from runbook.view.progress.listener import RunStart
 from runbook.view.progress.relay import DropQueue, Relay
 from tests import launcher
 from tests.examples import examples
@@ -85,7 +85,7 @@ def test_it_is_bounded_and_the_oldest_are_dropped_and_counted() -> None:
 
 
 def test_bytes_are_bounded_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(relay, "OCTETS", 1000)
+    monkeypatch.setattr(relay, "MAX_BYTES", 1000)
     gate = Gate()
     queue: DropQueue[str] = DropQueue("t", gate.take, lambda _: None)
     queue.put("first")
@@ -135,7 +135,7 @@ def test_the_end_waits_as_long_as_something_moves_and_no_longer(monkeypatch: pyt
         now[0] += 0.1
         if len(took) < 12:
             turns.release()
-            until(lambda: slow.moved == now[0] and (len(took) < 12 or not slow._busy))
+            until(lambda: slow.last_read_at == now[0] and (len(took) < 12 or not slow._busy))
 
     set_waits(monkeypatch, idle_reader=0.4)
     monkeypatch.setattr(relay, "time", SimpleNamespace(monotonic=lambda: now[0], sleep=sleep))
@@ -178,7 +178,7 @@ def test_dropped_and_taken_are_all_and_in_order(script: list[tuple[int, bool]], 
 # The journal with views that block.
 
 
-class Stuck(json_lines.Json):
+class Stuck(json_lines.JsonView):
     """A view that never returns from its first line."""
 
     def __init__(self) -> None:
@@ -210,7 +210,7 @@ def test_a_view_gets_every_line_in_order(tmp_path: Path) -> None:
     out = io.StringIO()
     book, view = Journal(tmp_path / "journal.jsonl"), Relay(make_listener("json", io.StringIO(), out))
     book.append("run", {"run": RUN})
-    view.start(Start(plan(1), PROCEDURE, RUN, book.lines))
+    view.start(RunStart(plan(1), PROCEDURE, RUN, book.lines))
     book.listener = view
     for number in range(500):
         book.append("end", {"code": number}, host="m1")
@@ -225,15 +225,15 @@ def test_the_past_is_that_of_the_moment(tmp_path: Path) -> None:
     """The list of lines grows while the view's thread has not begun yet."""
     seen: list[int] = []
 
-    class View(json_lines.Json):
-        def start(self, start: Start) -> None:
+    class View(json_lines.JsonView):
+        def start(self, start: RunStart) -> None:
             time.sleep(0.1)
             seen.append(len(start.earlier_lines))
 
     book = Journal(tmp_path / "journal.jsonl")
     view = Relay(View(io.StringIO()))
     book.append("run")
-    view.start(Start(plan(1), PROCEDURE, RUN, book.lines))
+    view.start(RunStart(plan(1), PROCEDURE, RUN, book.lines))
     book.append("end")
     view.stop(None, replay([]))
     assert seen == [1]
@@ -266,7 +266,7 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (50,))
     reader, stream = full
     view = make_listener("json", io.StringIO(), stream)
-    view.start(Start(plan(1), PROCEDURE, RUN))
+    view.start(RunStart(plan(1), PROCEDURE, RUN))
     head = read_all(reader, '"start"')
     for number in range(1000):
         view({"seq": number, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "end", "code": number})
@@ -287,13 +287,13 @@ def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pyte
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (20,))
     reader, stream = full
     view = make_listener("text", stream, io.StringIO())
-    view.start(Start(plan(1), PROCEDURE, RUN))
+    view.start(RunStart(plan(1), PROCEDURE, RUN))
     for number in range(500):
         view({"seq": 1, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "x", "text": f"say {number}"})
     threading.Timer(0.2, view.stop, (None, replay([]))).start()
     time.sleep(0.3)
     text = read_all(reader, "ended: ")
-    assert any(listener.not_shown(count) in text for count in range(1, 500))
+    assert any(listener.describe_dropped(count) in text for count in range(1, 500))
     assert "say 499" in text
 
 

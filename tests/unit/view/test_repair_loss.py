@@ -3,15 +3,15 @@
 import pytest
 
 from runbook.view.report import aftercare
-from runbook.view.report.data_loss import lost
+from runbook.view.report.data_loss import find_run_loss
 from runbook.view.status_page import content
 from tests.unit.guidance.test_repairs import at
 
 
 def said(entries, last):
     history = at(entries, last, to="DONE")
-    found = lost(history)
-    return aftercare.headline(found), aftercare.loss(found), content._lost(found, history)
+    found = find_run_loss(history)
+    return aftercare.loss_headline(found), aftercare.describe_loss(found), content._describe_loss(found, history)
 
 
 @pytest.mark.parametrize(

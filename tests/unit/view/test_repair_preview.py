@@ -52,7 +52,7 @@ def test_the_last_twelve_lines_before_the_prompt(entries: str, monkeypatch: pyte
     found = [Finding("Clocks", "m3", Severity.WARNS, "its clock is 9 s behind", "start chronyd")]
     if "replace" in entries:
         found.insert(0, Finding("NewerData", "m2", Severity.WARNS, "the data here has writes that the cluster lacks"))
-    asked = repair.question(loaded, RunInputs(), procedure_for_plan(loaded), found)
+    asked = repair.format_prompt(loaded, RunInputs(), procedure_for_plan(loaded), found)
     golden(asked)
     last = "\n".join(asked.splitlines()[-11:])  # an empty line follows
     assert all(part in last for part in (loaded.name, *(node.host for node in loaded.nodes), "You lose", "Rollback"))

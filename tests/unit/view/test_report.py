@@ -16,8 +16,8 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view.preview.never_restored import NEVER_RESTORED
 from runbook.view.report import document as report
-from runbook.view.report.attempts import Attempt, read
-from runbook.view.report.markdown import code, escaped, table
+from runbook.view.report.attempts import Attempt, read_activity
+from runbook.view.report.markdown import code, escape, table
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
 from tests.support.golden import golden
@@ -102,10 +102,10 @@ def test_an_undisturbed_run() -> None:
     steady_golden(lines_with(text, "UTC: **", " m1, m2, m3, ", f".{RUN}.old"))
     assert f"`runbook finish {RUN}`" in text
     assert "rollout restart daemonset kube-proxy" in text
-    assert all(escaped(what) in text for what in NEVER_RESTORED)
+    assert all(escape(what) in text for what in NEVER_RESTORED)
     hosts = {row[0]: row[1:] for row in rows_of(text, "Hosts")}
     assert set(hosts) == {"m1", "m2", "m3"}
-    assert hosts["m1"][0] == escaped(after("VerifyCluster"))
+    assert hosts["m1"][0] == escape(after("VerifyCluster"))
     assert int(hosts["m1"][1]) > 10
     assert hosts["m1"][2] == "0"
     assert "## Failures" not in text
@@ -173,7 +173,7 @@ def test_attempts_are_told_one_by_one() -> None:
         step(20, "UNDOING"),
         step(21, "UNDONE"),
     ]
-    found = read(lines).attempts
+    found = read_activity(lines).attempts
     assert [(a.step, a.what, a.result) for a in found] == [
         ("SwapData", "do", "cut off"),
         ("SwapData", "do", "DONE"),
@@ -254,10 +254,10 @@ def test_failures_have_their_last_words() -> None:
 
 def test_the_proof_is_told_only_where_it_was_seen() -> None:
     failed = [step(1, "FAILED", "StartEtcd", saw={"m1": "no: other data"})]
-    assert report.proof(replay(failed)) is None
+    assert report.describe_member_comparison(replay(failed)) is None
     golden(report.markdown(failed, replay(failed)).partition("\n## Details")[0].rpartition("\n## ")[2])
     seen = [*failed, step(9, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"})]
-    proof = report.proof(replay(seen))
+    proof = report.describe_member_comparison(replay(seen))
     assert proof is not None
     assert proof["hosts"] == ["m1", "m2"]
     assert report.COMPACTED in proof["says"]
@@ -268,7 +268,7 @@ def test_a_host_that_came_back_joins_those_that_saw_the_proof() -> None:
         step(1, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"}),
         step(9, "DONE", "StartEtcd", saw={"m3": "yes"}, joining="m3") | {"seq": 9},
     ]
-    proof = report.proof(replay(seen))
+    proof = report.describe_member_comparison(replay(seen))
     assert proof is not None
     assert (proof["hosts"], proof["at"]) == (["m1", "m2", "m3"], seen[0]["at"])
 
@@ -283,11 +283,11 @@ def test_the_proofs_clauses_are_those_of_the_step() -> None:
 
 
 def test_nothing_remains_after_finish_or_before_the_lock() -> None:
-    assert report.remains(replay([]), plan(3)) == []
+    assert report.list_remaining_files(replay([]), plan(3)) == []
     closed = [line("run", 0, **HEADER), step(1, "DONE", "LockHosts"), line("closed", 2)]
-    assert report.remains(replay(closed), plan(3)) == []
+    assert report.list_remaining_files(replay(closed), plan(3)) == []
     begun = [line("run", 0, **HEADER), step(1, "DONE", "LockHosts"), step(2, "DONE", "RestoreAside")]
-    left = report.remains(replay(begun), plan(3, wal=True))
+    left = report.list_remaining_files(replay(begun), plan(3, wal=True))
     assert left[0].startswith(f"/var/lib/etcd-runbook/{RUN}: ")
     assert places(left)[1] == [f".{RUN}.restored", "/var/lib/etcd", "/var/lib/etcd-wal"]
 
@@ -326,7 +326,7 @@ def test_what_a_host_says_breaks_no_table_and_is_no_markup() -> None:
 
 @given(st.text())
 def test_an_escaped_text_is_one_cell(value: str) -> None:
-    shown = escaped(value)
+    shown = escape(value)
     assert "\n" not in shown
     assert shown.isprintable()
     assert len(re.split(r"(?<!\\)(?:\\\\)*\|", f"{shown} ")) == 1 or "|" not in re.sub(r"\\.", "", shown)
@@ -352,10 +352,10 @@ def test_an_empty_table_is_nothing() -> None:
 
 def test_plain_words_stay_readable() -> None:
     for text in ("0.1.0", "10.0.1.10", "m1: 3 s (2 of 3)", "etcd-runbook/x.y", "- no"):
-        assert escaped(text).replace("\\-", "-") == text
-    assert escaped("1. x") == r"1\. x"
-    assert escaped("file:///run/s.db, host://m1/s.db") == "file:///run/s.db, host://m1/s.db"
-    assert escaped("see HTTPS://evil.example") == r"see HTTPS:\//evil.example"
+        assert escape(text).replace("\\-", "-") == text
+    assert escape("1. x") == r"1\. x"
+    assert escape("file:///run/s.db, host://m1/s.db") == "file:///run/s.db, host://m1/s.db"
+    assert escape("see HTTPS://evil.example") == r"see HTTPS:\//evil.example"
 
 
 def test_a_report_of_two_days_names_the_days() -> None:
@@ -376,12 +376,12 @@ def test_what_remains_after_a_rollback_is_what_is_there() -> None:
     """The staged snapshot is removed with the rest of what was prepared; what was discarded is kept."""
     life = life_with_header()
     life.session("forward")
-    kept = report.remains(replay(life.lines), life.plan)
+    kept = report.list_remaining_files(replay(life.lines), life.plan)
     golden(*kept)
     assert not any("discarded" in what for what in kept)
     assert life.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
-    _, *others = report.remains(replay(life.lines), life.plan)
+    _, *others = report.list_remaining_files(replay(life.lines), life.plan)
     assert places(others) == [
         [f".{RUN}.old", "/var/lib/etcd"],
         [f".{RUN}.back-1.old", "/var/lib/etcd"],
@@ -394,7 +394,7 @@ def test_what_remains_after_a_swap_back_is_what_is_there() -> None:
     life.until("StartEtcd")
     assert life.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
-    first, *others = report.remains(replay(life.lines), life.plan)
+    first, *others = report.list_remaining_files(replay(life.lines), life.plan)
     golden(first)
     assert places([first, *others]) == [[run_dir], [f".{RUN}.discarded", "/var/lib/etcd"]]
     on_m1 = life.world.hosts["m1"]
@@ -411,7 +411,7 @@ def test_nothing_is_said_to_be_discarded_where_nothing_could_be_written() -> Non
             break
     assert life.session("backward") == "rolled-back"
     assert not replay(life.lines).may_have_served
-    assert not any("discarded.db" in what for what in report.remains(replay(life.lines), life.plan))
+    assert not any("discarded.db" in what for what in report.list_remaining_files(replay(life.lines), life.plan))
 
 
 def test_of_a_run_that_another_machine_took_over_the_outage_is_told_as_far_as_known() -> None:

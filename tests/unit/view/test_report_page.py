@@ -36,7 +36,7 @@ def runs() -> Iterator[dict[str, dict[str, Any]]]:
 
 
 def parsed(report: dict[str, Any]) -> LexborHTMLParser:
-    return LexborHTMLParser(html.page(report))
+    return LexborHTMLParser(html.render_page(report))
 
 
 def said(page: LexborHTMLParser, where: str) -> list[str]:
@@ -101,7 +101,7 @@ def test_each_command_has_its_host_exit_code_and_output(runs: dict[str, dict[str
 
 
 def test_the_evidence_is_on_the_page(runs: dict[str, dict[str, Any]]) -> None:
-    page = html.page(runs["plain"])
+    page = html.render_page(runs["plain"])
     for text in (*runs["plain"]["proof"]["says"], runs["plain"]["journal"]["head"]):
         assert text in page
 
@@ -124,7 +124,7 @@ def test_the_head_of_the_chain_is_what_the_next_line_would_name(monkeypatch: pyt
 
 
 def drawn(report: dict[str, Any]) -> chart.Chart:
-    found = chart.chart(report)
+    found = chart.build_chart(report)
     assert found
     return found
 
@@ -133,7 +133,7 @@ def test_time_is_to_scale_and_the_outage_is_a_band(runs: dict[str, dict[str, Any
     report = runs["plain"]
     found = drawn(report)
     (outage,) = found.outages
-    whole = (chart.moment(report["ended"]) - chart.moment(report["began"])).total_seconds()
+    whole = (chart.parse_time(report["ended"]) - chart.parse_time(report["began"])).total_seconds()
     assert (outage.bottom - outage.top) / found.height == pytest.approx(report["outage_seconds"] / whole, abs=0.01)
     inside = [row.kind for row, kind in found.rows if "outage" in kind]
     assert (inside[0], inside[-1]) == ("down", "up")
@@ -144,7 +144,7 @@ def test_time_is_to_scale_and_the_outage_is_a_band(runs: dict[str, dict[str, Any
 def test_a_bar_for_each_command_in_the_column_of_its_host(runs: dict[str, dict[str, Any]]) -> None:
     report = runs["plain"]
     found = drawn(report)
-    columns = [found.hosts[int(bar.x // chart.LANE)] for bar in found.bars]
+    columns = [found.hosts[int(bar.x // chart.LANE_WIDTH)] for bar in found.bars]
     assert columns == [command["host"] for command in report["commands"]]
     assert all(0 <= bar.y <= found.height for bar in found.bars)
 
@@ -152,7 +152,7 @@ def test_a_bar_for_each_command_in_the_column_of_its_host(runs: dict[str, dict[s
 def test_a_pause_is_shortened_also_in_an_outage(runs: dict[str, dict[str, Any]]) -> None:
     found = drawn(runs["resumed"])
     (pause,) = found.pauses
-    assert pause.height == chart.PAUSE
+    assert pause.height == chart.PAUSE_HEIGHT
     (outage,) = found.outages
     assert outage.top < pause.y < pause.y + pause.height < outage.bottom
     kinds = [row.kind for row, kind in found.rows if "outage" in kind]
@@ -168,7 +168,7 @@ def test_an_outage_that_is_not_over_reaches_the_end(runs: dict[str, dict[str, An
 
 def test_the_rows_of_the_list_are_as_high_as_the_drawing_expects(runs: dict[str, dict[str, Any]]) -> None:
     (style,) = parsed(runs["plain"]).css("style")
-    assert f".timeline li {{ height: {chart.ROW}px;" in style.text()
+    assert f".timeline li {{ height: {chart.ROW_HEIGHT}px;" in style.text()
 
 
 # Self-contained, and harmless.
@@ -177,7 +177,7 @@ def test_the_rows_of_the_list_are_as_high_as_the_drawing_expects(runs: dict[str,
 @pytest.mark.slow
 def test_the_page_needs_nothing_else_and_its_policy_allows_nothing_else(runs: dict[str, dict[str, Any]]) -> None:
     for report in runs.values():
-        text = html.page(report)
+        text = html.render_page(report)
         assert text.isascii()
         page = LexborHTMLParser(text)
         for what in OUTSIDE:
@@ -197,7 +197,7 @@ def test_each_state_has_a_title() -> None:
 
 
 def test_a_journal_without_a_line_has_a_page() -> None:
-    assert said(parsed(document.contents([], replay([]))), "h1")
+    assert said(parsed(document.gather_contents([], replay([]))), "h1")
 
 
 SOME = (
@@ -251,7 +251,7 @@ def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     text = f"x{text}y"
     plain = "z" * len(printable(text))
     hostile, harmless = (told(value) for value in (text, plain))
-    page, expected = (parsed(document.contents(lines, replay(lines))) for lines in (hostile, harmless))
+    page, expected = (parsed(document.gather_contents(lines, replay(lines))) for lines in (hostile, harmless))
     assert skeleton(page.root) == skeleton(expected.root)
     assert [node.text() for node in page.css("h1 span")] == [printable(text)]
 

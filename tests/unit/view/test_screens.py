@@ -16,7 +16,7 @@ import pytest
 from rich.text import Text
 
 from runbook.view.progress.activity import SAFE
-from runbook.view.progress.live import Live
+from runbook.view.progress.live import LiveView
 from tests import screens
 from tests.fake.sessions import RUN
 from tests.patience import patient
@@ -82,7 +82,7 @@ def test_no_message_is_lost_while_another_thread_draws(monkeypatch: pytest.Monke
     quiet = messages([*scrolled, *lines])
     monkeypatch.setattr(screens, "PER_SECOND", 1000.0)
     heights = itertools.cycle([0, 3, 1, 2])  # of the drawing: wrong ones would erase messages, or leave old lines
-    monkeypatch.setattr(Live, "_below", lambda *_: [Text("below")] * next(heights))
+    monkeypatch.setattr(LiveView, "_below", lambda *_: [Text("below")] * next(heights))
     lines, scrolled = screens.drawn(screens.SCENES["undoing"](), 80, 24)
     assert messages([*scrolled, *lines]) == quiet
 
@@ -93,14 +93,14 @@ PROGRAM = """
 import os, sys, time
 os.open(os.ttyname(0), os.O_RDWR)  # makes it this session's terminal
 from runbook.base import process
-from runbook.view.progress.keys import Keys
-keys = Keys(lambda key: print(f"<{key}>", flush=True))
+from runbook.view.progress.keys import KeyReader
+keys = KeyReader(lambda key: print(f"<{key}>", flush=True))
 print("reads", keys.start(), flush=True)
 while not os.path.exists(sys.argv[1]):
     time.sleep(0.02)
 if sys.argv[2] == "stop":
     keys.stop()
-process.leave(0)
+process.exit_now(0)
 """
 
 

@@ -71,7 +71,7 @@ def document(lines: list[Line]) -> dict[str, Any]:
 
 
 def shown(lines: list[Line], made: dict[str, Any] | None = None) -> str:
-    return status.text(made or document(lines), replay(lines))
+    return status.format_status(made or document(lines), replay(lines))
 
 
 def test_a_run_that_is_complete() -> None:
@@ -152,7 +152,7 @@ def test_what_is_true_follows_step_by_step() -> None:
 
 
 def test_every_step_has_its_words() -> None:
-    assert all(step.after for step in kubeadm.ALL_STEPS)
+    assert all(step.state_when_done for step in kubeadm.ALL_STEPS)
     for step, earlier in (("RestartKubelets", "StartControllers"), ("VerifyCluster", "RestartKubelets")):
         assert host_facts.state_after_undo(step, PROCEDURE, FIRST_GENERATION) == host_facts.state_after_step(
             earlier, PROCEDURE, FIRST_GENERATION

@@ -12,15 +12,15 @@ import pytest
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.running_keys import KEY_LISTING, KeyListing
-from runbook.checks.preflight.snapshot_content import look
-from runbook.checks.surveyed import Seen
+from runbook.checks.preflight.snapshot_content import read_snapshot_content
+from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.changes import Changes, Stamp, compare
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.step import Result
 from runbook.procedures.replay import replay
 from runbook.view.preview import consent
 from runbook.view.report import aftercare, document, html
-from runbook.view.status_page.content import content
+from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN
 from tests.support.snapshot_file import keyspace, snapshot
@@ -66,7 +66,11 @@ def checked(plan, m1=CLOSED, m2=CLOSED):
     listings = {
         node: KeyListing(keys, identity) for node, (keys, *identity) in zip(plan.nodes, (m1, m2, CLOSED), strict=True)
     }
-    return list(WhatIsLost().judge(plan, BOUND, Seen({}, {KEY_LISTING.field: listings}, look(plan, BOUND))))
+    return list(
+        WhatIsLost().judge(
+            plan, BOUND, SurveyAnswers({}, {KEY_LISTING.field: listings}, read_snapshot_content(plan, BOUND))
+        )
+    )
 
 
 def run(found, final, state="complete"):
@@ -77,12 +81,12 @@ def run(found, final, state="complete"):
 
 def stated(history):
     """Return the headline and the sentence, which must be the same on every screen."""
-    report, page = document.contents(history.lines, history), content(history, None).parts
-    headline, sentence = aftercare.headline(report["lost"]), aftercare.loss(report["lost"])
+    report, page = document.gather_contents(history.lines, history), build_content(history, None).parts
+    headline, sentence = aftercare.loss_headline(report["lost"]), aftercare.describe_loss(report["lost"])
     assert (page["lost"], page["lost-since"]) == (headline, sentence)
-    assert f"<strong>{headline}</strong>" in html.page(report)
+    assert f"<strong>{headline}</strong>" in html.render_page(report)
     if history.status == "complete":
-        assert "".join(sentence.split()) in "".join("".join(aftercare.essentials(history, None)).split())
+        assert "".join(sentence.split()) in "".join("".join(aftercare.format_loss(history, None)).split())
     return f"{headline}\n{sentence}"
 
 
@@ -106,7 +110,7 @@ def test_nothing_is_counted_against_an_empty_or_foreign_cluster(plan, rows, uid)
     assert ("created" in figures.data, figures.data["foreign"]) == (False, ["m1"])
     beside = {"hosts": ["m1"], "writes": 899, "count": len(rows), "set_up": rows is LATE}
     history = run([figures], {"why": "no host had the old cluster's data any more", "beside": [beside]})
-    assert "cluster-admin" not in str(aftercare.to_do(history, None))
+    assert "cluster-admin" not in str(aftercare.list_manual_tasks(history, None))
     golden(stated(history))
 
 
@@ -141,9 +145,9 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
     found = checked(plan, member)
     assert place in "".join(consent.render(plan, BOUND, "", found, screen=Screen(80, 24)).splitlines()[-12:])
     history = run(found, final)
-    report = document.contents(history.lines, history)
+    report = document.gather_contents(history.lines, history)
     assert [one["source"] for one in report["lost"].document()["newer_copies"]] == [place]
-    assert (place in stated(history), "nothing" in stated(history).lower(), place in html.page(report)) == (
+    assert (place in stated(history), "nothing" in stated(history).lower(), place in html.render_page(report)) == (
         True,
         False,
         False,

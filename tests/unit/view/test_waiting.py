@@ -30,7 +30,7 @@ class Terminal(io.StringIO):
 def quick(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     """Time runs faster; a snapshot is under way."""
     set_waits(monkeypatch, first_notice=0.05, next_notice=0.2, redrawn_notice=0.02)
-    everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: LINE)
+    everywhere(monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: LINE)
     return monkeypatch
 
 
@@ -39,7 +39,7 @@ LINE = "reading the snapshot on m1: 120 of 500 MiB"
 
 def said(stream: io.StringIO, times: int) -> str:
     """What is written until the line has come so often."""
-    with waiting.notices(stream):
+    with waiting.printing_notices(stream):
         while stream.getvalue().count(LINE) < times:
             time.sleep(0.01)
     return stream.getvalue()
@@ -70,8 +70,8 @@ def test_nothing_where_it_is_quick_or_nothing_comes(quick: pytest.MonkeyPatch) -
     assert said(io.StringIO(), 0) == ""
     set_waits(quick, first_notice=0.01)
     looks = threading.Semaphore(0)
-    everywhere(quick, "runbook.stores.copying.progress.current", lambda: looks.release() or "")
-    with waiting.notices(stream := io.StringIO()):
+    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or "")
+    with waiting.printing_notices(stream := io.StringIO()):
         assert all(looks.acquire(timeout=60) for _ in range(2))
     assert stream.getvalue() == ""
 
@@ -86,7 +86,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 
     quick.setattr(threading, "excepthook", failures.append)
     others = set(threading.enumerate())
-    with waiting.notices(Gone()):
+    with waiting.printing_notices(Gone()):
         started = set(threading.enumerate()) - others
         assert tried.wait(patient(30))
     for thread in started:
@@ -99,7 +99,7 @@ def test_a_preview_with_checks_says_it_on_standard_error_alone(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
     desk, looks = Desk(tmp_path, quick), threading.Semaphore(0)
-    everywhere(quick, "runbook.stores.copying.progress.current", lambda: looks.release() or LINE)
+    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or LINE)
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
         tell("asking m1: all else")
@@ -115,7 +115,7 @@ def test_a_preview_with_checks_says_it_on_standard_error_alone(
 
 
 def test_a_wait_is_named_in_a_pipe_while_it_lasts(quick: pytest.MonkeyPatch) -> None:
-    everywhere(quick, "runbook.stores.copying.progress.current", lambda: "")
+    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: "")
     reading, writing = os.pipe()
-    with open(reading) as pipe, open(writing, "w") as stream, waiting.busy(stream, "waiting for m2"):
+    with open(reading) as pipe, open(writing, "w") as stream, waiting.showing_activity(stream, "waiting for m2"):
         assert re.fullmatch(r"waiting for m2, \d+ s\n", pipe.readline())

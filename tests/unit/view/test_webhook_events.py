@@ -10,7 +10,7 @@ import pytest
 
 from runbook.model.step import Effect
 from runbook.runs.journal import Line
-from runbook.view.notify.events import FORMAT, Events, Notification
+from runbook.view.notify.events import FORMAT, EventDetector, Notification
 from tests.fake.sessions import PROCEDURE, Life, plan
 from tests.fake.sweep import no_checks
 
@@ -18,7 +18,7 @@ AT = "2026-04-09T14:00:{:02}.000000Z"
 
 
 def notifications(lines: Sequence[Line], earlier_lines: Sequence[Line] = ()) -> list[Notification]:
-    events = Events("prod", "prod-1", PROCEDURE.effects, earlier_lines)
+    events = EventDetector("prod", "prod-1", PROCEDURE.effects, earlier_lines)
     return [found for line in lines if (found := events.take(line))]
 
 

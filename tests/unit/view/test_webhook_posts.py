@@ -15,7 +15,7 @@ import pytest
 from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.view.notify import notifier, posting
 from runbook.view.notify.events import Notification
-from runbook.view.notify.posting import Answer, post
+from runbook.view.notify.posting import PostResult, post
 from tests.support.webhook_server import SECRET, Hook, accepting, dripping, endless, refusing, serving, silent
 from tests.waits import set_waits
 
@@ -43,33 +43,33 @@ def hook(ca: Path) -> Iterator[Hook]:
 
 
 def test_an_event_is_posted_over_tls(hook: Hook) -> None:
-    assert post(hook.url, BODY) == Answer(None)
+    assert post(hook.url, BODY) == PostResult(None)
     assert hook.posts == [{"event": "complete"}]
     assert hook.paths == [f"POST {SECRET}"]
 
 
 def test_an_unknown_ca_is_not_trusted(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSL_CERT_FILE")
-    assert post(hook.url, BODY) == Answer(Fault.UNTRUSTED)
+    assert post(hook.url, BODY) == PostResult(Fault.UNTRUSTED)
     assert hook.paths == []
 
 
 def test_a_certificate_for_another_name_is_not_trusted(ca: Path) -> None:
     with serving(accepting, ca, name="10.9.9.9") as other:
-        assert post(other.url, BODY) == Answer(Fault.UNTRUSTED)
+        assert post(other.url, BODY) == PostResult(Fault.UNTRUSTED)
         assert other.paths == []
 
 
 @pytest.mark.parametrize("status", [400, 404, 500])
 def test_a_refusing_server(ca: Path, status: int) -> None:
     with serving(refusing(status), ca) as refuser:
-        assert post(refuser.url, BODY) == Answer(Fault.REFUSED, status)
+        assert post(refuser.url, BODY) == PostResult(Fault.REFUSED, status)
 
 
 @pytest.mark.parametrize("status", [301, 302, 307, 308])
 def test_a_redirect_is_not_followed(ca: Path, status: int) -> None:
     with serving() as target, serving(refusing(status, target.url), ca) as source:
-        assert post(source.url, BODY) == Answer(Fault.REFUSED, status)
+        assert post(source.url, BODY) == PostResult(Fault.REFUSED, status)
         assert (len(source.paths), target.paths) == (1, [])
 
 
@@ -97,25 +97,25 @@ def test_when_a_post_is_repeated(monkeypatch: pytest.MonkeyPatch, status: int, r
     monkeypatch.setattr(posting, "time", SimpleNamespace(time=lambda: 0))
     with serving(answer) as hook:
         monkeypatch.setenv("HOOK", hook.url)
-        delivery = notifier.Delivery(Notification("halted", "plan", "run", "", 0, ""))
+        delivery = notifier.WebhookDelivery(Notification("halted", "plan", "run", "", 0, ""))
         notifier.Mailbox("", Webhook(SecretFrom("HOOK")))._deliver(delivery)
     assert (slept, len(hook.posts)) == (pauses, len(pauses) + 1)
 
 
 def test_an_endless_body_is_not_read(ca: Path) -> None:
     with serving(endless, ca) as talker:
-        assert post(talker.url, BODY) == Answer(None)
+        assert post(talker.url, BODY) == PostResult(None)
 
 
 def test_nobody_listens() -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
-    assert post(f"https://127.0.0.1:{port}{SECRET}", BODY) == Answer(Fault.UNREACHABLE)
+    assert post(f"https://127.0.0.1:{port}{SECRET}", BODY) == PostResult(Fault.UNREACHABLE)
 
 
 def test_a_server_that_speaks_no_tls() -> None:
     with serving() as plain:
-        assert post(plain.url.replace("http:", "https:"), BODY) == Answer(Fault.UNREACHABLE)
+        assert post(plain.url.replace("http:", "https:"), BODY) == PostResult(Fault.UNREACHABLE)
         assert plain.paths == []
 
 
@@ -123,7 +123,7 @@ def within(seconds: float, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The other side never ends the post, so it is the time limit that does."""
     set_waits(monkeypatch, post=seconds)
     began = time.monotonic()
-    assert post(url, BODY) == Answer(Fault.SILENT)
+    assert post(url, BODY) == PostResult(Fault.SILENT)
     assert time.monotonic() - began > seconds * 0.9
 
 
@@ -165,12 +165,12 @@ def test_plain_http_never_goes_through_a_proxy(monkeypatch: pytest.MonkeyPatch) 
     """A proxy would see the whole URL."""
     with serving() as hook, serving() as proxy:
         monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{proxy.server_port}")
-        assert post(hook.url, BODY) == Answer(None)
+        assert post(hook.url, BODY) == PostResult(None)
         assert (len(hook.posts), proxy.paths) == (1, [])
 
 
-def delivered(webhook: Webhook, event: str) -> Answer:
-    delivery = notifier.Delivery(Notification(event, "prod", "prod-1", "2026-04-09T14:01:12Z", 7.5, "words"))
+def delivered(webhook: Webhook, event: str) -> PostResult:
+    delivery = notifier.WebhookDelivery(Notification(event, "prod", "prod-1", "2026-04-09T14:01:12Z", 7.5, "words"))
     notifier.Mailbox("", webhook)._deliver(delivery)
     return delivery.answer
 
@@ -178,7 +178,7 @@ def delivered(webhook: Webhook, event: str) -> Answer:
 def test_headers_are_sent_and_replace_ours(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", hook.url)
     monkeypatch.setenv("HEADERS", "Authorization: Bearer token\ncontent-type: application/json; charset=utf-8")
-    assert delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted") == Answer(None)
+    assert delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted") == PostResult(None)
     [got] = hook.headers
     assert (got["authorization"], got["content-type"]) == ("Bearer token", "application/json; charset=utf-8")
 
@@ -187,7 +187,7 @@ def test_nothing_is_posted_without_the_headers(hook: Hook, monkeypatch: pytest.M
     monkeypatch.setenv("HOOK", hook.url)
     monkeypatch.delenv("HEADERS", raising=False)
     answer = delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted")
-    assert (answer, hook.paths) == (Answer(Fault.SECRET_MISSING), [])
+    assert (answer, hook.paths) == (PostResult(Fault.SECRET_MISSING), [])
 
 
 def test_a_pager_gets_one_alert_for_a_run_and_its_end(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -195,7 +195,7 @@ def test_a_pager_gets_one_alert_for_a_run_and_its_end(hook: Hook, monkeypatch: p
     monkeypatch.setenv("KEY", "R0123")
     pager = Webhook(SecretFrom("HOOK"), form="pagerduty", routing_key_from=SecretFrom("KEY"))
     for event in ("outage", "halted", "unverified", "complete", "rolled-back"):
-        assert delivered(pager, event) == Answer(None)
+        assert delivered(pager, event) == PostResult(None)
     assert [post["event_action"] for post in hook.posts] == ["trigger"] * 3 + ["resolve"] * 2
     assert {(post["routing_key"], post["dedup_key"]) for post in hook.posts} == {("R0123", "prod-1")}
     payload = hook.posts[1]["payload"]

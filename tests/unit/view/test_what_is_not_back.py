@@ -18,7 +18,7 @@ def test_an_undelete_is_verified_only_with_all_its_objects(missing):
     found = journalled(Finding("UndeletedWork", "", Severity.WARNS, "pod/shop/a", data={"not_back": missing}))
     history = replay([*before, found | {"step": "VerifyUndelete"}, done, ended])
     assert ("verified" in explanation.describe_meaning(history)) == (not missing)
-    assert ("pod/shop/a" in "".join(aftercare.essentials(history, None))) == bool(missing)
+    assert ("pod/shop/a" in "".join(aftercare.format_loss(history, None))) == bool(missing)
 
 
 def test_a_salvage_ends_with_its_placeholders_and_kubeadms_commands():
@@ -29,5 +29,5 @@ def test_a_salvage_ends_with_its_placeholders_and_kubeadms_commands():
     found = journalled(Finding("WayBack", "", Severity.WARNS, "", data={"salvaged": True}))
     ended = line("state", 2, to="unverified", **{"from": "verifying"})
     history = replay([line("run", 0, **HEADER, **{RECOVERED: {"notes": notes}}), found, ended])
-    assert [one.strip() for one in aftercare.essentials(history, None)[-2:]] == ["cluster-info", "nodes/m1"]
-    assert aftercare.to_do(history, None)[0]["command"] == "kubeadm init"
+    assert [one.strip() for one in aftercare.format_loss(history, None)[-2:]] == ["cluster-info", "nodes/m1"]
+    assert aftercare.list_manual_tasks(history, None)[0]["command"] == "kubeadm init"

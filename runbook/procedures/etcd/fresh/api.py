@@ -6,7 +6,7 @@ from runbook.base.shell import load
 from runbook.cluster import clients
 from runbook.cluster.commands import script
 from runbook.model.step import Command, Target
-from runbook.supervisors.kubeadm.capture import ASKING
+from runbook.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 
 PATIENTLY = load(__file__, "patiently")
 
@@ -14,5 +14,5 @@ PATIENTLY = load(__file__, "patiently")
 def api_script_command(target: Target, script_text: str, *args: str) -> Command:
     """Return the command for a script that begins with :data:`PATIENTLY`. kubectl follows its own arguments."""
     wait_seconds = target.plan.timeouts.api_server
-    argv = (str(int(wait_seconds)), *args, *clients.kubectl_words(target, ASKING))
+    argv = (str(int(wait_seconds)), *args, *clients.kubectl_words(target, API_REQUEST_SECONDS))
     return script(script_text, *argv, timeout=wait_seconds + target.plan.timeouts.command)

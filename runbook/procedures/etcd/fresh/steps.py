@@ -40,7 +40,7 @@ class CheckMachines(prepare.CheckEverything, id="CheckMachines"):
 
 class LockHosts(prepare.LockHosts, id="LockHosts"):  # noqa: D101
     __doc__ = prepare.LockHosts.__doc__
-    after = "locked for this run"
+    state_when_done = "locked for this run"
 
 
 class WriteFiles(Step, id="WriteFiles"):
@@ -55,7 +55,7 @@ class WriteFiles(Step, id="WriteFiles"):
     phase = Phase.PREPARE
     effects = (Effect.SAVES_CONFIG,)
     lasting_postconditions = ("undone",)
-    after = "the host has kubeadm's files; nothing was started"
+    state_when_done = "the host has kubeadm's files; nothing was started"
     doing_text = "runbook was writing kubeadm's files"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -75,7 +75,7 @@ class WriteFiles(Step, id="WriteFiles"):
 class StageSnapshot(prepare.StageSnapshot, id="StageSnapshot"):
     """Copy the snapshot to every host and verify its SHA-256. The tools are put next to it."""
 
-    after = "the host has kubeadm's files and the snapshot; nothing was started"
+    state_when_done = "the host has kubeadm's files and the snapshot; nothing was started"
 
     def do(self, target: Target) -> Sequence[Action]:
         return [*host.stage_tools(target), host.upload_snapshot(target), data.save_snapshot_stats(target)]
@@ -85,7 +85,7 @@ class RestoreAside(prepare.RestoreAside, id="RestoreAside"):
     """Restore the snapshot into a hidden child of the data directory, for members with the new names and addresses."""
 
     short_title = "Restore the snapshot"
-    after = "the host has kubeadm's files and the restored data; nothing was started"
+    state_when_done = "the host has kubeadm's files and the restored data; nothing was started"
 
 
 class PlaceData(outage.SwapData, id="PlaceData"):
@@ -93,7 +93,7 @@ class PlaceData(outage.SwapData, id="PlaceData"):
 
     short_title = "Put the data in place"
     undo_short = "set it aside"
-    after = "etcd's data directory has the restored data; nothing runs"
+    state_when_done = "etcd's data directory has the restored data; nothing runs"
     doing_text = "runbook was putting the data in place"
     undoing_text = "runbook was setting the data aside"
 
@@ -105,7 +105,7 @@ class StartKubelets(Step, id="StartKubelets"):
     changes_short = "the kubelet runs"
     undo_short = "stop it, remove its pods"
     phase = Phase.OUTAGE
-    after = "the kubelet was started; etcd's data directory has the restored data"
+    state_when_done = "the kubelet was started; etcd's data directory has the restored data"
     doing_text = "runbook was starting the kubelet"
     undoing_text = "runbook was removing the kubelet's pods and files"
 
@@ -136,7 +136,7 @@ class StartOtherPods(Step, id="StartOtherPods"):
     changes_short = "manifests are written"
     undo_short = "remove them"
     phase = Phase.OUTAGE
-    after = "etcd and the other static pods were started; the API server is stopped"
+    state_when_done = "etcd and the other static pods were started; the API server is stopped"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(target for target in nodes if new_machine.other_pods(target.plan))
@@ -194,7 +194,7 @@ class MoveEndpoint(_MarkerStep, id="MoveEndpoint"):
 
     short_title = "Announce the new endpoint"
     changes_short = "3 ConfigMaps, kube-proxy"
-    after = f"{API_STARTED_TEXT}; the ConfigMaps have the new endpoint"
+    state_when_done = f"{API_STARTED_TEXT}; the ConfigMaps have the new endpoint"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(target for target in nodes[:1] if target.plan.required_fresh_hosts.changes_endpoint)
@@ -205,7 +205,9 @@ class MoveEndpoint(_MarkerStep, id="MoveEndpoint"):
         edits = []
         for namespace, name, key in address_edits.CONFIG_MAPS:
             read_command = replace(api_script_command(target, READ_CONFIG_MAP, namespace, name), changes=False)
-            change = partial(address_edits.in_config_map, key=key, old=rebuild.old_endpoint, new=rebuild.endpoint)
+            change = partial(
+                address_edits.edit_config_map_endpoint, key=key, old=rebuild.old_endpoint, new=rebuild.endpoint
+            )
             description = f"the ConfigMap {name} with the endpoint {rebuild.endpoint}"
             edits.append(
                 Upload(f"{path_prefix}{name}.json", "", description, source_command=read_command, transform=change)
@@ -218,7 +220,7 @@ class RemoveOldNodes(_MarkerStep, id="RemoveOldNodes"):
 
     short_title = "Delete the old Nodes"
     changes_short = "the Nodes listed above"
-    after = f"{API_STARTED_TEXT}; the old Nodes were deleted"
+    state_when_done = f"{API_STARTED_TEXT}; the old Nodes were deleted"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(target for target in nodes[:1] if target.plan.required_fresh_hosts.remove_nodes)
@@ -237,7 +239,7 @@ class RegisterNodes(_MarkerStep, id="RegisterNodes"):
     short_title = "Register the new Nodes"
     changes_short = "a Node for each host"
     effects = (Effect.RESTARTS_WATCHERS,)
-    after = f"{API_STARTED_TEXT}; the Node is registered; the controllers are stopped"
+    state_when_done = f"{API_STARTED_TEXT}; the Node is registered; the controllers are stopped"
 
     def ready(self, target: Target) -> Probe:
         endpoint = target.plan.required_fresh_hosts.endpoint
@@ -276,7 +278,7 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
             return super().do(target)
         *preparation, restart = super().do(target)
         require_file = Command(("ls", "-L", "--", KUBELET_CONF), target.plan.timeouts.command)
-        change = partial(address_edits.in_kubeconfig, old=rebuild.old_endpoint, new=rebuild.endpoint)
+        change = partial(address_edits.edit_kubeconfig_endpoint, old=rebuild.old_endpoint, new=rebuild.endpoint)
         edit = edit_file(
             target,
             KUBELET_CONF,
@@ -291,7 +293,7 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
         backup_path = path_in_run_dir(target, "kubelet.conf")
         if not rebuild.changes_endpoint:
             return []
-        change = partial(address_edits.in_kubeconfig, old=rebuild.endpoint, new=rebuild.old_endpoint)
+        change = partial(address_edits.edit_kubeconfig_endpoint, old=rebuild.endpoint, new=rebuild.old_endpoint)
         description = f"with the server {rebuild.old_endpoint}"
         edit = edit_file(target, KUBELET_CONF, description, change, keep=backup_path, only_if=("-e", backup_path))
         return [
@@ -312,7 +314,7 @@ class FinalizeKubelets(_MarkerStep, id="FinalizeKubelets"):
     short_title = "Let the kubelets rotate certificates"
     changes_short = "kubelet.conf"
     phase = Phase.VERIFY
-    after = "the control plane was started with the restored data, and the kubelet rotates its certificate"
+    state_when_done = "the control plane was started with the restored data, and the kubelet rotates its certificate"
 
     def commands(self, target: Target) -> Sequence[Action]:
         return registration.finalize_kubelet(target)

@@ -8,7 +8,7 @@ from functools import partial
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import Untrusted, from_json
 from runbook.cluster import repair_files
-from runbook.cluster.address_edits import CONFIG_MAPS, Change
+from runbook.cluster.address_edits import CONFIG_MAPS, AddressChange
 from runbook.cluster.commands import path_in_generation_dir, path_in_run_dir, script
 from runbook.model.step import Action, Command, Target
 from runbook.procedures.etcd.fresh.api import PATIENTLY, api_script_command
@@ -30,13 +30,16 @@ def sign_certificates(target: Target) -> Command:
 def restore_certificates(target: Target, marker: str) -> Command:
     """Put the old certificates back, and remove the step's marker."""
     return script(
-        repair_files.UNRENEW, path_in_run_dir(target, OLD_CERTIFICATES_DIR), marker, timeout=repair_files.SIGNING
+        repair_files.UNRENEW,
+        path_in_run_dir(target, OLD_CERTIFICATES_DIR),
+        marker,
+        timeout=repair_files.SIGNING_TIMEOUT,
     )
 
 
 def edit_host_files(target: Target, *, stopped: bool = False, undo: bool = False) -> list[Action]:
     """Edit the host's settings, and also its manifests if its control plane is ``stopped``."""
-    edits = addresses.settings(target) | (addresses.saved_manifests(target) if stopped else {})
+    edits = addresses.edits_by_file(target) | (addresses.saved_manifest_edits(target) if stopped else {})
     edit_actions = files.edit_files(
         target,
         {path: FileEdit(file_edit) for path, file_edit in edits.items()},
@@ -57,7 +60,9 @@ def edit_config_maps(target: Target, *, undo: bool = False) -> list[Action]:
     backup_dir = path_in_generation_dir(target, OLD_CONFIG_MAPS_DIR)
     edits_by_path = {}
     for _, name, key in CONFIG_MAPS:
-        edit = Change.in_cluster_configuration if key == "ClusterConfiguration" else Change.in_kubeconfig
+        edit = (
+            AddressChange.edit_cluster_configuration if key == "ClusterConfiguration" else AddressChange.edit_kubeconfig
+        )
         edits_by_path[f"{directory}/{name}"] = FileEdit(edit, partial(_extract_value, key), partial(_build_patch, key))
     names = " ".join(f"{namespace}/{name}" for namespace, name, _ in CONFIG_MAPS)
     return [
@@ -75,7 +80,7 @@ def edit_config_maps(target: Target, *, undo: bool = False) -> list[Action]:
 
 
 def _extract_value(key: str, config_map: str) -> str:
-    return Untrusted(from_json(config_map, "ConfigMap"), "ConfigMap").maybe("data").text(key, "")
+    return Untrusted(from_json(config_map, "ConfigMap"), "ConfigMap").optional_child("data").text(key, "")
 
 
 def _build_patch(key: str, value: str) -> str:

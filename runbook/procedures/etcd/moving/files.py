@@ -11,8 +11,8 @@ from functools import partial
 from runbook.base.shell import Script, load
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.cluster.address_edits import Change
-from runbook.cluster.certificate_files import decoded
+from runbook.cluster.address_edits import AddressChange
+from runbook.cluster.certificate_files import decode_base64
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.cluster.file_edits import REPLACE_FILE
 from runbook.model.network_address import normalize_host, parse_ip_address
@@ -79,11 +79,11 @@ class FileEdit:
     wrap: Callable[[str], str] = str
 
 
-def _apply_edit(edit: Edit, change: Change, text: str, original: str) -> str:
+def _apply_edit(edit: Edit, change: AddressChange, text: str, original: str) -> str:
     return edit(change if original in ("", text) else change.repeatable(), text)
 
 
-def _revert_edit(edit: Edit, change: Change, text: str, original: str) -> str:
+def _revert_edit(edit: Edit, change: AddressChange, text: str, original: str) -> str:
     """What somebody has changed since the run, by an upgrade for example, stays."""
     if original in ("", text):
         return text
@@ -120,12 +120,12 @@ def _build_write_list(plan: Plan, files: Mapping[str, FileEdit], answer: str, *,
         if kind == "note" and len(words) == 2 and all(map(parse_ip_address, words)):
             new_by_old_address[words[0]] = words[1]
             continue
-        texts = [decoded(word[1:]).decode(errors="surrogateescape") for word in words]
+        texts = [decode_base64(word[1:]).decode(errors="surrogateescape") for word in words]
         if len(texts) != 4 or texts[3] not in files:
             raise ParseError("the host's answer is incomplete")
         text, original, real_path, path = texts
         file_edit = files[path]
-        change = Change(new_by_old_address, plan.endpoint)
+        change = AddressChange(new_by_old_address, plan.endpoint)
         try:
             old_text = file_edit.extract(text)
             new_text = ""

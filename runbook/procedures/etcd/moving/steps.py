@@ -26,7 +26,7 @@ class SignAddresses(Step, id="SignAddresses"):
     undo_short = "put the old ones back"
     phase = Phase.PREPARE
     in_rollback = False
-    after = "the {new} data is prepared, and the certificates have the new address too; nothing was stopped"
+    state_when_done = "the {new} data is prepared, and the certificates have the new address too; nothing was stopped"
     doing_text = "runbook was signing certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -50,7 +50,9 @@ class WriteAddresses(Step, id="WriteAddresses"):
     undo_short = "write the old ones"
     phase = Phase.OUTAGE
     in_rollback = False
-    after = "the control plane was stopped, and has the new address; etcd's data directory has the {kept} data"
+    state_when_done = (
+        "the control plane was stopped, and has the new address; etcd's data directory has the {kept} data"
+    )
     doing_text = "runbook was writing the new addresses"
     undoing_text = "runbook was writing the old addresses"
 
@@ -88,11 +90,11 @@ class AnnounceAddresses(Step, id="AnnounceAddresses"):
     changes_short = "3 ConfigMaps, kube-proxy"
     phase = Phase.OUTAGE
     any_host_can_veto = True
-    after = outage.StartApiServers.after
+    state_when_done = outage.StartApiServers.state_when_done
     doing_text = "runbook was editing the ConfigMaps"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
-        return tuple(target for target in nodes[:1] if not target.inputs.joining)
+        return tuple(target for target in nodes[:1] if not target.inputs.returning_node)
 
     def probe_other_hosts_ready(self, target: Target) -> Probe:
         return probe_planned_members(target).within(target.plan.timeouts.quorum)

@@ -29,7 +29,7 @@ class Compact(RepairStep, id="Compact"):
     label = "Compact the history"
     changes_short = "old revisions are dropped"
     on = Scope.WITNESS
-    after = "etcd's history was compacted, through this host"
+    state_when_done = "etcd's history was compacted, through this host"
     remains_after_rollback = "etcd's old revisions are compacted"
     doing_text = "runbook was compacting etcd's history"
 
@@ -48,7 +48,7 @@ class Defragment(RepairStep, id="Defragment"):
     label = "Defragment the members in turn"
     changes_short = "etcd's database files"
     on = Scope.WITNESS
-    after = "the members were defragmented, through this host"
+    state_when_done = "the members were defragmented, through this host"
     doing_text = "runbook was defragmenting the members"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -66,7 +66,7 @@ class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):
     label = "Disarm NOSPACE"
     changes_short = "etcd takes writes again"
     on = Scope.WITNESS
-    after = "the alarm NOSPACE was disarmed, through this host"
+    state_when_done = "the alarm NOSPACE was disarmed, through this host"
     doing_text = "runbook was disarming the alarm"
 
     def still_safe(self, target: Target) -> Probe:
@@ -97,7 +97,7 @@ class DisarmCorrupt(RepairStep, id="DisarmCorrupt"):
     label = "Disarm CORRUPT, if it is on"
     changes_short = "etcd serves again"
     on = Scope.WITNESS
-    after = "etcd has no CORRUPT alarm, as seen through this host"
+    state_when_done = "etcd has no CORRUPT alarm, as seen through this host"
     doing_text = "runbook was disarming the alarm"
 
     def still_safe(self, target: Target) -> Probe:

@@ -19,7 +19,7 @@ class RepairStep(Step, base=True):
     phase = Phase.REPAIR
     on = Scope.NAMED
     any_host_can_veto = True
-    after = "this host was asked to go on with the repair of {it}"
+    state_when_done = "this host was asked to go on with the repair of {it}"
     label: ClassVar[str]
     """The step's title."""
 
@@ -30,8 +30,8 @@ class RepairStep(Step, base=True):
         self.runs_at_index = entry_index
         """The entry whose members etcd has when the step runs: an earlier one if the step is brought forward."""
         node_names = ", ".join(self.nodes)
-        self.short_title, self.after, self.remains_after_rollback = (
-            text.format(it=node_names) for text in (self.label, self.after, self.remains_after_rollback)
+        self.short_title, self.state_when_done, self.remains_after_rollback = (
+            text.format(it=node_names) for text in (self.label, self.state_when_done, self.remains_after_rollback)
         )
 
     def id(self) -> str:

@@ -61,7 +61,7 @@ def probe_member_role(target: Target, repair: Repair, description: str, *allowed
     """The repair's member has one of these roles: ``voter``, ``learner``, or :data:`NO_MEMBER`."""
 
     def judge(text: str) -> str:
-        matches = membership.matching(etcd.member_list(text).members, target.plan, repair.target)
+        matches = membership.find_matching(etcd.parse_member_list(text).members, target.plan, repair.target)
         if not matches:
             return "" if NO_MEMBER in allowed_roles else f"{repair.target} is no member"
         role = "learner" if matches[0].is_learner else "voter"
@@ -74,8 +74,8 @@ def probe_member_urls(target: Target, node: Node) -> Probe:
     """The member list has the node's member at its peer URLs."""
 
     def judge(text: str) -> str:
-        return membership.difference(
-            [member for member in etcd.member_list(text).members if member.name == node.name], [node]
+        return membership.describe_difference(
+            [member for member in etcd.parse_member_list(text).members if member.name == node.name], [node]
         )
 
     return _probe_etcdctl(target, f"etcd lists {node.name} at {listed(node.peer_urls)}", ("member", "list"), judge)
@@ -85,7 +85,7 @@ def probe_member_list(target: Target, nodes: Sequence[Node]) -> Probe:
     """The member list has exactly these nodes."""
 
     def judge(text: str) -> str:
-        return membership.difference(etcd.member_list(text).members, nodes)
+        return membership.describe_difference(etcd.parse_member_list(text).members, nodes)
 
     return _probe_etcdctl(target, f"the members are {listed(node.name for node in nodes)}", ("member", "list"), judge)
 
@@ -110,19 +110,19 @@ def probe_keeps_quorum(target: Target, repair: Repair, *, member_votes: bool) ->
         listing, _, status_output = result.out.strip().partition("\n")
         if not status_output:  # the exit code is no sign: one dead member is enough for an error
             return f"etcd does not answer: {result.tail(1)}"
-        member_list = etcd.member_list(listing)
-        repaired_members = membership.matching(member_list.members, target.plan, repair.target)
+        member_list = etcd.parse_member_list(listing)
+        repaired_members = membership.find_matching(member_list.members, target.plan, repair.target)
         voters = [
             member
             for member in member_list.members
             if (member_votes if member in repaired_members else not member.is_learner)
         ]
-        member_statuses = etcd.endpoint_status(status_output)
-        local_ids = {member.id for member in membership.matching(member_list.members, target.plan, target.name)}
+        member_statuses = etcd.parse_endpoint_status(status_output)
+        local_ids = {member.id for member in membership.find_matching(member_list.members, target.plan, target.name)}
         serving = membership.serving_with(
             next((status for status in member_statuses if status.member_id in local_ids), None), member_statuses
         )
-        down = [membership.called(member) for member in voters if member.id not in serving]
+        down = [membership.name_or_id(member) for member in voters if member.id not in serving]
         if 2 * len(down) < len(voters):
             return ""
         change = f"with the vote of {repair.target}" if member_votes else f"without {repair.target}"
@@ -143,8 +143,8 @@ def why_needed_for_quorum(target: Target, answer: str, names: Collection[str]) -
     listing, _, status_output = answer.strip().partition("\n")
     if not status_output:  # the host's own member does not serve, so nothing depends on it
         return ""
-    voters = [member for member in etcd.member_list(listing).members if not member.is_learner]
-    member_statuses = etcd.endpoint_status(status_output)
+    voters = [member for member in etcd.parse_member_list(listing).members if not member.is_learner]
+    member_statuses = etcd.parse_endpoint_status(status_output)
     local_ids = {member.id for member in voters if member.name == target.name}
     serving = membership.serving_with(
         next((status for status in member_statuses if status.member_id in local_ids), None), member_statuses
@@ -165,14 +165,14 @@ def probe_has_joined(target: Target, witness: str) -> Probe:
         if not result.ok:
             return f"etcd on {target.name} or {witness} does not answer: {result.tail(1)}"
         listing, _, status_output = result.out.strip().partition("\n")
-        member_list = etcd.member_list(listing)
+        member_list = etcd.parse_member_list(listing)
         expected_ids = {
             (member_list.cluster_id, member.id)
-            for member in membership.matching(member_list.members, target.plan, target.name)
+            for member in membership.find_matching(member_list.members, target.plan, target.name)
         }
         joined = [
             status
-            for status in etcd.endpoint_status(status_output)
+            for status in etcd.parse_endpoint_status(status_output)
             if (status.cluster_id, status.member_id) in expected_ids
         ]
         if not joined:
@@ -188,7 +188,7 @@ def probe_has_leader(target: Target) -> Probe:
     """The host's own member answers, and knows a leader."""
 
     def judge(text: str) -> str:
-        return "" if any(status.leader for status in etcd.endpoint_status(text)) else "etcd has no leader"
+        return "" if any(status.leader for status in etcd.parse_endpoint_status(text)) else "etcd has no leader"
 
     return _probe_etcdctl(target, "etcd answers, and has a leader", ("endpoint", "status"), judge)
 
@@ -197,7 +197,7 @@ def probe_no_alarm(target: Target, kind: str) -> Probe:
     """No member has this alarm."""
 
     def judge(text: str) -> str:
-        return f"the alarm {kind} is on" if any(alarm.kind == kind for alarm in etcd.alarms(text)) else ""
+        return f"the alarm {kind} is on" if any(alarm.kind == kind for alarm in etcd.parse_alarms(text)) else ""
 
     return _probe_etcdctl(target, f"the alarm {kind} is off", ("alarm", "list"), judge)
 
@@ -205,6 +205,6 @@ def probe_no_alarm(target: Target, kind: str) -> Probe:
 def probe_same_hashes(target: Target) -> Probe:
     """All members have the same hash at the current revision."""
     query = script(
-        clients.HASHES, "--cluster", *etcdctl_argv(target, membership.HASHING), timeout=3 * membership.HASHING
+        clients.HASHES, "--cluster", *etcdctl_argv(target, membership.HASH_TIMEOUT), timeout=3 * membership.HASH_TIMEOUT
     )
-    return probe("all members have the same hash", query, membership.unequal, slow=True)
+    return probe("all members have the same hash", query, membership.judge_hashes, slow=True)

@@ -20,24 +20,24 @@ class Fence(RepairStep, id="Fence"):
     label = "Fence {it}"
     changes_short = "its control plane stops"
     undo_short = "lift the fence"
-    after = "the host was fenced: its control plane is stopped, and its data is unchanged"
-    after_undo = "the fence of this repair was lifted"
+    state_when_done = "the host was fenced: its control plane is stopped, and its data is unchanged"
+    state_when_undone = "the fence of this repair was lifted"
     doing_text = "runbook was fencing the host"
     undoing_text = "runbook was lifting the fence"
 
     def do(self, target: Target) -> Sequence[Action]:
-        return [*fence.put_up(target), self.create_marker(target)]
+        return [*fence.fence_host(target), self.create_marker(target)]
 
     def done(self, target: Target) -> Probe:
         api_closed = ports.api_closed(target) if target.node.is_api_host else EMPTY_PROBE
-        etcd_closed = ports.closed(target, *ports.etcd_ports(target)) if target.node.is_member else EMPTY_PROBE
+        etcd_closed = ports.closed_probe(target, *ports.etcd_ports(target)) if target.node.is_member else EMPTY_PROBE
         return (self.probe_marker(target) & api_closed & etcd_closed).within(10)
 
     def undo(self, target: Target) -> Sequence[Action]:
         return [fence.lift(target, only_own=True)]
 
     def undone(self, target: Target) -> Probe:
-        return fence.lifted(target, only_own=True)
+        return fence.lifted_probe(target, only_own=True)
 
 
 class LiftFence(RepairStep, id="LiftFence"):
@@ -45,7 +45,7 @@ class LiftFence(RepairStep, id="LiftFence"):
 
     label = "Lift the fence of {it}, if it has one"
     changes_short = "fenced services start"
-    after = "the member was added with new data; its old data is set aside"
+    state_when_done = "the member was added with new data; its old data is set aside"
     doing_text = "runbook was lifting the fence"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -58,7 +58,7 @@ class LiftFence(RepairStep, id="LiftFence"):
         return [fence.lift(target)]
 
     def done(self, target: Target) -> Probe:
-        return fence.lifted(target)
+        return fence.lifted_probe(target)
 
 
 def build_steps(group: RepairGroup) -> Iterator[Step]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.cluster.commands import path_in_run_dir, script
-from runbook.cluster.repair_files import HISTORY
+from runbook.cluster.repair_files import HISTORY_FILE
 from runbook.model.step import Action, Command, Probe, Target, probe
 from runbook.procedures.etcd.repair import etcd, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
@@ -16,8 +16,8 @@ class KeepHistory(RepairStep, id="KeepHistory"):
 
     label = "Keep the old revisions of {it}"
     changes_short = "a file in run's directory"
-    after = f"a copy of the database is in the run's directory, as {HISTORY}"
-    after_undo = after
+    state_when_done = f"a copy of the database is in the run's directory, as {HISTORY_FILE}"
+    state_when_undone = state_when_done
     doing_text = "runbook was copying the database"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -26,7 +26,7 @@ class KeepHistory(RepairStep, id="KeepHistory"):
         return [
             script(
                 scripts.KEEP_HISTORY,
-                path_in_run_dir(target, HISTORY),
+                path_in_run_dir(target, HISTORY_FILE),
                 database,
                 *etcd.etcdctl_argv(target, timeout),
                 timeout=timeout,
@@ -34,5 +34,5 @@ class KeepHistory(RepairStep, id="KeepHistory"):
         ]
 
     def done(self, target: Target) -> Probe:
-        query = Command(("test", "-s", path_in_run_dir(target, HISTORY)), target.plan.timeouts.command)
+        query = Command(("test", "-s", path_in_run_dir(target, HISTORY_FILE)), target.plan.timeouts.command)
         return probe("a copy of the database exists", query, lambda result: "" if result.ok else "there is no copy")

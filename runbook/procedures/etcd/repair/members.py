@@ -40,15 +40,15 @@ class TakeSnapshot(RepairStep, id="TakeSnapshot"):
     label = "Take a verified snapshot"
     changes_short = "a file in run's directory"
     on = Scope.WITNESS
-    after = f"a verified snapshot is in the run's directory, as {SNAPSHOT_FILE}"
-    after_undo = after
+    state_when_done = f"a verified snapshot is in the run's directory, as {SNAPSHOT_FILE}"
+    state_when_undone = state_when_done
     doing_text = "runbook was taking a snapshot"
 
     def do(self, target: Target) -> Sequence[Action]:
         file = path_in_run_dir(target, SNAPSHOT_FILE)
         timeout = target.plan.timeouts.restore
         save = Command((*etcd.etcdctl_argv(target, timeout), "snapshot", "save", f"{file}.new"), timeout)
-        return [save, script(scripts.VERIFY_SNAPSHOT, file, *tools.early(target, "etcdutl"), timeout=timeout)]
+        return [save, script(scripts.VERIFY_SNAPSHOT, file, *tools.early_argv(target, "etcdutl"), timeout=timeout)]
 
     def done(self, target: Target) -> Probe:
         query = Command(("test", "-s", path_in_run_dir(target, SNAPSHOT_FILE)), target.plan.timeouts.command)
@@ -63,8 +63,8 @@ class StopClients(RepairStep, id="StopClients"):
     label = "Stop the API server on {it}"
     changes_short = "3 manifests are removed"
     undo_short = "start it again"
-    after = "the API server and the controllers were stopped"
-    after_undo = "the manifests that the repair had removed are back"
+    state_when_done = "the API server and the controllers were stopped"
+    state_when_undone = "the manifests that the repair had removed are back"
     doing_text = "runbook was stopping the API server and the controllers"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -86,7 +86,7 @@ class RemoveMember(RepairStep, id="RemoveMember"):
     label = "Remove the member {it}"
     changes_short = "etcd's member list"
     on = Scope.WITNESS
-    after = "{it} was removed from etcd's member list, through this host"
+    state_when_done = "{it} was removed from etcd's member list, through this host"
     remains_after_rollback = "{it} was removed from etcd, and its old data cannot join again"
     doing_text = "runbook was removing a member"
 
@@ -107,9 +107,9 @@ class StopMember(RepairStep, id="StopMember"):
     label = "Stop etcd on {it}"
     changes_short = "etcd cannot start"
     undo_short = "start it again"
-    after = "the control plane was stopped; etcd's data is unchanged"
-    after_text_for_single_role = "etcd was stopped; its data is unchanged"
-    after_undo = "etcd can start again, if the repair had stopped it"
+    state_when_done = "the control plane was stopped; etcd's data is unchanged"
+    state_when_done_for_single_role = "etcd was stopped; its data is unchanged"
+    state_when_undone = "etcd can start again, if the repair had stopped it"
     doing_text = "runbook was stopping etcd"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -119,7 +119,7 @@ class StopMember(RepairStep, id="StopMember"):
         ]
 
     def done(self, target: Target) -> Probe:
-        return (supervisor(target).stopped("etcd") & ports.closed(target, *ports.etcd_ports(target))).within(10)
+        return (supervisor(target).stopped("etcd") & ports.closed_probe(target, *ports.etcd_ports(target))).within(10)
 
     def undo(self, target: Target) -> Sequence[Action]:
         return editor(target).put_back("etcd")
@@ -133,8 +133,8 @@ class Retire(RepairStep, id="Retire"):
 
     label = "Set the data of {it} aside"
     changes_short = "etcd's data is renamed"
-    after = "the control plane was stopped for good; etcd's old data is set aside"
-    after_text_for_single_role = after_undo = "etcd was stopped for good; its old data is set aside"
+    state_when_done = "the control plane was stopped for good; etcd's old data is set aside"
+    state_when_done_for_single_role = state_when_undone = "etcd was stopped for good; its old data is set aside"
     remains_after_rollback = "what the repair has stopped on {it} stays stopped"
     doing_text = "runbook was setting the data aside"
 
@@ -159,9 +159,9 @@ class SetDataAside(RepairStep, id="SetDataAside"):
     label = "Set the data of {it} aside"
     changes_short = "etcd's data and settings"
     undo_short = "bring the data back"
-    after = "the control plane was stopped; etcd's old data is set aside"
-    after_text_for_single_role = "etcd was stopped; its old data is set aside"
-    after_undo = "etcd's old data is back in place"
+    state_when_done = "the control plane was stopped; etcd's old data is set aside"
+    state_when_done_for_single_role = "etcd was stopped; its old data is set aside"
+    state_when_undone = "etcd's old data is back in place"
     doing_text = "runbook was setting the data aside"
     undoing_text = "runbook was bringing the old data back"
 
@@ -169,7 +169,11 @@ class SetDataAside(RepairStep, id="SetDataAside"):
         set_aside = host.move_data(target, scripts.SET_ASIDE, self.repair_index, self.marker_path(target))
         # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
         stop = (_not_a_member_guard(self, target), *editor(target).save_and_stop("etcd"))
-        return [*stop, *editor(target).edit_etcd(repair_files.joining(target.plan, self.repair_index)), set_aside]
+        return [
+            *stop,
+            *editor(target).edit_etcd(repair_files.members_to_join(target.plan, self.repair_index)),
+            set_aside,
+        ]
 
     def undo(self, target: Target) -> Sequence[Action]:
         return [
@@ -193,8 +197,8 @@ class AddLearner(RepairStep, id="AddLearner"):
     changes_short = "etcd's member list"
     on = Scope.WITNESS
     undo_short = "remove the learner"
-    after = "{it} was added as a learner, through this host"
-    after_undo = "no learner of this repair is left in etcd's member list"
+    state_when_done = "{it} was added as a learner, through this host"
+    state_when_undone = "no learner of this repair is left in etcd's member list"
     doing_text = "runbook was adding a learner"
 
     def still_safe(self, target: Target) -> Probe:
@@ -226,9 +230,9 @@ class StartLearner(RepairStep, id="StartLearner"):
     label = "Start etcd on {it}"
     changes_short = "etcd runs, with new data"
     undo_short = "stop a kubelet that it started"
-    after_undo = "etcd's old data is set aside"
-    after_text_for_single_role = "etcd was started as a learner; its old data is set aside"
-    after = "etcd was started as a learner; its old data is set aside; the API server is stopped"
+    state_when_undone = "etcd's old data is set aside"
+    state_when_done_for_single_role = "etcd was started as a learner; its old data is set aside"
+    state_when_done = "etcd was started as a learner; its old data is set aside; the API server is stopped"
     doing_text = "runbook was starting etcd"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -240,7 +244,7 @@ class StartLearner(RepairStep, id="StartLearner"):
         ]
 
     def done(self, target: Target) -> Probe:
-        is_up = supervisor(target).running("etcd") & ports.listens(target, ports.client_port(target))
+        is_up = supervisor(target).running("etcd") & ports.listening_probe(target, ports.client_port(target))
         return (is_up & etcd.probe_has_joined(target, self.witness(target))).within(target.plan.timeouts.quorum)
 
     def probe_failure_clue(self, target: Target) -> Probe:
@@ -256,7 +260,7 @@ class Promote(RepairStep, id="Promote"):
     label = "Promote {it}, and compare all hashes"
     changes_short = "etcd's member list"
     on = Scope.WITNESS
-    after = "{it} was promoted, through this host, and all members have the same hash"
+    state_when_done = "{it} was promoted, through this host, and all members have the same hash"
     remains_after_rollback = "{it} may be a voter with new data, and its old data is set aside"
     doing_text = "runbook was promoting the learner"
 
@@ -293,7 +297,7 @@ class StartClients(RepairStep, id="StartClients"):
 
     label = "Start the API server on {it}"
     changes_short = "3 manifests are back"
-    after = "the member was added with new data, and the control plane was started; its old data is set aside"
+    state_when_done = "the member was added with new data, and the control plane was started; its old data is set aside"
     doing_text = "runbook was starting the API server"
 
     def still_safe(self, target: Target) -> Probe:

@@ -10,7 +10,7 @@ from runbook.cluster.commands import path_in_run_dir, script, script_probe
 from runbook.model.step import Action, Command, Probe, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.kubeadm import capture, donation
-from runbook.supervisors.kubeadm.registration import work
+from runbook.supervisors.kubeadm.registration import work_directory
 from runbook.supervisors.static_pods import blank_host
 
 
@@ -24,8 +24,8 @@ class IssueFiles(RepairStep, id="IssueFiles"):
     label = "Issue the files of {it}, if it has none"
     changes_short = "kubeadm's files"
     undo_short = "remove them again"
-    after = "the host has kubeadm's files; its control plane is as it was"
-    after_undo = "the files that the repair had issued are gone"
+    state_when_done = "the host has kubeadm's files; its control plane is as it was"
+    state_when_undone = "the files that the repair had issued are gone"
     doing_text = "runbook was issuing certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -33,7 +33,7 @@ class IssueFiles(RepairStep, id="IssueFiles"):
         donor = Target(
             target.plan,
             target.inputs,
-            target.plan.node(blank_host.donor(target.plan, target.inputs.absent) or target.name),
+            target.plan.node(blank_host.find_donor(target.plan, target.inputs.absent) or target.name),
         )
         pack = partial(donation.pack, target.plan, self.repair_index, donor.node)
         return [
@@ -42,20 +42,20 @@ class IssueFiles(RepairStep, id="IssueFiles"):
                 "",
                 "the CAs and manifests",
                 donor.name,
-                source_command=capture.question(donor),
+                source_command=capture.bundle_question(donor),
                 transform=pack,
             ),
             script(
                 blank_host.ISSUE_FILES,
-                *blank_host.places(target.node),
+                *blank_host.script_directories(target.node),
                 _donated_files_path(target),
-                work(target),
+                work_directory(target),
                 timeout=3 * timeout,
             ),
         ]
 
     def done(self, target: Target) -> Probe:
-        args = (*blank_host.places(target.node), work(target))
+        args = (*blank_host.script_directories(target.node), work_directory(target))
         return script_probe(
             "the host has kubeadm's files", blank_host.HAS_FILES, *args, timeout=target.plan.timeouts.command
         )
@@ -63,7 +63,7 @@ class IssueFiles(RepairStep, id="IssueFiles"):
     def undo(self, target: Target) -> Sequence[Action]:
         args = (
             _donated_files_path(target),
-            work(target),
+            work_directory(target),
             path_in_run_dir(target, "manifests"),
             target.node.paths.manifests,
         )
@@ -71,7 +71,7 @@ class IssueFiles(RepairStep, id="IssueFiles"):
 
     def undone(self, target: Target) -> Probe:
         query = Command(
-            ("test", "!", "-e", work(target), "-a", "!", "-e", _donated_files_path(target)),
+            ("test", "!", "-e", work_directory(target), "-a", "!", "-e", _donated_files_path(target)),
             target.plan.timeouts.command,
         )
         return probe(
@@ -83,12 +83,14 @@ def configure_kubelet(target: Target) -> Command:
     """Write the kubelet's settings, and start it."""
     return script(
         blank_host.CONFIGURE_KUBELET,
-        work(target),
-        repair_files.kubelet_started(target),
+        work_directory(target),
+        repair_files.kubelet_started_marker(target),
         timeout=target.plan.timeouts.command,
     )
 
 
 def start_other_pods(target: Target) -> Command:
     """Start the donor's other static pods. The API server may need one of them, a KMS plugin."""
-    return script(blank_host.START_OTHERS, *blank_host.places(target.node), timeout=target.plan.timeouts.command)
+    return script(
+        blank_host.START_OTHERS, *blank_host.script_directories(target.node), timeout=target.plan.timeouts.command
+    )

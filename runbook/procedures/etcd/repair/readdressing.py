@@ -92,8 +92,8 @@ class SignAddress(_MarkerStep, id="SignAddress"):
     label = "Sign for the new address of {it}"
     changes_short = "3 certificates"
     undo_short = "put the old ones back"
-    after = "the certificates are valid for the old and the new address"
-    after_undo = "the certificates and settings have the old address again"
+    state_when_done = "the certificates are valid for the old and the new address"
+    state_when_undone = "the certificates and settings have the old address again"
     doing_text = "runbook was signing certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -119,8 +119,8 @@ class UpdateMember(RepairStep, id="UpdateMember"):
     on = Scope.WITNESS
     undo_short = "list the old address"
     stays_with_guarded_step = True
-    after = "{it} got its new address in etcd's member list, through this host"
-    after_undo = "etcd's member list has the old address again"
+    state_when_done = "{it} got its new address in etcd's member list, through this host"
+    state_when_undone = "etcd's member list has the old address again"
     doing_text = "runbook was updating a member"
 
     def still_safe(self, target: Target) -> Probe:
@@ -148,7 +148,7 @@ class UpdateMember(RepairStep, id="UpdateMember"):
 class UpdateOwnMember(UpdateMember, id="UpdateOwnMember"):
     """Let the only member list its new peer URL. Otherwise no other one could join it."""
 
-    after = "etcd was started at its new address, and lists it; the API server is stopped"
+    state_when_done = "etcd was started at its new address, and lists it; the API server is stopped"
 
     def witness(self, target: Target) -> str:
         return self.repair.target
@@ -170,8 +170,8 @@ class WriteAddress(_MarkerStep, id="WriteAddress"):
     label = "Stop etcd on {it}, and edit its files"
     changes_short = "manifests, kubeconfigs"
     undo_short = "write the old address"
-    after = "the control plane was stopped, and its settings have the new address; etcd's data is unchanged"
-    after_undo = "the settings have the old address again"
+    state_when_done = "the control plane was stopped, and its settings have the new address; etcd's data is unchanged"
+    state_when_undone = "the settings have the old address again"
     doing_text = "runbook was writing the new address"
     undoing_text = "runbook was writing the old address"
 
@@ -254,7 +254,7 @@ class StartMoved(RepairStep, id="StartMoved"):
 
     label = "Start etcd on {it}"
     changes_short = "etcd.yaml is back"
-    after = "etcd was started at its new address; the API server is stopped"
+    state_when_done = "etcd was started at its new address; the API server is stopped"
     doing_text = "runbook was starting etcd"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -264,7 +264,7 @@ class StartMoved(RepairStep, id="StartMoved"):
     def done(self, target: Target) -> Probe:
         is_up = (
             supervisor(target).running(ETCD)
-            & ports.listens(target, ports.client_port(target))
+            & ports.listening_probe(target, ports.client_port(target))
             & _probe_has_joined(self, target)
         )
         return is_up.within(target.plan.timeouts.quorum + target.plan.timeouts.command)
@@ -278,7 +278,7 @@ class StartMovedClients(RepairStep, id="StartMovedClients"):
 
     label = "Start the API server on {it}"
     changes_short = "3 manifests are back"
-    after = "the control plane was started at its new address"
+    state_when_done = "the control plane was started at its new address"
     doing_text = "runbook was starting the API server"
 
     def still_safe(self, target: Target) -> Probe:
@@ -320,8 +320,8 @@ class FollowAddress(_MarkerStep, id="FollowAddress"):
     label = "Tell the other control planes"
     changes_short = "kubeconfigs, /etc/hosts"
     undo_short = "edit them back"
-    after = "the kubeconfigs and /etc/hosts have the new address or endpoint, where they had the old one"
-    after_undo = "the kubeconfigs and /etc/hosts are as they were"
+    state_when_done = "the kubeconfigs and /etc/hosts have the new address or endpoint, where they had the old one"
+    state_when_undone = "the kubeconfigs and /etc/hosts are as they were"
     doing_text = "runbook was editing the kubeconfigs"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -370,7 +370,7 @@ class AnnounceAddress(_MarkerStep, id="AnnounceAddress"):
     changes_short = "3 ConfigMaps, kube-proxy"
     undo_short = "edit them back"
     on = Scope.WITNESS
-    after = "the control plane was started, and the ConfigMaps have the new address or endpoint"
+    state_when_done = "the control plane was started, and the ConfigMaps have the new address or endpoint"
     doing_text = "runbook was editing the ConfigMaps"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -396,8 +396,8 @@ class PointWorkers(_MarkerStep, id="PointWorkers"):
     changes_short = "kubelet.conf, /etc/hosts"
     undo_short = "edit them back"
     on = Scope.WORKERS
-    after = "kubelet.conf and /etc/hosts have the new address or endpoint, where they had the old one"
-    after_undo = "kubelet.conf and /etc/hosts are as they were"
+    state_when_done = "kubelet.conf and /etc/hosts have the new address or endpoint, where they had the old one"
+    state_when_undone = "kubelet.conf and /etc/hosts are as they were"
     doing_text = "runbook was editing kubelet.conf"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:

@@ -48,22 +48,22 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
     label = "Issue new certificates on {it}"
     changes_short = "certificates and keys"
     undo_short = "put the old ones back"
-    after = "the host has new certificates and keys; the old files are in the run's directory"
-    after_undo = "the old certificates and keys are back"
+    state_when_done = "the host has new certificates and keys; the old files are in the run's directory"
+    state_when_undone = "the old certificates and keys are back"
     doing_text = "runbook was issuing certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
         timeout = target.plan.timeouts.command
-        work_dir = path_in_run_dir(target, pairs.WORK)
-        read_files = script(certificate_files.READ, *pairs.to_read(target), timeout=timeout)
+        work_dir = path_in_run_dir(target, pairs.WORK_DIRECTORY)
+        read_files = script(certificate_files.READ, *pairs.files_to_read(target), timeout=timeout)
         print_separator = Command(("echo", _OUTPUT_SEPARATOR), timeout)
-        read_names = configured_names.ask(target) if target.node.is_api_host else Command(("echo",), timeout)
+        read_names = configured_names.names_question(target) if target.node.is_api_host else Command(("echo",), timeout)
         read_all = reduce(
             in_turn, (read_files, print_separator, read_names, print_separator, supervisor(target).read_config())
         )
         return [
             *renewal.record_api_readiness(target),
-            make_dir(target, pairs.WORK),
+            make_dir(target, pairs.WORK_DIRECTORY),
             *(_copy_ca_from_donor(target, name) for name in pairs.authorities(target)),
             Upload(
                 f"{work_dir}/orders",
@@ -77,7 +77,7 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
                 work_dir,
                 path_in_run_dir(target, OLD_PAIRS_DIR),
                 pairs.authorities(target)["etcd-ca"],
-                timeout=timeout + repair_files.SIGNING,
+                timeout=timeout + repair_files.SIGNING_TIMEOUT,
             ),
             *self._restart_etcd(target),
             self.create_marker(target),
@@ -92,12 +92,17 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
             *self._restart_etcd(target),
             *renewal.only_if_file("exists", old_pairs_dir, pod_restarts),
             remove_files(
-                target, f"{self.id()}.done", pairs.WORK, CA_REPLACED_MARKER, f"{OLD_PAIRS_DIR}.absent", OLD_PAIRS_DIR
+                target,
+                f"{self.id()}.done",
+                pairs.WORK_DIRECTORY,
+                CA_REPLACED_MARKER,
+                f"{OLD_PAIRS_DIR}.absent",
+                OLD_PAIRS_DIR,
             ),
         ]
 
     def undone(self, target: Target) -> Probe:
-        return self.probe_marker(target, exists=False) & probe_files_absent(target, pairs.WORK, OLD_PAIRS_DIR)
+        return self.probe_marker(target, exists=False) & probe_files_absent(target, pairs.WORK_DIRECTORY, OLD_PAIRS_DIR)
 
     def _restart_etcd(self, target: Target) -> list[Action]:
         if not (target.node.is_member and renewal.restarts_services(target.plan.repair, self.repair_index)):
@@ -108,12 +113,14 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
 
 
 def _copy_ca_from_donor(target: Target, name: str) -> Upload:
-    donor = pairs.donor(target, name)
+    donor = pairs.find_donor(target, name)
     path = pairs.authorities(donor)[name]
     read_command = script(
-        scripts.SHOW_AUTHORITY, path, pairs.key_of(path), timeout=target.plan.timeouts.command, changes=False
+        scripts.SHOW_AUTHORITY, path, pairs.key_path(path), timeout=target.plan.timeouts.command, changes=False
     )
-    return Upload(pairs.donated(target, name), "", f"{path} with its key", donor.name, source_command=read_command)
+    return Upload(
+        pairs.donated_ca_path(target, name), "", f"{path} with its key", donor.name, source_command=read_command
+    )
 
 
 def _without_follow_up(command: Command) -> Command:
@@ -125,5 +132,7 @@ def _format_certificate_orders(target: Target, answer: str) -> str:
     files_output, _, rest = answer.partition(f"\n{_OUTPUT_SEPARATOR}\n")
     names_output, _, config_output = rest.partition(f"\n{_OUTPUT_SEPARATOR}\n")
     api = supervisor(target).parse_config(Result(0, config_output)).api
-    orders = pairs.orders(target, certificate_files.seen(files_output), api, configured_names.names(names_output))
+    orders = pairs.reissue_orders(
+        target, certificate_files.parse_host_certificates(files_output), api, configured_names.parse_names(names_output)
+    )
     return "".join("\t".join(fields) + "\n" for fields in orders)

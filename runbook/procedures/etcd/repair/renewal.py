@@ -96,8 +96,8 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     label = "Renew the certificates on {it}"
     changes_short = "certificates, kubeconfigs"
     undo_short = "put valid old ones back"
-    after = "the certificates were renewed; the old files are in the run's directory"
-    after_undo = "the old certificates are back, except those that have expired"
+    state_when_done = "the certificates were renewed; the old files are in the run's directory"
+    state_when_undone = "the old certificates are back, except those that have expired"
     doing_text = "runbook was renewing the certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -127,7 +127,7 @@ class RenewIfDown(RenewCertificates, id="RenewIfDown"):
     """Renew a member's files ahead of its turn, if nothing serves on its host: the hosts before it need its vote."""
 
     label = "Renew {it} first, if it is down"
-    after = "the certificates were renewed if neither etcd nor the API server answered here"
+    state_when_done = "the certificates were renewed if neither etcd nor the API server answered here"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(target for target in super().select_targets(nodes, workers) if target.node.is_member)
@@ -151,12 +151,12 @@ def _renew_files(target: Target) -> list[Action]:
 
     tls_list_path = path_in_run_dir(target, "etcd-tls-files") if target.plan.is_stacked else ""
     args = (
-        *repair_files.renewal_places(target),
+        *repair_files.renewal_directories(target),
         path_in_run_dir(target, OLD_CERTIFICATES_DIR),
-        repair_files.kubelet_renewed(target),
+        repair_files.kubelet_renewed_marker(target),
         tls_list_path,
     )
-    renew = script(scripts.RENEW, *args, timeout=target.plan.timeouts.command + repair_files.SIGNING)
+    renew = script(scripts.RENEW, *args, timeout=target.plan.timeouts.command + repair_files.SIGNING_TIMEOUT)
     if not tls_list_path:
         return [renew]
     upload_list = Upload(
@@ -191,9 +191,11 @@ class RestartClients(RepairStep, id="RestartClients"):
     label = "Restart the API server on {it}"
     changes_short = "pods restart, not etcd"
     undo_short = "start it again"
-    after = "the certificates were renewed, and what uses them was restarted if the member has data"
-    after_text_for_single_role = "the certificates were renewed, and the API server was restarted if the host has one"
-    after_undo = "the manifests that the repair had removed are back"
+    state_when_done = "the certificates were renewed, and what uses them was restarted if the member has data"
+    state_when_done_for_single_role = (
+        "the certificates were renewed, and the API server was restarted if the host has one"
+    )
+    state_when_undone = "the manifests that the repair had removed are back"
     doing_text = "runbook was restarting the API server and the controllers"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -226,7 +228,7 @@ class RestartOtherPods(RepairStep, id="RestartOtherPods"):
 
     label = "Restart other pods on {it}, if needed"
     changes_short = "such as kube-vip"
-    after = "the other pods that use the renewed certificates were restarted, if the kubelet runs"
+    state_when_done = "the other pods that use the renewed certificates were restarted, if the kubelet runs"
 
     def do(self, target: Target) -> Sequence[Action]:
         spares_api = self.repair.leaves_stopped or not _joins_later(target.plan.repair, self.repair_index)

@@ -11,8 +11,8 @@ from dataclasses import replace
 
 from runbook.cluster import clients
 from runbook.cluster.commands import guarded, path_in_run_dir, script
-from runbook.cluster.etcd import statuses
-from runbook.cluster.member_questions import all_statuses, members_listing, own_status
+from runbook.cluster.etcd import answering_endpoints
+from runbook.cluster.member_questions import all_statuses_question, member_list_question, status_question
 from runbook.model import repair_order
 from runbook.model.plan import Node
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, Step, Target, probe
@@ -43,7 +43,7 @@ class StageManifests(RepairStep, id="StageManifests"):
     label = "Copy the former manifests on {it}"
     changes_short = "files in run's directory"
     undo_short = "remove the copies"
-    after = "the former manifests were copied; those in place are unchanged"
+    state_when_done = "the former manifests were copied; those in place are unchanged"
 
     def do(self, target: Target) -> Sequence[Action]:
         return [*exchange.stage(target), self.create_marker(target)]
@@ -76,12 +76,12 @@ class StopForRevert(_ManifestExchangeStep, id="StopForRevert"):
     label = "Stop the pods that change on {it}"
     changes_short = "pods stop"
     undo_short = "start them as they were"
-    after = "the pods that change were stopped; their manifests are in `replaced` in the run's directory"
-    after_undo = "the manifests from before the repair are in place"
+    state_when_done = "the pods that change were stopped; their manifests are in `replaced` in the run's directory"
+    state_when_undone = "the manifests from before the repair are in place"
     doing_text = "runbook was stopping the pods whose manifests change"
 
     def still_safe(self, target: Target) -> Probe:
-        return exchange.harmless(target) & _probe_restart_keeps_quorum(target)
+        return exchange.harmless_probe(target) & _probe_restart_keeps_quorum(target)
 
     def do(self, target: Target) -> Sequence[Action]:
         return self.with_markers(target, [*_record_health(target), *exchange.stop(target, exchange.REPLACED)])
@@ -103,7 +103,7 @@ class StartFormer(_ManifestExchangeStep, id="StartFormer"):
     label = "Start the former pods on {it}"
     changes_short = "manifests, pods start"
     undo_short = "stop them"
-    after = "the former manifests were put in place; the others are in `replaced` in the run's directory"
+    state_when_done = "the former manifests were put in place; the others are in `replaced` in the run's directory"
     doing_text = "runbook was putting the former manifests in place"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -112,7 +112,7 @@ class StartFormer(_ManifestExchangeStep, id="StartFormer"):
         return self.with_markers(target, [*exchange.start_former(target), *await_serving])
 
     def may_undo(self, target: Target) -> Probe:
-        return exchange.unchanged(target) & _probe_restart_keeps_quorum(target)
+        return exchange.unchanged_probe(target) & _probe_restart_keeps_quorum(target)
 
     def undo(self, target: Target) -> Sequence[Action]:
         return self.undo_if_begun(target, exchange.stop(target, exchange.UNDONE))
@@ -120,8 +120,8 @@ class StartFormer(_ManifestExchangeStep, id="StartFormer"):
 
 def _probe_restart_keeps_quorum(target: Target) -> Probe:
     """If etcd restarts here, the others keep the quorum. One of them may have failed since the checks."""
-    from runbook.checks.facts.cluster import view_of
-    from runbook.checks.repair.former_manifests import against_restart
+    from runbook.checks.facts.cluster import parse_cluster_view
+    from runbook.checks.repair.former_manifests import find_restart_objections
 
     if not target.node.is_member:
         return EMPTY_PROBE
@@ -129,12 +129,12 @@ def _probe_restart_keeps_quorum(target: Target) -> Probe:
     def judge(result: Result) -> str:
         lines = [*result.out.splitlines(), "", "", ""]  # a missing answer counts as an empty one
         local_status, member_list, member_statuses = (replace(result, code=0, out=line) for line in lines[:3])
-        view = view_of(next(iter(statuses(local_status)), None), member_list, member_statuses)
-        return "; ".join(finding.saw for finding in against_restart(view) if finding.blocks)
+        view = parse_cluster_view(next(iter(answering_endpoints(local_status)), None), member_list, member_statuses)
+        return "; ".join(finding.saw for finding in find_restart_objections(view) if finding.blocks)
 
     chain = in_turn(
-        with_longer_timeout(own_status(target)),
-        in_turn(with_longer_timeout(members_listing(target)), all_statuses(target)),
+        with_longer_timeout(status_question(target)),
+        in_turn(with_longer_timeout(member_list_question(target)), all_statuses_question(target)),
     )
     query = Command(chain.argv, chain.timeout)  # a second try must not ask only the last of the three
     query = guarded(query, scripts.IF_FILE, "exists", path_in_run_dir(target, f"{exchange.FORMER}/etcd.restarts"))

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from runbook.base import untrusted
 from runbook.cluster import clients, etcd, tools
 from runbook.cluster.commands import path_in_run_dir, script
-from runbook.etcd_files.format.protobuf import origin
+from runbook.etcd_files.format.protobuf import parse_uid_and_creation
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.etcd.repair.etcd import REQUEST_TIMEOUT
@@ -49,8 +49,8 @@ class _ClusterIdentity:
 
     def is_same_cluster_as(self, earlier: _ClusterIdentity) -> bool:
         """An encrypted namespace shows no UID. It is the same if it is unchanged, or the same key written again."""
-        (uid, _) = origin(self.value)
-        (earlier_uid, _) = origin(earlier.value)
+        (uid, _) = parse_uid_and_creation(self.value)
+        (earlier_uid, _) = parse_uid_and_creation(earlier.value)
         if uid and earlier_uid:
             return uid == earlier_uid
         is_rewritten = self.create_revision == earlier.create_revision and self.version > earlier.version
@@ -108,9 +108,9 @@ def probe_not_behind_snapshot(target: Target) -> Probe:
             return f"cannot compare etcd with {SNAPSHOT_FILE}: {result.tail(1)}"
         status_output, _, snapshot_status = result.out.strip().partition("\n")
         current_revision = max(
-            (member_status.revision for member_status in etcd.endpoint_status(status_output)), default=0
+            (member_status.revision for member_status in etcd.parse_endpoint_status(status_output)), default=0
         )
-        snapshot_revision = etcd.snapshot_status(snapshot_status).revision if snapshot_status else 0
+        snapshot_revision = etcd.parse_snapshot_status(snapshot_status).revision if snapshot_status else 0
         if current_revision >= snapshot_revision:
             return ""
         snapshot_path = path_in_run_dir(target, SNAPSHOT_FILE)
@@ -119,7 +119,7 @@ def probe_not_behind_snapshot(target: Target) -> Probe:
     snapshot_status = script(
         scripts.KEPT_STATUS,
         path_in_run_dir(target, SNAPSHOT_FILE),
-        *tools.early(target, "etcdutl"),
+        *tools.early_argv(target, "etcdutl"),
         timeout=target.plan.timeouts.restore,
     )
     query = in_turn(_etcdctl(target, "endpoint", "status", "-w", "json"), snapshot_status)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from runbook.cluster.commands import path_in_run_dir
-from runbook.cluster.repair_files import HISTORY
+from runbook.cluster.repair_files import HISTORY_FILE
 from runbook.hosts.commands import is_node
 from runbook.model import repair_order
 from runbook.model.check import CheckList
@@ -87,7 +87,7 @@ class StagePlan(Step, id="StagePlan"):
     changes_short = "files in run's directory"
     phase = Phase.PREPARE
     effects = (Effect.SAVES_CONFIG,)
-    after = "locked for this run; the repair has changed nothing here"
+    state_when_done = "locked for this run; the repair has changed nothing here"
 
     def title(self) -> str:
         return self.short_title
@@ -112,7 +112,7 @@ class StagePlan(Step, id="StagePlan"):
 class VerifyRepair(VerifyCluster, id="VerifyRepair"):
     """Check the repaired hosts, and run the plan's own checks."""
 
-    after = "the repair was verified"
+    state_when_done = "the repair was verified"
     kept_data_text = ""
 
     @property
@@ -145,7 +145,7 @@ class VerifyUndelete(VerifyCluster, id="VerifyUndelete"):
     """Compare the objects with their source, wait until they work, and run the plan's own checks."""
 
     short_title = "Verify the objects"
-    after = "the objects were verified"
+    state_when_done = "the objects were verified"
     kept_data_text = ""
 
     @property
@@ -181,7 +181,7 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
     steps = [step for step in _build_repair_steps(repairs, nodes) if not isinstance(step, unused_classes)]
     if not stacked:
         for step in steps:
-            step.after = step.after_text_for_single_role or step.after
+            step.state_when_done = step.state_when_done_for_single_role or step.state_when_done
     for step in steps:
         if isinstance(step, fencing.Fence):  # lifted in a repair that is given up, it could start an empty cluster
             step.undoable_until = next((later.id() for later in steps if later.remains_after_rollback), "")
@@ -226,7 +226,7 @@ def _probe_serves(target: Target) -> Probe:
         return EMPTY_PROBE
     if target.name not in repair_order.witnesses(target.plan, target.inputs.absent):
         keeps_history = any(repair.keep_history == target.name for repair in target.plan.repair)
-        return same_cluster.probe_same_cluster(target, HISTORY).within(5) if keeps_history else EMPTY_PROBE
+        return same_cluster.probe_same_cluster(target, HISTORY_FILE).within(5) if keeps_history else EMPTY_PROBE
     return (
         etcd.probe_has_leader(target)
         & same_cluster.probe_same_cluster(target)

@@ -18,8 +18,8 @@ class MendManifest(RepairStep, id="MendManifest"):
     label = "Mend etcd's settings on {it}, if needed"
     changes_short = "--force-new-cluster goes"
     undo_short = "start it, without that flag"
-    after = "etcd can start, without force-new-cluster"
-    after_undo = "etcd can start again if the repair had stopped it, but without force-new-cluster"
+    state_when_done = "etcd can start, without force-new-cluster"
+    state_when_undone = "etcd can start again if the repair had stopped it, but without force-new-cluster"
     doing_text = "runbook was editing etcd's settings"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -45,9 +45,9 @@ class StartServices(RepairStep, id="StartServices"):
 
     label = "Start what is stopped on {it}"
     changes_short = "the services run"
-    after = "the container runtime and the kubelet were started"
-    after_text_for_single_role = "the services that were stopped were started"
-    after_undo = "the services that the repair has started keep running"
+    state_when_done = "the container runtime and the kubelet were started"
+    state_when_done_for_single_role = "the services that were stopped were started"
+    state_when_undone = "the services that the repair has started keep running"
     doing_text = "runbook was starting what is stopped"
 
     def still_safe(self, target: Target) -> Probe:

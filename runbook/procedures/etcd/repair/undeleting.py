@@ -13,12 +13,12 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
-from runbook.undelete import managers, parcel, sight, undoing, work
-from runbook.undelete.item import some
+from runbook.undelete import cluster_objects, managers, parcel, undoing, work
+from runbook.undelete.cluster_objects import ClusterObjects
+from runbook.undelete.item import list_briefly
 from runbook.undelete.scopes import Purpose
-from runbook.undelete.sight import Sight
 
-ChangeFinder = Callable[[Sight], Iterator[work.Change]]
+ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 
 
 def build_steps(group: RepairGroup) -> Iterator[Step]:
@@ -40,24 +40,28 @@ def build_steps(group: RepairGroup) -> Iterator[Step]:
     yield from (step_class(entry_index, first_repair, first_repair.required_hosts) for step_class in step_classes)
 
 
-def _probe_objects(target: Target, purpose: Purpose, description: str, objection: Callable[[Sight], str]) -> Probe:
+def _probe_objects(
+    target: Target, purpose: Purpose, description: str, objection: Callable[[ClusterObjects], str]
+) -> Probe:
     def judge(result: Result) -> str:
         try:
-            return objection(sight.parsed(sight.answer(result)))
+            return objection(cluster_objects.parse_objects(cluster_objects.require_output(result)))
         except ParseError as error:
             return f"cannot list the objects: {error}"
 
-    return probe(description, sight.look(target, purpose), judge, slow=True)
+    return probe(description, cluster_objects.look(target, purpose), judge, slow=True)
 
 
-def _upload_work_list(target: Target, purpose: Purpose, format_work: Callable[[Sight], str], name: str = "") -> Upload:
-    query = sight.look(target, purpose)
+def _upload_work_list(
+    target: Target, purpose: Purpose, format_work: Callable[[ClusterObjects], str], name: str = ""
+) -> Upload:
+    query = cluster_objects.look(target, purpose)
     return Upload(
         path_in_run_dir(target, f"{name or purpose}.work"),
         "",
         "the list of work",
         source_command=query,
-        transform=lambda text: format_work(sight.parsed(text)),
+        transform=lambda text: format_work(cluster_objects.parse_objects(text)),
     )
 
 
@@ -70,9 +74,9 @@ def _apply_changes(
     return [
         work_list,
         script(
-            sight.CHANGE,
+            cluster_objects.CHANGE,
             work_list.dest,
-            *sight.kubectl(target),
+            *cluster_objects.kubectl(target),
             timeout=target.plan.timeouts.restore,
             optional=optional,
         ),
@@ -86,7 +90,7 @@ class StageObjects(RepairStep, id="StageObjects"):
     effects = (Effect.STAGES_OBJECTS,)
     label = "Copy the deleted objects to {it}"
     changes_short = "a file in run's directory"
-    after = f"the deleted objects are in the run's directory, as {parcel.FILE}"
+    state_when_done = f"the deleted objects are in the run's directory, as {parcel.FILE}"
 
     def do(self, target: Target) -> Sequence[Action]:
         upload = Upload(
@@ -112,11 +116,11 @@ class _PatchStep(RepairStep, base=True):
         return _apply_changes(target, self.purpose, type(self).patches)
 
     def done(self, target: Target) -> Probe:
-        def objection(cluster_state: Sight) -> str:
-            remaining = some(change.of for change in type(self).patches(cluster_state))
+        def objection(cluster_state: ClusterObjects) -> str:
+            remaining = list_briefly(change.first_object for change in type(self).patches(cluster_state))
             return f"not changed yet: {remaining}" if remaining else ""
 
-        return _probe_objects(target, self.purpose, self.after, objection)
+        return _probe_objects(target, self.purpose, self.state_when_done, objection)
 
 
 class RetainVolumes(_PatchStep, id="RetainVolumes"):
@@ -124,9 +128,9 @@ class RetainVolumes(_PatchStep, id="RetainVolumes"):
 
     label = "Keep the volumes of deleted claims"
     changes_short = "their policy is Retain"
-    after = "the remaining volumes have the policy Retain"
+    state_when_done = "the remaining volumes have the policy Retain"
     purpose = Purpose.VOLUMES
-    patches = work.retaining
+    patches = work.retain_changes
 
 
 class AwaitDeletion(RepairStep, id="AwaitDeletion"):
@@ -134,19 +138,19 @@ class AwaitDeletion(RepairStep, id="AwaitDeletion"):
 
     label = "Wait for the end of the deletion"
     changes_short = "nothing"
-    after = "the deletion is over; no object was created"
+    state_when_done = "the deletion is over; no object was created"
 
     def do(self, target: Target) -> Sequence[Action]:
         return []
 
     def done(self, target: Target) -> Probe:
-        def objection(cluster_state: Sight) -> str:
+        def objection(cluster_state: ClusterObjects) -> str:
             return "; ".join(
                 filter(
                     None,
                     (
-                        work.still_deleting(cluster_state),
-                        work.setting_aside(cluster_state, target.node.paths.kubeconfig),
+                        work.describe_pending_deletions(cluster_state),
+                        work.describe_setting_aside(cluster_state, target.node.paths.kubeconfig),
                     ),
                 )
             )
@@ -161,9 +165,9 @@ class FreeVolumes(_PatchStep, id="FreeVolumes"):
 
     label = "Let the volumes bind again"
     changes_short = "Released volumes"
-    after = "the volumes are free for their claims"
+    state_when_done = "the volumes are free for their claims"
     purpose = Purpose.VOLUMES
-    patches = work.freeing
+    patches = work.free_changes
 
 
 class CreateBase(RepairStep, id="CreateBase"):
@@ -172,23 +176,23 @@ class CreateBase(RepairStep, id="CreateBase"):
     label = "Create what the workloads need"
     changes_short = "new objects"
     undo_short = "delete them, if safe"
-    after = "the objects that workloads need were created"
-    after_undo = "the objects that this run has created were deleted"
+    state_when_done = "the objects that workloads need were created"
+    state_when_undone = "the objects that this run has created were deleted"
     doing_text = "runbook was creating objects"
     undoing_text = "runbook was deleting the objects that it has created"
     purpose: ClassVar[Purpose] = Purpose.BASE
 
     def do(self, target: Target) -> Sequence[Action]:
         work_list = _upload_work_list(
-            target, self.purpose, partial(work.creating, partial=sight.is_partial(target.plan))
+            target, self.purpose, partial(work.creation_list, partial=cluster_objects.is_partial(target.plan))
         )
         wait_seconds = str(int(target.plan.timeouts.command))
         create = script(
-            sight.CREATE,
+            cluster_objects.CREATE,
             target.run_dir,
             work_list.dest,
             wait_seconds,
-            *sight.kubectl(target),
+            *cluster_objects.kubectl(target),
             timeout=target.plan.timeouts.restore,
         )
         return [
@@ -198,15 +202,23 @@ class CreateBase(RepairStep, id="CreateBase"):
         ]
 
     def may_undo(self, target: Target) -> Probe:
-        return _probe_objects(target, Purpose.UNDO, "deleting this run's objects harms nothing else", undoing.objection)
+        return _probe_objects(
+            target, Purpose.UNDO, "deleting this run's objects harms nothing else", undoing.describe_objection
+        )
 
     def undo(self, target: Target) -> Sequence[Action]:
-        return _apply_changes(target, Purpose.UNDO, undoing.deleting, optional=True)  # `undone` judges the outcome
+        return _apply_changes(
+            target, Purpose.UNDO, undoing.delete_changes, optional=True
+        )  # `undone` judges the outcome
 
     def undone(self, target: Target) -> Probe:
-        def objection(cluster_state: Sight) -> str:
-            remaining = some(item.id for item in undoing.remaining(cluster_state))
-            return (work.still_deleting(cluster_state) or f"these still exist: {remaining}") if remaining else ""
+        def objection(cluster_state: ClusterObjects) -> str:
+            remaining = list_briefly(item.id for item in undoing.remaining(cluster_state))
+            return (
+                (work.describe_pending_deletions(cluster_state) or f"these still exist: {remaining}")
+                if remaining
+                else ""
+            )
 
         return _probe_objects(target, Purpose.DELETION, "this run's objects are gone", objection).within(
             target.plan.timeouts.stop
@@ -218,16 +230,16 @@ class CompleteAccounts(_PatchStep, id="CompleteAccounts"):
 
     label = "Complete default ServiceAccounts"
     changes_short = "missing fields are added"
-    after = "the default ServiceAccounts have their old settings"
+    state_when_done = "the default ServiceAccounts have their old settings"
     purpose = Purpose.ACCOUNTS
-    patches = work.completing
+    patches = work.service_account_changes
 
 
 class CreateWorkloads(CreateBase, id="CreateWorkloads"):
     """Create the custom resources with their status, then the workloads, and last the quotas and webhooks."""
 
     label = "Create custom resources and workloads"
-    after = "the objects were created, without their owners"
+    state_when_done = "the objects were created, without their owners"
     purpose = Purpose.REST
 
 
@@ -236,9 +248,9 @@ class LinkOwners(_PatchStep, id="LinkOwners"):
 
     label = "Point the objects to their owners"
     changes_short = "their ownerReferences"
-    after = "the new objects point to their owners"
+    state_when_done = "the new objects point to their owners"
     purpose = Purpose.OWNERS
-    patches = work.linking
+    patches = work.owner_changes
 
 
 class RemindControllers(_PatchStep, id="RemindControllers"):
@@ -246,9 +258,9 @@ class RemindControllers(_PatchStep, id="RemindControllers"):
 
     label = "Restore the state of rollouts"
     changes_short = "the new objects' status"
-    after = "the controllers know their revisions and their Jobs"
+    state_when_done = "the controllers know their revisions and their Jobs"
     purpose = Purpose.STATUS
-    patches = work.reminding
+    patches = work.status_changes
 
 
 class RestoreManagers(RepairStep, id="RestoreManagers"):
@@ -256,11 +268,11 @@ class RestoreManagers(RepairStep, id="RestoreManagers"):
 
     label = "Restore the field managers"
     changes_short = "the new objects"
-    after = "the old field managers were sent to the API server"
+    state_when_done = "the old field managers were sent to the API server"
 
     def do(self, target: Target) -> Sequence[Action]:
         return [
-            *_apply_changes(target, Purpose.MANAGERS, managers.restoring, optional=True),
+            *_apply_changes(target, Purpose.MANAGERS, managers.restore_changes, optional=True),
             self.create_marker(target),
         ]
 
@@ -269,12 +281,12 @@ class CreateLimits(CreateBase, id="CreateLimits"):
     """Create each LimitRange that an older claim exceeds, once that claim is bound and needs no further change."""
 
     label = "Create limits that claims exceed"
-    after = "all objects were created"
+    state_when_done = "all objects were created"
     purpose = Purpose.LIMITS
 
     def do(self, target: Target) -> Sequence[Action]:
-        def find_follow_up_changes(cluster_state: Sight) -> Iterator[work.Change]:
-            return chain(work.linking(cluster_state), managers.restoring(cluster_state))
+        def find_follow_up_changes(cluster_state: ClusterObjects) -> Iterator[work.ScriptChange]:
+            return chain(work.owner_changes(cluster_state), managers.restore_changes(cluster_state))
 
         *create, mark = super().do(target)
         return [

@@ -26,7 +26,7 @@ def _probe_api_server_stopped(target: Target) -> Probe:
 
 
 def _probe_etcd_stopped(target: Target) -> Probe:
-    return supervisor(target).stopped(ETCD) & ports.closed(target, *ports.etcd_ports(target))
+    return supervisor(target).stopped(ETCD) & ports.closed_probe(target, *ports.etcd_ports(target))
 
 
 def _probe_members_still_agree(target: Target) -> Probe:
@@ -50,8 +50,8 @@ class StopApiServers(Step, id="StopApiServers"):
     phase = Phase.OUTAGE
     service = API_SERVER
     effects = (Effect.BEGINS_OUTAGE,)
-    after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
-    after_text_for_single_role = "the controllers and the API server were stopped"
+    state_when_done = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
+    state_when_done_for_single_role = "the controllers and the API server were stopped"
     doing_text = "runbook was stopping the API server and the controllers"
     undoing_text = "runbook was starting the API server and the controllers with the {kept} data"
 
@@ -100,8 +100,8 @@ class StopEtcd(Step, id="StopEtcd"):
     phase = Phase.OUTAGE
     service = ETCD
     effects = (Effect.STOPS_ETCD,)
-    after = "the control plane was stopped; etcd's data directory has the {kept} data"
-    after_text_for_single_role = "etcd was stopped; its data directory has the {kept} data"
+    state_when_done = "the control plane was stopped; etcd's data directory has the {kept} data"
+    state_when_done_for_single_role = "etcd was stopped; its data directory has the {kept} data"
     doing_text = "runbook was stopping etcd"
     undoing_text = "runbook was starting etcd with the {kept} data"
 
@@ -150,8 +150,8 @@ class SwapData(Step, id="SwapData"):
     service = ETCD
     effects = (Effect.REPLACES_DATA,)
     lasting_postconditions = ("done",)
-    after = "the control plane was stopped; etcd's data directory has the {new} data; {aside}"
-    after_text_for_single_role = "etcd was stopped; its data directory has the {new} data; {aside}"
+    state_when_done = "the control plane was stopped; etcd's data directory has the {new} data; {aside}"
+    state_when_done_for_single_role = "etcd was stopped; its data directory has the {new} data; {aside}"
     doing_text = "runbook was swapping the data"
     undoing_text = "runbook was swapping the data back"
 
@@ -204,8 +204,8 @@ class StartEtcd(Step, id="StartEtcd"):
     effects = (Effect.STARTS_ETCD,)
     mendable_reason = RESTORED_ALARM
     lasting_postconditions = ("done",)
-    after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
-    after_text_for_single_role = "etcd was started with the {new} data and verified on all members; {aside}"
+    state_when_done = "etcd was started with the {new} data and verified on all members; the API server is stopped"
+    state_when_done_for_single_role = "etcd was started with the {new} data and verified on all members; {aside}"
     doing_text = "runbook was starting etcd with the {new} data"
     undoing_text = "runbook was stopping etcd"
 
@@ -219,7 +219,7 @@ class StartEtcd(Step, id="StartEtcd"):
         return EMPTY_PROBE if target.inputs.was_revived else _probe_api_server_stopped(target)
 
     def do(self, target: Target) -> Sequence[Action]:
-        wake_kubelet = [editor(target).wake()] if target.plan.restore.start_kubelet else []
+        wake_kubelet = [editor(target).wake()] if target.plan.as_restore.start_kubelet else []
         must_be_stopped = "" if target.inputs.was_revived else API_SERVER
         return [supervisor(target).start(ETCD, unless=must_be_stopped, lift=True), *wake_kubelet]
 
@@ -230,7 +230,7 @@ class StartEtcd(Step, id="StartEtcd"):
         is_up = (
             supervisor(target).enabled(ETCD)
             & supervisor(target).running(ETCD)
-            & ports.listens(target, ports.client_port(target))
+            & ports.listening_probe(target, ports.client_port(target))
         )
         return (is_up & probe_same_data_everywhere(target)).within(target.plan.timeouts.quorum)
 
@@ -263,8 +263,8 @@ class StartApiServers(Step, id="StartApiServers"):
     effects: ClassVar[tuple[Effect, ...]] = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
     any_host_can_veto = True  # a member may have lost its data during a halt
     lasting_postconditions = ("done",)
-    after = "etcd and the API server were started with the {new} data; the controllers are stopped"
-    after_text_for_single_role = "the API server was started; the controllers are stopped"
+    state_when_done = "etcd and the API server were started with the {new} data; the controllers are stopped"
+    state_when_done_for_single_role = "the API server was started; the controllers are stopped"
     doing_text = "runbook was starting the API server"
     undoing_text = "runbook was stopping the API server"
 
@@ -277,7 +277,7 @@ class StartApiServers(Step, id="StartApiServers"):
         return _probe_members_still_agree(target)
 
     def do(self, target: Target) -> Sequence[Action]:
-        must_wake_kubelet = target.plan.restore.start_kubelet and not target.runs_service(ETCD)
+        must_wake_kubelet = target.plan.as_restore.start_kubelet and not target.runs_service(ETCD)
         wake_kubelet = [editor(target).wake()] if must_wake_kubelet else []
         return [supervisor(target).start(API_SERVER, lift=True), *wake_kubelet]
 
@@ -310,8 +310,8 @@ class StartControllers(Step, id="StartControllers"):
     service = API_SERVER
     effects = (Effect.STARTS_CONTROLLERS,)
     lasting_postconditions = ("done",)
-    after = "the control plane was started with the {new} data"
-    after_text_for_single_role = "the API server and the controllers were started"
+    state_when_done = "the control plane was started with the {new} data"
+    state_when_done_for_single_role = "the API server and the controllers were started"
     kept_data_text = "{aside}"
     doing_text = "runbook was starting the controllers"
     undoing_text = "runbook was stopping the controllers"
@@ -324,7 +324,7 @@ class StartControllers(Step, id="StartControllers"):
 
     def done(self, target: Target) -> Probe:
         is_up = supervisor(target).enabled(*CONTROLLERS) & supervisor(target).running(*CONTROLLERS)
-        return (is_up & fence.lifted(target)).within(target.plan.timeouts.stop)
+        return (is_up & fence.lifted_probe(target)).within(target.plan.timeouts.stop)
 
     def undo(self, target: Target) -> Sequence[Action]:
         return supervisor(target).stop(*CONTROLLERS)

@@ -12,7 +12,7 @@ from runbook.model.step import EMPTY_PROBE, Action, Effect, Phase, Probe, Step, 
 from runbook.procedures.etcd import cluster, data, host, new_directory, old_data, source_snapshot
 from runbook.supervisors.registry import supervisor
 
-STAGED_FILES = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
+STAGED_FILES = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT_FILES)
 """The files that `StageSnapshot` leaves on a host."""
 
 
@@ -26,7 +26,7 @@ class CheckEverything(CheckStep, id="CheckEverything"):
     short_title = "Check all hosts"
     phase = Phase.PREPARE
     in_rollback = False
-    after = "checked, but not changed"
+    state_when_done = "checked, but not changed"
 
     @property
     def checks(self) -> CheckList:
@@ -47,7 +47,7 @@ class LockHosts(Step, id="LockHosts"):
     phase = Phase.PREPARE
     effects = (Effect.LOCKS,)
     lasting_postconditions = ("undone",)
-    after = "locked for this run; the old cluster is unchanged"
+    state_when_done = "locked for this run; the old cluster is unchanged"
 
     def do(self, target: Target) -> Sequence[Action]:
         return [host.make_run_dir(target), host.lock(target)]
@@ -76,7 +76,7 @@ class SaveManifests(Step, id="SaveManifests"):
     phase = Phase.PREPARE
     effects = (Effect.SAVES_CONFIG,)
     lasting_postconditions = ("undone",)
-    after = "the manifests were saved; the old cluster is unchanged"
+    state_when_done = "the manifests were saved; the old cluster is unchanged"
 
     def do(self, target: Target) -> Sequence[Action]:
         # A member gets its tools with the snapshot.
@@ -108,7 +108,7 @@ class SnapshotKeptData(Step, id="SnapshotKeptData"):
     phase = Phase.PREPARE
     effects = (Effect.MAKES_SNAPSHOT,)
     in_restore = False
-    after = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
+    state_when_done = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
     doing_text = "runbook was making a snapshot of the {new} data"
 
     def ready(self, target: Target) -> Probe:
@@ -139,7 +139,7 @@ class CheckWayBack(CheckStep, id="CheckWayBack"):
     short_title = "Check disk space and keys"
     phase = Phase.PREPARE
     in_restore = False
-    after = "the {kept} cluster is unchanged; disk space and keys for the {new} data are checked"
+    state_when_done = "the {kept} cluster is unchanged; disk space and keys for the {new} data are checked"
 
     @property
     def checks(self) -> CheckList:
@@ -162,7 +162,7 @@ class StageSnapshot(Step, id="StageSnapshot"):
     service = ETCD
     effects = (Effect.STAGES_SNAPSHOT,)
     lasting_postconditions = ("undone",)
-    after = "the snapshot was copied; the {kept} cluster is unchanged"
+    state_when_done = "the snapshot was copied; the {kept} cluster is unchanged"
 
     def do(self, target: Target) -> Sequence[Action]:
         # A rollback replays the old data with an etcd server, which must be kept before the old one is stopped.
@@ -199,7 +199,7 @@ class RestoreAside(Step, id="RestoreAside"):
     service = ETCD
     effects = (Effect.RESTORES_DATA,)
     lasting_postconditions = ("undone",)
-    after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
+    state_when_done = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
     doing_text = "runbook was restoring the snapshot"
 
     def ready(self, target: Target) -> Probe:
@@ -231,7 +231,7 @@ class CheckPrepared(CheckStep, id="CheckPrepared"):
     short_title = "Check that all hosts are prepared"
     phase = Phase.PREPARE
     in_rollback = False
-    after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
+    state_when_done = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
 
     @property
     def checks(self) -> CheckList:

@@ -14,7 +14,7 @@ class SaveManifests(prepare.SaveManifests, id="SaveManifests"):
     """
 
     short_title = "Save the configuration"
-    after = "the configuration was saved; the old cluster is unchanged"
+    state_when_done = "the configuration was saved; the old cluster is unchanged"
 
 
 class StopApiServers(outage.StopApiServers, id="StopApiServers"):
@@ -74,7 +74,7 @@ class RestartKubelets(verify.RestartKubelets, id="RestartKubelets"):
     """
 
     service = ""
-    after = "the services were started with the {new} data, and a running kubelet was restarted"
+    state_when_done = "the services were started with the {new} data, and a running kubelet was restarted"
 
 
 _UNIT_VARIANTS = (

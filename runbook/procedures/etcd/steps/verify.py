@@ -21,7 +21,7 @@ class RestartKubelets(Step, id="RestartKubelets"):
     phase = Phase.VERIFY
     service = API_SERVER
     effects = (Effect.RESTARTS_WATCHERS,)
-    after = "the control plane was started with the {new} data, and the kubelet was restarted"
+    state_when_done = "the control plane was started with the {new} data, and the kubelet was restarted"
     kept_data_text = "{aside}"
     doing_text = "runbook was restarting the kubelet"
 
@@ -43,7 +43,7 @@ class RestartWorkerKubelets(Step, id="RestartWorkerKubelets"):
     phase = Phase.VERIFY
     on = Scope.WORKERS
     effects = (Effect.RESTARTS_WATCHERS,)
-    after = "the kubelet was restarted"
+    state_when_done = "the kubelet was restarted"
     doing_text = "runbook was restarting the kubelet"
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -59,7 +59,7 @@ class VerifyCluster(CheckStep, id="VerifyCluster"):
     short_title = "Verify the cluster"
     phase = Phase.VERIFY
     effects = (Effect.VERIFIES,)
-    after = "the {new} cluster was verified"
+    state_when_done = "the {new} cluster was verified"
     kept_data_text = "{aside}"
 
     @property

@@ -10,8 +10,8 @@ from functools import cached_property
 from runbook.base.redaction import redact
 from runbook.base.text import visible
 from runbook.base.untrusted import ParseError, from_yaml
-from runbook.cluster.tested_versions import Series, series
-from runbook.supervisors.static_pods.pod_manifest import NOT_READ, Elsewhere, StaticPod, manifest
+from runbook.cluster.tested_versions import Series, parse_series
+from runbook.supervisors.static_pods.pod_manifest import NOT_READ, ReferencedValues, StaticPod, parse_manifest
 
 _MOST_LINES = 200
 _VALUE = re.compile(r"""(\bvalue["']?:\s*)\S.*""")
@@ -22,12 +22,12 @@ class Manifest:
     """The text of a manifest, which may be invalid; "" if there is none."""
 
     text: str = ""
-    elsewhere: Elsewhere = NOT_READ
+    elsewhere: ReferencedValues = NOT_READ
 
     @cached_property
     def _parsed(self) -> StaticPod | str:
         try:
-            return manifest(self.text, self.elsewhere)
+            return parse_manifest(self.text, self.elsewhere)
         except ParseError as error:
             return str(error)
 
@@ -63,7 +63,7 @@ class Manifest:
     @property
     def series(self) -> Series | None:
         """The major and minor version in that tag."""
-        return series(self.version)
+        return parse_series(self.version)
 
     def means_the_same(self, other: Manifest) -> bool:
         """Return True if both are valid, and differ only in their form."""
@@ -71,7 +71,7 @@ class Manifest:
 
 
 @dataclass(frozen=True)
-class Change:
+class ManifestChange:
     """``source`` names where the former manifest of the component ``name`` is."""
 
     name: str
@@ -82,7 +82,7 @@ class Change:
     def __str__(self) -> str:
         return f"{self.name}.yaml from {self.source}"
 
-    def difference(self) -> list[str]:
+    def diff_lines(self) -> list[str]:
         """Return a unified diff. The values of variables are hidden, because they may be credentials."""
         present = redact(self.present.text).splitlines()
         former = redact(self.former.text).splitlines()
@@ -94,7 +94,7 @@ class Change:
 
 
 @dataclass(frozen=True)
-class Objection:
+class RevertObjection:
     """What stands against a change. ``id`` is a public reference; one that does not block is a warning."""
 
     id: str

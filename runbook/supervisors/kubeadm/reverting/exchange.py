@@ -10,15 +10,15 @@ from collections.abc import Sequence
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config
-from runbook.cluster.commands import guarded, path_in_run_dir, script, script_probe, silent
+from runbook.cluster.commands import guarded, judge_no_output, path_in_run_dir, script, script_probe
 from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.tools import with_crictl
 from runbook.model.repairs import RevertManifests
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Probe, Result, Target, Upload, probe
 from runbook.supervisors.kubeadm.reverting import rules
-from runbook.supervisors.kubeadm.reverting.change import Change, Manifest
-from runbook.supervisors.kubeadm.reverting.host import files_in, read_files
+from runbook.supervisors.kubeadm.reverting.change import Manifest, ManifestChange
+from runbook.supervisors.kubeadm.reverting.host import parse_files, read_files
 from runbook.supervisors.static_pods import edits, scripts
 from runbook.supervisors.static_pods.supervisor import StaticPods
 
@@ -31,7 +31,7 @@ REPLACED = "replaced"
 UNDONE = "undone"
 
 
-def wanted(target: Target) -> list[tuple[RevertManifests, str]]:
+def revertible_pods(target: Target) -> list[tuple[RevertManifests, str]]:
     """Return each static pod of the host that the plan may revert, with its entry."""
     entries = (
         entry for entry in target.plan.repair if isinstance(entry, RevertManifests) and entry.target == target.name
@@ -48,29 +48,29 @@ def stage(target: Target) -> Sequence[Action]:
     """Copy the former manifests into the run's directory."""
     uploads = []
     words = [target.node.paths.manifests, target.run_dir, "stacked" if target.plan.is_stacked else ""]
-    for entry, name in wanted(target):
+    for entry, name in revertible_pods(target):
         if entry.local_file:
             uploads.append(Upload(path_in_run_dir(target, f"{name}.uploaded"), entry.sha256, entry.local_file))
         words += [uploads[-1].dest if entry.local_file else entry.source, name]
     return [*uploads, script(STAGE, *words, timeout=target.plan.timeouts.command)]
 
 
-def harmless(target: Target) -> Probe:
+def harmless_probe(target: Target) -> Probe:
     """The staged manifests pass the rules about their texts. Either file may have changed since the checks."""
     staged = path_in_run_dir(target, FORMER)
     pairs = [(directory, name) for name in COMPONENTS for directory in (staged, target.node.paths.manifests)]
 
     def judge(answer: Result) -> str:
         try:
-            files = files_in(answer, len(pairs))
+            files = parse_files(answer, len(pairs))
         except ParseError as error:
             return str(error)
         changes = (
-            Change(name, staged, Manifest(present.text if present else ""), Manifest(former.text))
+            ManifestChange(name, staged, Manifest(present.text if present else ""), Manifest(former.text))
             for name, former, present in zip(COMPONENTS, files[::2], files[1::2], strict=True)
             if former
         )
-        return "; ".join(objection.saw for change in changes for objection in rules.of_texts(change))
+        return "; ".join(objection.saw for change in changes for objection in rules.check_texts(change))
 
     return probe("the former manifests keep the data and its encryption", read_files(pairs), judge)
 
@@ -95,9 +95,11 @@ def start_replaced(target: Target) -> list[Action]:
     """Start the stopped pods as they were, but never with force-new-cluster."""
 
     def mend(text: str) -> str:
-        return edits.mended(text) if Manifest(text).pod else text
+        return edits.mend_etcd(text) if Manifest(text).pod else text
 
-    edit = edit_and_check(target, path_in_run_dir(target, f"{REPLACED}/etcd.yaml"), etcd_config.mending(""), mend)
+    edit = edit_and_check(
+        target, path_in_run_dir(target, f"{REPLACED}/etcd.yaml"), etcd_config.describe_mending(""), mend
+    )
     return [*edit, _put_in_place(target, REPLACED)]
 
 
@@ -106,10 +108,10 @@ def _put_in_place(target: Target, *directories: str) -> Command:
     return with_crictl(target, script(PUT_IN_PLACE, *words, timeout=target.plan.timeouts.command + 15))
 
 
-def unchanged(target: Target) -> Probe:
+def unchanged_probe(target: Target) -> Probe:
     """Nobody has changed the manifests since, as another upgrade would."""
     description = "the manifests are as this run has left them"
     timeout = target.plan.timeouts.command
     return script_probe(
-        description, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=timeout, judge=silent
+        description, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=timeout, judge=judge_no_output
     )

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
 from runbook.base.shell import load
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster import clients
 from runbook.cluster.etcd import EndpointStatus
 from runbook.etcd_files.format.bolt import NotBolt
@@ -37,7 +37,7 @@ IS_ENCRYPTED = load(__file__, "is_encrypted", "revert.IS_ENCRYPTED")
 
 
 @dataclass(frozen=True)
-class Read:
+class FileText:
     """A file's text. ``is_shared``: others than root can write to it."""
 
     text: str
@@ -45,7 +45,7 @@ class Read:
 
 
 @dataclass(frozen=True)
-class Copy:
+class ManifestCopy:
     """A file that may be a former manifest. Its content was current, and it was saved, so many seconds ago."""
 
     path: str
@@ -60,18 +60,18 @@ def read_files(pairs: Sequence[tuple[str, str]]) -> Command:
     return replace(read_only_script(READ_FILES, *(word for pair in pairs for word in pair)), large_output=True)
 
 
-def files_in(answer: Result, count: int) -> list[Read | None]:
+def parse_files(answer: Result, count: int) -> list[FileText | None]:
     """Parse the answer, with None for a missing file. Raises ParseError."""
     rows = [line.partition(" ") for line in answer.out.splitlines()]
     with contextlib.suppress(ValueError):
         if answer.ok and len(rows) == count:
             texts = ((kind, base64.b64decode(body, validate=True).decode(errors="replace")) for kind, _, body in rows)
-            return [None if kind == "missing" else Read(text, kind == "shared") for kind, text in texts]
+            return [None if kind == "missing" else FileText(text, kind == "shared") for kind, text in texts]
     raise ParseError(f"cannot read the manifests: {replace(answer, out='').tail(1) or 'the answer is incomplete'}")
 
 
-def questions(target: Target) -> list[Command]:
-    """Return what :class:`Host` may ask for a check, for a preview."""
+def preview_questions(target: Target) -> list[Command]:
+    """Return what :class:`ManifestHost` may ask for a check, for a preview."""
     return [
         read_files([("$FROM", "$COMPONENT")]),
         read_only_script(IDENTITY),
@@ -83,7 +83,7 @@ def questions(target: Target) -> list[Command]:
         read_only_script(NEWER_DATABASES, "$DATA"),
         _wal_question("$LOG"),
         remote_reader.command(remote_database.PAGES, "$DATABASE"),
-        remote_database.piece_command("$DATABASE", 0, remote_database.LENGTH),
+        remote_database.piece_command("$DATABASE", 0, remote_database.PIECE_BYTES),
     ]
 
 
@@ -103,7 +103,7 @@ def _wal_question(directory: str) -> Command:
     return read_only_command("find", "-H", directory, "-maxdepth", "1", "-name", "*.wal")
 
 
-class Host:
+class ManifestHost:
     """Asks only what a rule needs, and each question once. Everything raises ParseError if the host does not answer.
 
     ``statuses`` are those of all members that answer.
@@ -113,16 +113,16 @@ class Host:
         self, target: Target, send: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
     ) -> None:
         self.target = target
-        self._asked = cache(send)
+        self._send = cache(send)
         self.statuses = statuses
 
     @classmethod
-    def among(cls, hosts: Hosts, target: Target, statuses: Sequence[EndpointStatus]) -> Host:
+    def from_hosts(cls, hosts: Hosts, target: Target, statuses: Sequence[EndpointStatus]) -> ManifestHost:
         """Return one of the connected hosts."""
         return cls(target, lambda command: hosts.ask({target.name: [command]})[target.name][0], statuses)
 
     def _ask(self, command: Command) -> Result:
-        answer = ask_one(self._asked, command)
+        answer = ask_one(self._send, command)
         if answer.unknown:
             raise ParseError(f"the host stopped answering: {answer.tail(1)}")
         return answer
@@ -137,24 +137,24 @@ class Host:
     def present(self) -> Mapping[str, Manifest]:
         """The manifests in place, by component."""
         answer = self._ask(manifest_files.read_all(self.target))
-        files = manifest_files.readable(answer)
+        files = manifest_files.parse_if_readable(answer)
         if files is None:
             raise ParseError(f"cannot read the directory {self.target.node.paths.manifests}")
         manifests = dict.fromkeys(COMPONENTS, Manifest())
         for name in COMPONENTS:
-            if file := manifest_files.manifest_of(files, name):
-                manifests[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
+            if file := manifest_files.find_manifest(files, name):
+                manifests[name] = Manifest(file.text, file.pod.main.referenced if file.pod else NOT_READ)
         return manifests
 
-    def read(self, pairs: Sequence[tuple[str, str]]) -> list[Read | None]:
+    def read(self, pairs: Sequence[tuple[str, str]]) -> list[FileText | None]:
         """Return the files; see :func:`read_files`."""
-        return files_in(self._ask(read_files(pairs)), len(pairs))
+        return parse_files(self._ask(read_files(pairs)), len(pairs))
 
     def kind_of(self, path: str) -> str:
         """Return directory, file, empty, other or none."""
         return self._ask(read_only_script(observing.FILE_KINDS, path)).out.strip()
 
-    def manifest(self, name: str, text: str) -> Manifest:
+    def former_manifest(self, name: str, text: str) -> Manifest:
         """Return a former manifest with its configuration file, and with the variables of the present pod."""
         former = Manifest(text, replace(self.present[name].elsewhere, config=None))
         if not (former.pod and former.pod.config_file):
@@ -162,29 +162,29 @@ class Host:
         (config,) = self.read([(former.pod.config_file, name)])
         return Manifest(text, replace(former.elsewhere, config=config.text)) if config else former
 
-    def copies(self, workspaces: Sequence[str]) -> list[Copy]:
+    def find_copies(self, workspaces: Sequence[str]) -> list[ManifestCopy]:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
         answer = self._ask(read_only_script(FIND_COPIES, self.target.node.paths.manifests, *workspaces, timeout=60))
         first, _, rest = answer.out.partition("\n")
         lines = (line.split(" ", 2) for line in rest.splitlines())
         rows = [row for row in lines if len(row) == 3 and not check_host_path(row[2].replace(" ", "_"))]
-        now = whole(first) or 0
+        now = parse_digits(first) or 0
         files = self.read([(path, "") for _, _, path in rows])
         return [
-            Copy(path, file.text, now - (whole(current) or 0), now - (whole(saved) or 0))
+            ManifestCopy(path, file.text, now - (parse_digits(current) or 0), now - (parse_digits(saved) or 0))
             for (current, saved, path), file in zip(rows, files, strict=True)
             if file
         ]
 
-    def says(self, kind: str) -> list[str]:
+    def identity_lines(self, kind: str) -> list[str]:
         """Return the lines of one kind from ``identity.sh``."""
-        return observing.rows(self._output(read_only_script(IDENTITY))).get(kind, [])
+        return observing.parse_rows(self._output(read_only_script(IDENTITY))).get(kind, [])
 
     def has_address(self, word: str) -> bool | None:
         """Return whether this IP address is the host's; None for a name, and for an address that all hosts have."""
         try:
             address = ipaddress.ip_address(word)
-            host_addresses = list(map(ipaddress.ip_address, self.says("address")))
+            host_addresses = list(map(ipaddress.ip_address, self.identity_lines("address")))
         except ValueError:
             return None
         if address.is_loopback or address.is_unspecified or not host_addresses:
@@ -202,15 +202,15 @@ class Host:
 
     def missing_files(self, name: str, pod: StaticPod) -> list[MissingFile]:
         """Return the volumes and the files that the pod would not find."""
-        files = needed_files(pod, host_config.of_pod(pod, self.target.node.paths.manifests, name))
+        files = needed_files(pod, host_config.service_config(pod, self.target.node.paths.manifests, name))
         answer = self._ask(observing.files_question(files))
-        return list(observing.missing(files, observing.kinds(files, answer)))
+        return list(observing.find_missing(files, observing.parse_file_kinds(files, answer)))
 
-    def differ(self, path: str, other: str) -> bool:
+    def files_differ(self, path: str, other: str) -> bool:
         """Return True if both files exist, with other content."""
         return self._ask(_compare_question(path, other)).code == 1
 
-    def api_is_ready(self) -> bool:
+    def is_api_ready(self) -> bool:
         """Return True if the host's API server serves."""
         return self._ask(_readiness_question(self.target)).ok
 
@@ -218,7 +218,7 @@ class Host:
         """Return False if neither the API server's process nor the database shows encryption at rest."""
         return self._ask(_encryption_question(data_dir)).code != 1
 
-    def has_log(self, directory: str) -> bool:
+    def has_wal(self, directory: str) -> bool:
         """Return True if the directory has a write-ahead log."""
         return directory.startswith("/") and bool(self._ask(_wal_question(directory)).out.strip())
 
@@ -230,7 +230,7 @@ class Host:
     def database_size(self, data_dir: str) -> int:
         """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""
         try:
-            return remote_database.remote_database(self._ask, f"{data_dir}/member/snap/db").meta.size
+            return remote_database.open_remote_database(self._ask, f"{data_dir}/member/snap/db").meta.size
         except (NotBolt, remote_reader.Unreadable):
             return 0
 
@@ -238,7 +238,7 @@ class Host:
         """Return how far the database in this directory is; None if there is no readable one."""
         path = f"{data_dir}/member/snap/db"
         try:
-            at_once = remote_database.position_at_once(self._ask, path)
-            return at_once or position_of(remote_database.remote_database(self._ask, path))
+            at_once = remote_database.ask_position(self._ask, path)
+            return at_once or position_of(remote_database.open_remote_database(self._ask, path))
         except (NotBolt, remote_reader.Unreadable):
             return None

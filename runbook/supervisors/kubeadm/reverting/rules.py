@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, size
-from runbook.cluster.tested_versions import Series, series
+from runbook.cluster.tested_versions import Series, parse_series
 from runbook.hosts.commands import runtime_command
 from runbook.model.network_address import host_and_port
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, CONTROLLERS, ETCD, KUBE_SYSTEM
 from runbook.supervisors import flag_table
-from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objection
-from runbook.supervisors.kubeadm.reverting.host import Host
+from runbook.supervisors.kubeadm.reverting.change import Manifest, ManifestChange, RevertObjection
+from runbook.supervisors.kubeadm.reverting.host import ManifestHost
 from runbook.supervisors.static_pods import etcd_pod, host_config
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -64,7 +64,7 @@ MEANINGS = {
     ),
 }
 """The cause and the remedy of each reference, for the manual."""
-KEYS = "encryption-provider-config"
+ENCRYPTION_FLAG = "encryption-provider-config"
 _QUOTA_FLAG = "quota-backend-bytes"
 _USE_ANOTHER_COPY = "correct that copy, name another one as `from`, or leave it out with `components`"
 _ACCESS_FLAGS = {
@@ -83,42 +83,51 @@ _IN_IMAGES = ("/etc/ssl/", "/usr/")
 """Where an image may have a file of its own."""
 
 
-def of_texts(change: Change) -> Iterator[Objection]:
+def check_texts(change: ManifestChange) -> Iterator[RevertObjection]:
     """Yield what the two texts alone show. A step asks this again before it stops anything."""
     name = change.name
     pod = change.former.pod
     if not pod:
-        yield Objection(UNUSABLE, f"{change} is invalid: {change.former.fault}", _USE_ANOTHER_COPY)
+        yield RevertObjection(UNUSABLE, f"{change} is invalid: {change.former.fault}", _USE_ANOTHER_COPY)
         return
-    names = {pod.name, pod.container, pod.main.program, pod.labels.get("component")}
+    names = {pod.name, pod.container_name, pod.main.program, pod.labels.get("component")}
     if pod.name != name:
-        yield Objection(UNUSABLE, f"{change} is the manifest of the pod {pod.name}", _USE_ANOTHER_COPY)
+        yield RevertObjection(UNUSABLE, f"{change} is the manifest of the pod {pod.name}", _USE_ANOTHER_COPY)
     elif names != {name} or (pod.namespace, pod.labels.get("tier")) != (KUBE_SYSTEM, "control-plane"):
-        yield Objection(UNUSABLE, f"{change} does not start {name} with kubeadm's names and labels", _USE_ANOTHER_COPY)
-    elif name == ETCD and (dangers := "; ".join(etcd_pod.destroys(pod))):
-        yield Objection(DESTROYS, f"{change}: {dangers}", _USE_ANOTHER_COPY)
-    elif name == API_SERVER and change.present.flag(KEYS) and not pod.flag(KEYS):
-        yield drops_encryption(change, "the present manifest has")
+        yield RevertObjection(
+            UNUSABLE, f"{change} does not start {name} with kubeadm's names and labels", _USE_ANOTHER_COPY
+        )
+    elif name == ETCD and (dangers := "; ".join(etcd_pod.describe_destructive_settings(pod))):
+        yield RevertObjection(DESTROYS, f"{change}: {dangers}", _USE_ANOTHER_COPY)
+    elif name == API_SERVER and change.present.flag(ENCRYPTION_FLAG) and not pod.flag(ENCRYPTION_FLAG):
+        yield encryption_objection(change, "the present manifest has")
 
 
-def drops_encryption(change: Change, where: str) -> Objection:
+def encryption_objection(change: ManifestChange, where: str) -> RevertObjection:
     """Return the objection to an API server without the keys. ``where`` shows that it needs them."""
-    saw = f"{change} lacks --{KEYS}, which {where}, so it could not read encrypted Secrets"
-    return Objection(ENCRYPTION, saw, "add that flag and its volume to the copy, or correct the present manifest")
+    saw = f"{change} lacks --{ENCRYPTION_FLAG}, which {where}, so it could not read encrypted Secrets"
+    return RevertObjection(ENCRYPTION, saw, "add that flag and its volume to the copy, or correct the present manifest")
 
 
-def of_one(host: Host, change: Change) -> list[Objection]:
+def check_change(host: ManifestHost, change: ManifestChange) -> list[RevertObjection]:
     """Return what stands against one manifest on this host, whatever happens to the others."""
     pod = change.former.pod
-    objections = list(of_texts(change))
+    objections = list(check_texts(change))
     if objections or not pod:
         return objections
     if why := _describe_other_host(host, change, pod):
-        return [Objection(OTHER_HOST, f"{change} is of another host: {why}", "use a copy of this host's own manifest")]
+        return [
+            RevertObjection(OTHER_HOST, f"{change} is of another host: {why}", "use a copy of this host's own manifest")
+        ]
     if change.name == ETCD:
-        objections += [Objection(UNUSABLE, f"{change}: {why}", _USE_ANOTHER_COPY) for why in etcd_pod.unknown(pod)]
-        for doubt in flag_table.doubts(pod.main.settings.command_line, pod.version):
-            objections.append(Objection(UNUSABLE, f"{change} may not start: {doubt}", _USE_ANOTHER_COPY, blocks=False))
+        objections += [
+            RevertObjection(UNUSABLE, f"{change}: {why}", _USE_ANOTHER_COPY)
+            for why in etcd_pod.describe_unclear_settings(pod)
+        ]
+        for doubt in flag_table.describe_doubts(pod.main.settings.command_line, pod.version):
+            objections.append(
+                RevertObjection(UNUSABLE, f"{change} may not start: {doubt}", _USE_ANOTHER_COPY, blocks=False)
+            )
         objections += [
             *_check_has_data(host, str(change), pod),
             *_check_etcd_version(host, change, pod),
@@ -130,15 +139,18 @@ def of_one(host: Host, change: Change) -> list[Objection]:
     return [*objections, *_check_access_flags(change, pod), *_check_images_and_files(host, change, pod)]
 
 
-def of_all(host: Host, changes: Sequence[Change]) -> Iterator[Objection]:
+def check_together(host: ManifestHost, changes: Sequence[ManifestChange]) -> Iterator[RevertObjection]:
     """Yield what stands against the host's manifests as they would be together."""
     after = {**host.present, **{change.name: change.former for change in changes}}
     changed = {change.name for change in changes}
     keeps_etcd = bool(changed) and ETCD not in changed
     etcd = after[ETCD].pod if keeps_etcd else None
-    if etcd and not host.says("etcd"):
+    if etcd and not host.identity_lines("etcd"):
         subject = "the present manifest of etcd, which the kubelet may start"
-        yield from (Objection(DESTROYS, f"{subject}: {why}", "correct it first") for why in etcd_pod.destroys(etcd))
+        yield from (
+            RevertObjection(DESTROYS, f"{subject}: {why}", "correct it first")
+            for why in etcd_pod.describe_destructive_settings(etcd)
+        )
         yield from _check_has_data(host, subject, etcd)
     if any(change.name in API_AND_CONTROLLERS and change.former.series != change.present.series for change in changes):
         yield from _check_skew(host, after)
@@ -148,7 +160,7 @@ def _hosts_in(urls: Sequence[str]) -> list[str]:
     return [address[0] for url in urls if (address := host_and_port(url, 0))]
 
 
-def _describe_other_host(host: Host, change: Change, pod: StaticPod) -> str:
+def _describe_other_host(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> str:
     """An address to listen on must be the host's. An advertised one may be translated, if it is so today."""
     target = host.target
     peer_urls = pod.urls("initial-advertise-peer-urls")
@@ -166,14 +178,14 @@ def _describe_other_host(host: Host, change: Change, pod: StaticPod) -> str:
     if foreign:
         return f"{target.name} does not have the address {foreign[0]}"
     name = pod.flag("name")
-    if change.name != ETCD or name in (target.name, *host.says("name")):
+    if change.name != ETCD or name in (target.name, *host.identity_lines("name")):
         return ""
     stored_names = _stored_member_names(host, pod, peer_urls)
     host_names = {change.present.flag("name"), *stored_names} - other_hosts
     return "" if name in host_names else f"it is of the member {name}"
 
 
-def _stored_member_names(host: Host, pod: StaticPod, peer_urls: Sequence[str]) -> list[str]:
+def _stored_member_names(host: ManifestHost, pod: StaticPod, peer_urls: Sequence[str]) -> list[str]:
     """Return the names under which the pod's data has a member with these URLs, if they are the host's."""
     if not (pod.data_dir and any(map(host.has_address, _hosts_in(peer_urls)))):
         return []
@@ -182,38 +194,43 @@ def _stored_member_names(host: Host, pod: StaticPod, peer_urls: Sequence[str]) -
     return [member.name for member in members if member.peer_urls & set(peer_urls)]
 
 
-def _check_images_and_files(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
-    for image in dict.fromkeys(container.image for container in (*pod.containers, *pod.before)):
+def _check_images_and_files(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
+    for image in dict.fromkeys(container.image for container in (*pod.containers, *pod.init_containers)):
         do = f"load it, or pull it: {runtime_command(host.target.node, 'crictl', 'pull', image)}"
         has_image = host.has_image(image)
         if has_image is None:
             saw = f"the container runtime does not say whether the host has the image {image}"
-            yield Objection(NO_IMAGE, saw, f"if it does not, {do}", blocks=False)
+            yield RevertObjection(NO_IMAGE, saw, f"if it does not, {do}", blocks=False)
         elif not has_image:
-            yield Objection(NO_IMAGE, f"the host lacks the image {image}, which {change} needs", do)
+            yield RevertObjection(NO_IMAGE, f"the host lacks the image {image}, which {change} needs", do)
     missing = host.missing_files(change.name, pod)
     paths = [file.path for file in missing if file.is_mounted or not file.path.startswith(_IN_IMAGES)]
     if paths:
-        yield Objection(
+        yield RevertObjection(
             UNUSABLE, f"the pod of {change} would not find {listed(paths)}", f"put that back, or {_USE_ANOTHER_COPY}"
         )
 
 
-def _check_api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_api_server(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
     present = change.present
     etcd = host.present[ETCD].pod
     data_dir = (etcd and etcd.data_dir) or host.target.node.paths.data_dir
-    if keys := pod.flag(KEYS):
+    if keys := pod.flag(ENCRYPTION_FLAG):
         former_file = pod.on_host(keys)
-        present_file = present.flag(KEYS)
+        present_file = present.flag(ENCRYPTION_FLAG)
         present_file = (present.pod or pod).on_host(present_file) or present_file
-        if former_file and present_file and former_file != present_file and host.differ(former_file, present_file):
+        if (
+            former_file
+            and present_file
+            and former_file != present_file
+            and host.files_differ(former_file, present_file)
+        ):
             saw = (
                 f"{change} takes its encryption configuration from {former_file}, which may lack keys of {present_file}"
             )
-            yield Objection(ENCRYPTION, saw, f"name {present_file} in the copy, or correct the present manifest")
-    elif not (present.pod and host.api_is_ready()) and host.may_be_encrypted(data_dir):
-        yield drops_encryption(change, "the running API server or etcd's data shows")
+            yield RevertObjection(ENCRYPTION, saw, f"name {present_file} in the copy, or correct the present manifest")
+    elif not (present.pod and host.is_api_ready()) and host.may_be_encrypted(data_dir):
+        yield encryption_objection(change, "the running API server or etcd's data shows")
     member_urls = {url for node in host.target.plan.members for url in node.client_urls}
     local_urls = etcd.urls("listen-client-urls") if etcd else ()
     uses_this_cluster = set(pod.urls("etcd-servers")) <= {*member_urls, *local_urls}
@@ -221,10 +238,10 @@ def _check_api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Ob
     for flag in flags:
         if present.pod and pod.flag(flag) != present.flag(flag):
             saw = f"{change} sets --{flag} to {pod.flag(flag) or 'its default'}, so it may serve other data"
-            yield Objection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
+            yield RevertObjection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
 
 
-def _check_access_flags(change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_access_flags(change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
     """A flag may be repeated, as an issuer is while it is replaced. An invalid manifest may have lost any of them."""
     present = change.present
     present_flags = present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text)
@@ -237,7 +254,7 @@ def _check_access_flags(change: Change, pod: StaticPod) -> Iterator[Objection]:
         former_values = _flag_values(change.former, flag)
         if present_values != former_values:
             saw = f"{change} changes --{flag} to {listed(former_values) or 'its default'}, so {danger}"
-            yield Objection("", saw, "make sure that the cluster has last worked with that value", blocks=False)
+            yield RevertObjection("", saw, "make sure that the cluster has last worked with that value", blocks=False)
 
 
 def _flag_values(manifest: Manifest, flag: str) -> list[str]:
@@ -245,9 +262,9 @@ def _flag_values(manifest: Manifest, flag: str) -> list[str]:
     return [*earlier_values, manifest.flag(flag)]
 
 
-def _check_quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_quota(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
     """One member above its quota raises NOSPACE for all. A member that is behind grows to the size of its peers."""
-    quota = host_config.member(pod, host.target.node.paths.manifests).quota
+    quota = host_config.member_config(pod, host.target.node.paths.manifests).quota
     if not quota:
         return
     writable_sizes = [status.db_size for status in host.statuses if status.leader and not status.alarms]
@@ -256,21 +273,27 @@ def _check_quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objecti
     saw = f"{change} gives etcd a quota of {size(quota)}, and the database has {size(database)}"
     do = f"raise --{_QUOTA_FLAG} in that copy, or correct the present manifest"
     if database >= quota:  # a cluster that is full with either manifest must start before it can be compacted
-        yield Objection(QUOTA, f"{saw}: all writes would fail", do, blocks=bool(writable_sizes) or not keeps_quota)
+        yield RevertObjection(
+            QUOTA, f"{saw}: all writes would fail", do, blocks=bool(writable_sizes) or not keeps_quota
+        )
     elif database >= 0.8 * quota and not keeps_quota:
-        yield Objection(QUOTA, f"{saw}: writes may soon fail", do, blocks=False)
+        yield RevertObjection(QUOTA, f"{saw}: writes may soon fail", do, blocks=False)
 
 
-def _check_has_data(host: Host, subject: str, pod: StaticPod) -> Iterator[Objection]:
+def _check_has_data(host: ManifestHost, subject: str, pod: StaticPod) -> Iterator[RevertObjection]:
     log = pod.wal_dir or f"{pod.data_dir}/member/wal"
     if not pod.data_dir or pod.wal_dir is None:
-        yield Objection(DESTROYS, f"{subject}: etcd's data would be on no volume of the host", "correct that manifest")
-    elif not host.has_log(log):
+        yield RevertObjection(
+            DESTROYS, f"{subject}: etcd's data would be on no volume of the host", "correct that manifest"
+        )
+    elif not host.has_wal(log):
         saw = f"{subject}: {log} has no write-ahead log, so etcd might start an empty cluster"
-        yield Objection(DESTROYS, saw, "name the directory that has the data; if there is none, type `runbook triage`")
+        yield RevertObjection(
+            DESTROYS, saw, "name the directory that has the data; if there is none, type `runbook triage`"
+        )
 
 
-def _rival_data_dirs(host: Host, change: Change, data_dir: str) -> list[str]:
+def _rival_data_dirs(host: ManifestHost, change: ManifestChange, data_dir: str) -> list[str]:
     """Return the other directories that etcd may have used last: without a valid manifest, those written later."""
     if present := change.present.pod:
         return [present.data_dir] if present.data_dir and present.data_dir != data_dir else []
@@ -278,11 +301,11 @@ def _rival_data_dirs(host: Host, change: Change, data_dir: str) -> list[str]:
     return [directory for directory in newer if host.position(directory) != host.position(data_dir)]
 
 
-def _check_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_peers(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
     """A member must not forget what it has acknowledged to its peers, nor serve a cluster of its own beside them."""
     if not pod.data_dir:
         return
-    saw = other_data(host, change)
+    saw = describe_other_data(host, change)
     if not saw:
         return
     used = filter(None, map(host.position, _rival_data_dirs(host, change, pod.data_dir)))
@@ -295,10 +318,10 @@ def _check_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objecti
     if has_served_with_peers or knows_no_peer:
         source = f"member://{host.target.name}?dir={pod.data_dir}/member"
         do = f"correct the hostPath in the copy, or `replace` the member; to serve the former data, restore {source}"
-        yield Objection(OTHER_DATA, f"{saw}; one member of several cannot go back to other data", do)
+        yield RevertObjection(OTHER_DATA, f"{saw}; one member of several cannot go back to other data", do)
 
 
-def other_data(host: Host, change: Change) -> str:
+def describe_other_data(host: ManifestHost, change: ManifestChange) -> str:
     """Return a sentence with both revisions if etcd would get another data directory; "" if it would not."""
     pod = change.former.pod
     present = change.present.pod
@@ -328,21 +351,21 @@ def _format_series(version: Series) -> str:
     return f"{version[0]}.{version[1]}"
 
 
-def _check_etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_etcd_version(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
     """Etcd ends if its series is below the cluster's, which its data has (``MustDetectDowngrade``)."""
     wanted = change.former.series
     present = change.present.series
     position = host.position(pod.data_dir) if pod.data_dir else None
-    stored = series(f"{position.series}.0") if position else None
+    stored = parse_series(f"{position.series}.0") if position else None
     leave = "leave etcd as it is, by naming only Kubernetes' pods in `components`"
     if not wanted:
         if pod.image not in change.present.text:
             saw = f"{change} has the image {pod.image}, whose name does not show a version that fits the data"
-            yield Objection(ETCD_VERSION, saw, f"add the version as a tag, or {leave}")
+            yield RevertObjection(ETCD_VERSION, saw, f"add the version as a tag, or {leave}")
     elif not stored:
         if wanted != present:
             saw = f"{change} has etcd {_format_series(wanted)}, and the version of the data cannot be read"
-            yield Objection(ETCD_VERSION, saw, f"{leave}; `runbook triage --deep` examines the data")
+            yield RevertObjection(ETCD_VERSION, saw, f"{leave}; `runbook triage --deep` examines the data")
     elif wanted < stored:
         lower = _format_series((stored[0], stored[1] - 1))
         instructions = (
@@ -358,16 +381,16 @@ def _check_etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[
         saw = (
             f"{change} has etcd {_format_series(wanted)}, which does not start on this data of {_format_series(stored)}"
         )
-        yield Objection(ETCD_VERSION, saw, f"{leave}. To lower its version: {instructions}")
+        yield RevertObjection(ETCD_VERSION, saw, f"{leave}. To lower its version: {instructions}")
     elif wanted > max(stored, present or stored):
         saw = (
             f"{change} would upgrade etcd from {_format_series(stored)} to {_format_series(wanted)}, "
             "which no rollback undoes"
         )
-        yield Objection(ETCD_VERSION, saw, f"upgrade with kubeadm, or {leave}")
+        yield RevertObjection(ETCD_VERSION, saw, f"upgrade with kubeadm, or {leave}")
 
 
-def _check_skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection]:
+def _check_skew(host: ManifestHost, after: Mapping[str, Manifest]) -> Iterator[RevertObjection]:
     """Apply Kubernetes' version skew policy. The tag of an API server that does not serve may be a typo."""
     api = after[API_SERVER].series
     if not api:
@@ -380,23 +403,29 @@ def _check_skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection
                 f"{opening} and {name} {_format_series(controller)}, "
                 "but a controller needs that minor version or the one before"
             )
-            yield Objection(SKEW, saw, "revert both to the same version; several entries can name several sources")
+            yield RevertObjection(
+                SKEW, saw, "revert both to the same version; several entries can name several sources"
+            )
     before = host.present[API_SERVER].series
     if api == before:
         return
-    kubelet = series(" ".join(host.says("kubelet")))
+    kubelet = parse_series(" ".join(host.identity_lines("kubelet")))
     if kubelet and kubelet > api:
         saw = f"{opening}, but the kubelet has {_format_series(kubelet)}, and must not be newer"
-        yield Objection(SKEW, saw, f"first install the kubelet {_format_series(api)} again, or finish the upgrade")
+        yield RevertObjection(
+            SKEW, saw, f"first install the kubelet {_format_series(api)} again, or finish the upgrade"
+        )
     present = list(filter(None, (host.present[name].series for name in API_AND_CONTROLLERS)))
-    served = before if before and host.api_is_ready() else min(present, default=api)
+    served = before if before and host.is_api_ready() else min(present, default=api)
     if served[1] - api[1] > 1 or api > max([*present, kubelet or served]):
         saw = (
             f"{opening}, but the cluster has {_format_series(served)}, "
             "and a revert can only go back by one minor version"
         )
-        yield Objection(SKEW, saw, "name a copy of the cluster's version; an older one needs a restore of its snapshot")
+        yield RevertObjection(
+            SKEW, saw, "name a copy of the cluster's version; an older one needs a restore of its snapshot"
+        )
     elif before and api < before:
         saw = f"{opening}: if {_format_series(before)} has served, objects of its new or alpha kinds may be unreadable"
         do = "if so, finish the upgrade, or restore the moment before it; no kubelet or kube-proxy may stay newer"
-        yield Objection(SKEW, saw, do, blocks=False)
+        yield RevertObjection(SKEW, saw, do, blocks=False)

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, ETCD
 from runbook.supervisors.kubeadm.reverting import rules
-from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objection
-from runbook.supervisors.kubeadm.reverting.host import Copy, Host
+from runbook.supervisors.kubeadm.reverting.change import Manifest, ManifestChange, RevertObjection
+from runbook.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
 from runbook.supervisors.static_pods import host_config
 
 _MAX_TRIED = 8
@@ -18,21 +18,21 @@ _MAX_TRIED = 8
 
 
 @dataclass
-class Search:
+class ManifestSearch:
     """``failing`` has the components that do not work, each with its last words. ``refused``: why copies are unfit."""
 
-    host: Host
-    copies: Sequence[Copy]
+    host: ManifestHost
+    copies: Sequence[ManifestCopy]
     failing: Mapping[str, str]
-    refused: list[Objection] = field(default_factory=list)
+    refused: list[RevertObjection] = field(default_factory=list)
 
-    def chosen(self, version: str = "") -> dict[Change, Copy]:
+    def choose(self, version: str = "") -> dict[ManifestChange, ManifestCopy]:
         """Return a change for each failing pod, or none at all. An etcd that works stays as it is.
 
         Kubernetes' three pods end with one version if the copies allow it: ``version``, or the one to which a failing
         pod goes back. kubeadm spreads their backups over several directories if an upgrade was tried twice.
         """
-        choice: dict[Change, Copy] = {}
+        choice: dict[ManifestChange, ManifestCopy] = {}
         for name in self.failing:
             wanted_version = "" if name == ETCD else version
             newest = self._find_newest(name, wanted_version) or self._find_newest(name, "")
@@ -45,23 +45,23 @@ class Search:
         for name in API_AND_CONTROLLERS:
             if version and name not in self.failing and self.host.present[name].version not in ("", version):
                 choice |= self._find_newest(name, version)
-        objections = list(rules.of_all(self.host, list(choice)))
+        objections = list(rules.check_together(self.host, list(choice)))
         return choice if self._allows(objections) else {}
 
-    def _find_newest(self, name: str, version: str) -> dict[Change, Copy]:
+    def _find_newest(self, name: str, version: str) -> dict[ManifestChange, ManifestCopy]:
         fitting = [(change, copy) for change, copy in self._changes(name) if version in ("", change.former.version)]
         for change, copy in fitting[:_MAX_TRIED]:
-            if self._allows(rules.of_one(self.host, change)):
+            if self._allows(rules.check_change(self.host, change)):
                 return {change: copy}
         return {}
 
-    def _allows(self, objections: Sequence[Objection]) -> bool:
+    def _allows(self, objections: Sequence[RevertObjection]) -> bool:
         blocking = [objection for objection in objections if objection.blocks]
         if blocking and blocking[0] not in self.refused:
             self.refused.append(blocking[0])
         return not blocking
 
-    def _changes(self, name: str) -> Iterator[tuple[Change, Copy]]:
+    def _changes(self, name: str) -> Iterator[tuple[ManifestChange, ManifestCopy]]:
         present = self.host.present[name]
         seen = set()
         for copy in sorted(self.copies, key=lambda copy: (copy.current_ago, copy.saved_ago)):
@@ -70,11 +70,11 @@ class Search:
             pod = Manifest(copy.text).pod
             if pod and pod.name == name:
                 seen.add(copy.text)
-                change = Change(name, copy.path, present, self.host.manifest(name, copy.text))
+                change = ManifestChange(name, copy.path, present, self.host.former_manifest(name, copy.text))
                 if not (change.former.means_the_same(present) or self._fails_alike(change)):
                     yield change, copy
 
-    def _fails_alike(self, change: Change) -> bool:
+    def _fails_alike(self, change: ManifestChange) -> bool:
         """Return True if the copy has the same image, and also the flags of which the pod complains."""
         former = change.former.pod
         present = change.present.pod
@@ -85,12 +85,13 @@ class Search:
         return bool(blamed) and blamed <= set(former.command)
 
 
-def config_after(host: Host, changes: Sequence[Change]) -> HostConfig:
+def config_after(host: ManifestHost, changes: Sequence[ManifestChange]) -> HostConfig:
     """Return the settings of those services that the changes concern."""
     pods = {change.name: change.former.pod for change in changes}
     directory = host.target.node.paths.manifests
     etcd = pods.get(ETCD)
     api = pods.get(API_SERVER)
     return HostConfig(
-        host_config.member(etcd, directory) if etcd else None, host_config.api_server(api, directory) if api else None
+        host_config.member_config(etcd, directory) if etcd else None,
+        host_config.api_server_config(api, directory) if api else None,
     )

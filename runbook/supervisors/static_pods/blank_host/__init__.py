@@ -26,26 +26,28 @@ REGISTER = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubele
 START_OTHERS = _script("START_OTHERS", FUNCTIONS)
 UNISSUE = _script("UNISSUE", TAKE_BACK)
 
-KUBEADMS_OWN = "/etc/kubernetes"
+KUBEADM_DIRECTORY = "/etc/kubernetes"
 """Where kubeadm writes the kubeconfigs, whatever its configuration says."""
-SUPER_ADMIN = f"{KUBEADMS_OWN}/super-admin.conf"
-OF_KUBELET = tuple(f"/var/lib/kubelet/{name}" for name in ("config.yaml", "instance-config.yaml", "kubeadm-flags.env"))
+SUPER_ADMIN = f"{KUBEADM_DIRECTORY}/super-admin.conf"
+KUBELET_FILES = tuple(
+    f"/var/lib/kubelet/{name}" for name in ("config.yaml", "instance-config.yaml", "kubeadm-flags.env")
+)
 
 
-def issued(pki: str) -> list[str]:
+def issued_files(pki: str) -> list[str]:
     """Return the files that kubeadm issues. A test compares them with the scripts' ``issued_files``."""
     stems = ["apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client"]
     stems += ("etcd/server", "etcd/peer", "etcd/healthcheck-client")
-    configs = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "kubelet", "controller-manager", "scheduler"))
+    configs = (f"{KUBEADM_DIRECTORY}/{name}.conf" for name in ("admin", "kubelet", "controller-manager", "scheduler"))
     return [*(f"{pki}/{stem}.{ending}" for stem in stems for ending in ("crt", "key")), *configs]
 
 
-def places(node: Node) -> tuple[str, ...]:
+def script_directories(node: Node) -> tuple[str, ...]:
     """Return the first arguments of each script that has the functions of blank_host.sh."""
-    return node.paths.manifests, *repair_files.certificate_places(node)
+    return node.paths.manifests, *repair_files.certificate_directories(node)
 
 
-def donor(plan: Plan, absent: Collection[str]) -> str:
+def find_donor(plan: Plan, absent: Collection[str]) -> str:
     """Return the witness of the first change of the member list, because the files are issued before that."""
     first = next(index for index, repair in enumerate(plan.repair) if repair.changes_members)
     return repair_order.witness_of(plan, first, absent)

@@ -11,7 +11,7 @@ from datetime import datetime
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster import tools
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.hosts import container_runtime
@@ -50,13 +50,13 @@ def further_questions(target: Target) -> list[Command]:
     """Return the questions that depend on the first answers, for a preview."""
     return [
         read_only_script(observing.FILE_KINDS, "$FILES"),
-        access.ANY_QUESTION,
+        access.PREVIEW_QUESTION,
         read_only_script(LAST_EXIT, "$CONTAINER"),
         read_only_script(probes.PROBE, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
         read_only_script(FLAGS_OF_IMAGE, "$IMAGE", "$ETCD", "$FLAGS"),
-        flag_trial.ANY_QUESTION,
-        uncontained(target, target.node.paths.manifests, "$COMPONENT"),
+        flag_trial.PREVIEW_QUESTION,
+        uncontained_question(target, target.node.paths.manifests, "$COMPONENT"),
         *_blank_host_questions(target).values(),
         _PAUSE,
     ]
@@ -67,7 +67,7 @@ def image_question(image: str) -> Command:
     return read_only_command("crictl", "inspecti", "-q", printable(image))
 
 
-def uncontained(target: Target, directory: str, *names: str) -> Command:
+def uncontained_question(target: Target, directory: str, *names: str) -> Command:
     """Return the question for the processes of these pods that have no container. ``directory`` has their manifests."""
     return read_only_script(scripts.UNCONTAINED, directory, target.node.paths.data_dir, *names)
 
@@ -79,7 +79,7 @@ def lacks_image(answer: Result) -> bool:
 
 def _blank_host_questions(target: Target) -> dict[str, Command]:
     return {
-        "blank": read_only_script(blank_host.IS_BLANK, *blank_host.places(target.node)),
+        "blank": read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(target.node)),
         "kubeadm": read_only_command("kubeadm", "version"),
     }
 
@@ -99,19 +99,19 @@ class _HostAnswers:
     """The first answers. ``containers`` are the newest first, and None if the runtime was not heard."""
 
     now: int
-    files: Mapping[str, manifest_files.File]
-    containers: Sequence[crictl.Container] | None
+    files: Mapping[str, manifest_files.ManifestFile]
+    containers: Sequence[crictl.RuntimeContainer] | None
     runtime_error: str
     rows: Mapping[str, list[str]]
 
-    def about(self, kind: str, name: str) -> list[str]:
+    def rows_about(self, kind: str, name: str) -> list[str]:
         return [row.removeprefix(f"{name} ") for row in self.rows.get(kind, ()) if row.startswith(f"{name} ")]
 
 
 def _parse_host_answers(answers: Mapping[str, Result]) -> _HostAnswers:
     manifests_answer = answers["manifests"]
     listing = answers["containers"]
-    files = {} if manifests_answer.code == _NO_DIRECTORY else manifest_files.readable(manifests_answer)
+    files = {} if manifests_answer.code == _NO_DIRECTORY else manifest_files.parse_if_readable(manifests_answer)
     if files is None:
         raise ParseError(
             f"cannot read the manifests: {replace(manifests_answer, out='').tail(1) or 'the listing is incomplete'}"
@@ -120,11 +120,13 @@ def _parse_host_answers(answers: Mapping[str, Result]) -> _HostAnswers:
     containers = None
     error = ""
     try:
-        containers = sorted(crictl.containers(text), key=lambda container: -container.created)
+        containers = sorted(crictl.parse_containers(text), key=lambda container: -container.created)
     except ParseError:
         if listing.code != _NOT_INSTALLED:
-            error = log_lines.sentence(replace(listing, out="").tail(1)) or "no answer in time"
-    return _HostAnswers(whole(now) or 0, files, containers, error, observing.rows(answers["surroundings"].out))
+            error = log_lines.extract_message(replace(listing, out="").tail(1)) or "no answer in time"
+    return _HostAnswers(
+        parse_digits(now) or 0, files, containers, error, observing.parse_rows(answers["surroundings"].out)
+    )
 
 
 def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
@@ -142,14 +144,14 @@ def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) 
     health_probes = [probe for pod in pods for probe in pod.probes]
     questions["files"] = observing.files_question(files)
     if health_probes:
-        questions["probes"] = probes.question(health_probes)
-    if target.plan.is_stacked and not config.member and not manifest_files.manifest_of(host.files, ETCD):
+        questions["probes"] = probes.probes_question(health_probes)
+    if target.plan.is_stacked and not config.member and not manifest_files.find_manifest(host.files, ETCD):
         questions |= _blank_host_questions(target)
     answers = yield questions
-    kinds = observing.kinds(files, answers["files"])
-    statuses = probes.statuses(health_probes, answers["probes"]) if health_probes else {}
+    kinds = observing.parse_file_kinds(files, answers["files"])
+    statuses = probes.parse_statuses(health_probes, answers["probes"]) if health_probes else {}
     return Observation(
-        tuple(pod.service(answers, kinds, statuses) for pod in pods),
+        tuple(pod.finish_service(answers, kinds, statuses) for pod in pods),
         host.runtime_error,
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         upgrade_backup=printable(host.rows.get("backup", [""])[-1]),
@@ -162,27 +164,27 @@ class _Pod:
 
     def __init__(self, name: str, target: Target, host: _HostAnswers, config: HostConfig) -> None:
         self.name = name
-        self._n = target
+        self._target = target
         self._host = host
         directory = target.node.paths.manifests
         exports = container_runtime.export_lines(target.node)
-        file = manifest_files.manifest_of(host.files, name)
+        file = manifest_files.find_manifest(host.files, name)
         pod = file.pod if file else None
         self._pod = pod
-        service = manifests.described(name, directory, host.files)
+        service = manifests.service_from_manifest(name, directory, host.files)
         service = replace(
             service,
             before_crictl="".join(exports),
             show_log=container_runtime.with_endpoint(target.node, service.show_log),
             halt=(*exports, *service.halt) if service.halt else (),
         )
-        settings = host_config.of_pod(pod, directory, name, file.name) if file and pod else None
+        settings = host_config.service_config(pod, directory, name, file.name) if file and pod else None
         if name == ETCD and not file:
             service = replace(service, moved_to=config.moved_to)
             settings = config.member
         elif not file and config.moved_to:
             beside_etcd = f"{posixpath.dirname(config.moved_to)}/{name}.yaml"
-            if beside_etcd in host.about("lookalike", name):
+            if beside_etcd in host.rows_about("lookalike", name):
                 service = replace(service, moved_to=beside_etcd)
         self._settings = settings
         self.files: list[MissingFile] = manifests.needed_files(pod, settings)
@@ -193,10 +195,10 @@ class _Pod:
         self._service = self._with_process(observing.with_settings(service, settings))
         self.probes = self._service.probes if self._running else ()
 
-    def _find_containers(self) -> list[crictl.Container]:
+    def _find_containers(self) -> list[crictl.RuntimeContainer]:
         """Return the containers with the component's name; only those of its manifest's pod, if there are any."""
         pod = self._pod
-        names = (self.name, pod.container if pod else self.name)
+        names = (self.name, pod.container_name if pod else self.name)
         named = [
             container
             for container in self._host.containers or ()
@@ -209,12 +211,12 @@ class _Pod:
         host = self._host
         pod = self._pod
         newest = self._running or self._ended
-        processes = [row.partition(" ") for row in host.about("process", self.name)]
-        changed = whole("".join(host.about("changed", self.name)))
+        processes = [row.partition(" ") for row in host.rows_about("process", self.name)]
+        changed = parse_digits("".join(host.rows_about("changed", self.name)))
         service = replace(
             service,
             changed_ago=host.now - changed if changed else None,
-            lookalikes=() if pod else tuple(map(printable, dict.fromkeys(host.about("lookalike", self.name))))[:3],
+            lookalikes=() if pod else tuple(map(printable, dict.fromkeys(host.rows_about("lookalike", self.name))))[:3],
             running=bool(processes if host.containers is None else self._running),
             frozen=bool(processes) and all(state == "T" for state, _, _ in processes),
             has_container=host.containers is None or bool(newest),
@@ -226,7 +228,7 @@ class _Pod:
         may_differ = service.copies or (changed or 0) > newest.created
         if pod and self._running and may_differ:
             words = [base64.b64decode(text).decode(errors="replace").split("\0") for _, _, text in processes if text]
-            service = replace(service, differences=manifests.differences(pod, newest.image, words))
+            service = replace(service, differences=manifests.describe_differences(pod, newest.image, words))
         if self._running:
             service = replace(service, recent_log=("crictl", "logs", "--since", "30s", "--tail", "500", newest.id))
         age = max(0, host.now - newest.created) if self._running else None
@@ -246,14 +248,14 @@ class _Pod:
             return None
         program = printable(self._pod.command[0]) if self._pod else ETCD
         if program.startswith("/") and (mounted_program := member.on_host(program)):
-            return flag_trial.question(mounted_program, member)
+            return flag_trial.flags_question(mounted_program, member)
         if not member.image[:1].isalnum():
             return None
         return read_only_script(FLAGS_OF_IMAGE, printable(member.image), program, *flag_trial.arguments(member))
 
     def questions(self, is_failing: bool) -> Iterator[tuple[str, Command]]:
         service = self._service
-        if question := access.question(self._settings):
+        if question := access.access_question(self._settings):
             yield "access", question
         if question := self._flags_question():
             yield "flags", question
@@ -265,48 +267,50 @@ class _Pod:
         if self._host.containers is not None and not service.running and service.image[:1].isalnum():
             yield "image", image_question(service.image)
         expected_processes = 1 if service.running else 0
-        if len(self._host.about("process", self.name)) > expected_processes:
-            yield "process", uncontained(self._n, self._n.node.paths.manifests, self.name)
+        if len(self._host.rows_about("process", self.name)) > expected_processes:
+            yield "process", uncontained_question(self._target, self._target.node.paths.manifests, self.name)
 
-    def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
-        service = replace(self._service, missing=tuple(observing.missing(self.files, kinds)))
-        service = replace(service, access=access.answered(self._settings, answers.get(f"{self.name} access")))
+    def finish_service(
+        self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]
+    ) -> Service:
+        service = replace(self._service, missing=tuple(observing.find_missing(self.files, kinds)))
+        service = replace(service, access=access.parse_access(self._settings, answers.get(f"{self.name} access")))
         flags_answer = answers.get(f"{self.name} flags")
         if isinstance(self._settings, MemberConfig) and flags_answer:
             service = flag_trial.with_answer(service, self._settings, flags_answer)
         exit_answer = answers.get(f"{self.name} exit")
         if exit_answer and self._ended:
-            service = replace(service, exit=exit_of(exit_answer.out, self._host.now, self._ended.created))
+            service = replace(service, exit=parse_exit(exit_answer.out, self._host.now, self._ended.created))
         if self.probes:
             answered_probes = tuple(replace(probe, status=statuses.get(probe.url, 0)) for probe in self.probes)
             service = replace(service, probes=answered_probes)
         if log_answer := answers.get(f"{self.name} log"):
-            service = replace(service, log=observing.sentences(_container_lines(log_answer.out)))
+            service = replace(service, log=observing.last_messages(_container_lines(log_answer.out)))
         if image_answer := answers.get(f"{self.name} image"):
             service = replace(service, has_image=not lacks_image(image_answer))
         process_answer = answers.get(f"{self.name} process")
-        pid = whole(process_answer.out.strip().rpartition(" ")[2]) if process_answer else None
+        pid = parse_digits(process_answer.out.strip().rpartition(" ")[2]) if process_answer else None
         if pid:
             service = replace(service, uncontained=pid, running=service.running or not service.has_container)
         return service
 
 
 def _container_lines(log: str) -> list[str]:
-    return [line for line in observing.lines_of(log) if not container_logs.is_of_crictl(line)]
+    return [line for line in observing.masked_lines(log) if not container_logs.is_crictl_message(line)]
 
 
-def exit_of(output: str, now: int = 0, created: int = 0) -> Exit | None:
+def parse_exit(output: str, now: int = 0, created: int = 0) -> Exit | None:
     """Parse the output of ``last_exit.sh``; None if the container was removed meanwhile."""
-    inspect_output, separator, log = output.partition(log_lines.CUT)
+    inspect_output, separator, log = output.partition(log_lines.SEPARATOR)
     if not separator:
         return None
     ended = Exit()
     with contextlib.suppress(ValueError):
-        status = container_logs.status_of(inspect_output)
+        status = container_logs.parse_status(inspect_output)
         ended = Exit(status.number("exitCode"), printable(status.text("reason", "")))
         if ended.reason in ("StartError", "ContainerCannotRun"):
-            ended = replace(ended, fatal=observing.sentences(observing.lines_of(status.text("message", ""))))
+            ended = replace(ended, fatal=observing.last_messages(observing.masked_lines(status.text("message", ""))))
         text = status.text("finishedAt", "")
-        finished = int(text) // 10**9 if whole(text) else int(datetime.fromisoformat(text).timestamp())
+        finished = int(text) // 10**9 if parse_digits(text) else int(datetime.fromisoformat(text).timestamp())
         ended = replace(ended, ago=max(0, now - finished), lasted=max(0, finished - created))
     return observing.with_log(ended, _container_lines(log))

@@ -9,21 +9,21 @@ from dataclasses import replace
 
 from runbook.base.redaction import redact
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml, syntax_error
+from runbook.base.untrusted import ParseError, Untrusted, brief, describe_syntax_error, from_yaml
 from runbook.cluster.host_config import ServiceConfig
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.supervisors import observing
 from runbook.supervisors.observation import MissingFile, Service
 from runbook.supervisors.static_pods import manifest_files
-from runbook.supervisors.static_pods.container_logs import OWN, show
-from runbook.supervisors.static_pods.manifest_files import File
+from runbook.supervisors.static_pods.container_logs import CONTROL_PLANE_FILTER, show_log_command
+from runbook.supervisors.static_pods.manifest_files import ManifestFile
 from runbook.supervisors.static_pods.observer import probes
-from runbook.supervisors.static_pods.pod_manifest import YES, StaticPod
+from runbook.supervisors.static_pods.pod_manifest import YAML_TRUE, StaticPod
 
 _HALT_ETCD = (
     "systemctl stop kubelet",
-    f'crictl ps -q {OWN} --name "^({"|".join(COMPONENTS)})$" | xargs -r crictl stop',
-    f'crictl pods -q {OWN} --name "^etcd-" | xargs -r crictl stopp',
+    f'crictl ps -q {CONTROL_PLANE_FILTER} --name "^({"|".join(COMPONENTS)})$" | xargs -r crictl stop',
+    f'crictl pods -q {CONTROL_PLANE_FILTER} --name "^etcd-" | xargs -r crictl stopp',
 )
 """The other pods have cached what etcd has served. A kubelet that starts without an API server keeps an old sandbox,
 and would not start a corrected manifest."""
@@ -32,15 +32,15 @@ _MUST_EXIST = {"File": "file", "Directory": "directory"}
 _BEYOND_OUR_PARSER = re.compile(r"<<:|!!")
 
 
-def described(name: str, directory: str, files: Mapping[str, File]) -> Service:
+def service_from_manifest(name: str, directory: str, files: Mapping[str, ManifestFile]) -> Service:
     """Return a service as the manifests directory describes it."""
-    file = manifest_files.manifest_of(files, name)
-    all_copies = manifest_files.copies(files, manifest_files.programs_by_name(files))
+    file = manifest_files.find_manifest(files, name)
+    all_copies = manifest_files.find_copies(files, manifest_files.programs_by_name(files))
     copies = (printable(f"{directory}/{file_name}") for file_name, component in all_copies.items() if component == name)
     service = Service(
         name,
-        printable(f"{directory}/{manifest_files.name_of(files, name)}"),
-        show_log=show(name),
+        printable(f"{directory}/{manifest_files.manifest_name(files, name)}"),
+        show_log=show_log_command(name),
         configured=bool(file),
         copies=tuple(copies),
         halt=_HALT_ETCD if name == ETCD else (),
@@ -51,17 +51,17 @@ def described(name: str, directory: str, files: Mapping[str, File]) -> Service:
         return replace(service, invalid="" if _BEYOND_OUR_PARSER.search(file.text) else _why_invalid(file))
     with contextlib.suppress(ParseError):  # the kubelet's log names a value of the wrong type
         spec = Untrusted(from_yaml(file.text), "manifest").child("spec")
-        service = replace(service, has_host_network=spec.text("hostNetwork", "").lower() in YES)
+        service = replace(service, has_host_network=spec.text("hostNetwork", "").lower() in YAML_TRUE)
         container = spec.children("containers")[file.pod.containers.index(file.pod.main)]
-        limit = printable(container.maybe("resources").maybe("limits").text("memory", ""))
-        service = replace(service, memory_limit=limit, probes=tuple(probes.of(name, file.pod, container)))
+        limit = printable(container.optional_child("resources").optional_child("limits").text("memory", ""))
+        service = replace(service, memory_limit=limit, probes=tuple(probes.parse_probes(name, file.pod, container)))
     return service
 
 
-def _why_invalid(file: File) -> str:
+def _why_invalid(file: ManifestFile) -> str:
     if file.kind in ("file", "link") and not file.text.strip():
         return "the file is empty"
-    return printable(redact(syntax_error(file.text) or file.why))
+    return printable(redact(describe_syntax_error(file.text) or file.why))
 
 
 def needed_files(pod: StaticPod | None, config: ServiceConfig | None) -> list[MissingFile]:
@@ -80,7 +80,7 @@ def _needed_volumes(pod: StaticPod) -> list[MissingFile]:
     ]
 
 
-def differences(pod: StaticPod, image: str, processes: Sequence[Sequence[str]]) -> tuple[str, ...]:
+def describe_differences(pod: StaticPod, image: str, processes: Sequence[Sequence[str]]) -> tuple[str, ...]:
     """Compare the manifest with the container's image, and with the most similar of the processes of its name."""
     differences = [f"runs {image}, not {pod.image}"] if image and image != pod.image else []
     wanted = [word for word in pod.command if word.startswith("--")]
@@ -90,7 +90,7 @@ def differences(pod: StaticPod, image: str, processes: Sequence[Sequence[str]]) 
         lacks = [f"lacks {word}" for word in wanted if word not in words]
         return lacks or [f"still has {word}" for word in surplus if word not in wanted]
 
-    if processes and not pod.main.shell and not any(word.filled for word in pod.main.words):
+    if processes and not pod.main.shell and not any(word.unresolved for word in pod.main.words):
         nearest = min(map(compare, processes), key=len)
         differences += nearest
     return tuple(brief(printable(redact(difference)), 200) for difference in differences[:3])

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.ip_versions import with_port
 from runbook.base.shell import load
-from runbook.base.untrusted import Untrusted, whole
+from runbook.base.untrusted import Untrusted, parse_digits
 from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.services import ETCD
@@ -19,7 +19,7 @@ PROBE = load(__file__, "probe", "observe.PROBE")
 SECURE_PORTS = {"kube-apiserver": 6443, "kube-controller-manager": 10257, "kube-scheduler": 10259}
 
 
-def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]:
+def parse_probes(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]:
     """Yield the probes of the pod's main container, with Kubernetes' defaults. Raises ParseError."""
     named_ports = {port.text("name", ""): port.text("containerPort", "") for port in container.children("ports")}
     for kind in ("startupProbe", "livenessProbe"):
@@ -28,7 +28,7 @@ def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]
         probe = container.child(kind)
         failing_seconds = probe.number("periodSeconds", 10) * (probe.number("failureThreshold", 3) - 1)
         health_probe = HealthProbe(kind, "", probe.number("initialDelaySeconds", 0) + failing_seconds)
-        request = probe.maybe("httpGet")
+        request = probe.optional_child("httpGet")
         host = request.text("host", "")
         port = request.text("port", "")
         if host and "httpHeaders" not in request:
@@ -45,7 +45,7 @@ def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]
 
 def _may_listen(name: str, pod: StaticPod, scheme: str, port: str) -> bool:
     """Return False only if the flags show that nothing in the pod listens there."""
-    is_unclear = any(setting.filled for setting in pod.settings.values()) or pod.flag("config-file")
+    is_unclear = any(setting.unresolved for setting in pod.settings.values()) or pod.flag("config-file")
     if len(pod.containers) > 1 or pod.main.program != name or is_unclear:
         return True
     if name != ETCD:
@@ -60,11 +60,13 @@ def _hosts_by_url(probes: Sequence[HealthProbe]) -> dict[str, str]:
     return {url: address[0] for url in urls if (address := host_and_port(url, 0))}
 
 
-def question(probes: Sequence[HealthProbe]) -> Command:
+def probes_question(probes: Sequence[HealthProbe]) -> Command:
     """Return the question that sends these probes."""
     return read_only_script(PROBE, *(word for url, host in _hosts_by_url(probes).items() for word in (host, url)))
 
 
-def statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:
+def parse_statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:
     """Return the HTTP status of each URL."""
-    return {url: whole(status) or 0 for url, status in zip(_hosts_by_url(probes), result.out.split(), strict=False)}
+    return {
+        url: parse_digits(status) or 0 for url, status in zip(_hosts_by_url(probes), result.out.split(), strict=False)
+    }

@@ -21,10 +21,10 @@ from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.objects.cleaning import MASK
-from runbook.etcd_files.objects.comparison import Comparison
+from runbook.etcd_files.objects.comparison import DatabaseComparison
 from runbook.etcd_files.objects.decoding import decode
-from runbook.etcd_files.objects.index import Index, Wanted
-from runbook.view.objects import differences
+from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.view.objects import format_differences
 from tests.support.following import Site
 from tests.support.golden import golden
 from tests.support.members import b64, cluster
@@ -60,7 +60,7 @@ def saved(*writes: tuple[str, bytes | None], name: str = "a.db") -> Path:
 @pytest.fixture(autouse=True)
 def _own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("runbook.base.process.hurry", lambda *_: None)
+    monkeypatch.setattr("runbook.base.process.limit_output_wait", lambda *_: None)
 
 
 def test_the_newest_value_is_decoded_and_stripped() -> None:
@@ -190,8 +190,10 @@ def test_a_comparison_keeps_neither_keys_nor_differences() -> None:
             databases = [Database(fd, len(data)) for fd, data in zip((one, other), sides, strict=True)]
             tracemalloc.start()
             try:
-                indexes = [Index("", database, Wanted(), ()) for database in databases]
-                pieces = sum(1 for _ in differences(Comparison(*indexes, everything=False, show_secrets=False)))
+                indexes = [Index("", database, WantedKeys(), ()) for database in databases]
+                pieces = sum(
+                    1 for _ in format_differences(DatabaseComparison(*indexes, everything=False, show_secrets=False))
+                )
                 assert pieces > 2 * count
                 return tracemalloc.get_traced_memory()[1]
             finally:
@@ -259,7 +261,7 @@ def test_a_directory_is_a_store_whatever_its_name(
 ) -> None:
     monkeypatch.setattr("runbook.operate.snapshots.recovered_snapshot.enter_lab", lambda _: None)
     monkeypatch.setattr(
-        "runbook.operate.snapshots.recovered_snapshot.host_disks", lambda *_, **__: contextlib.nullcontext([])
+        "runbook.operate.snapshots.recovered_snapshot.open_host_disks", lambda *_, **__: contextlib.nullcontext([])
     )
     shelf = Shelf(tmp_path / name)
     shelf.put()
@@ -329,7 +331,7 @@ def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
 @pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
 def test_the_snapshots_of_a_real_etcd(series: str) -> None:
     try:
-        programs.etcd(None, series)
+        programs.find_etcd(None, series)
     except Unavailable as error:
         pytest.skip(error.message)
     long, value = f"configmaps/shop/{'n' * 253}", "v" * 200_000
@@ -427,7 +429,7 @@ def test_objects_from_a_log(tmp_path: Path) -> None:
         first = member.put(key, made(data="1").decode())
         member.put(key, made(data="2").decode())
         member.delete(key)
-        follower.round()
+        follower.run_round()
         member.kill()
         sources = {member.data: (), f"{member.data.as_uri()}/": (), site.shelf.url: ("--identity-file", "age")}
         for source, more in sources.items():

@@ -57,11 +57,11 @@ def stop(members: Sequence[Member]) -> None:
         member.kill()
 
 
-def count(members: Sequence[Member], snapshot: Path, account: Any = None, **how: bool) -> at_the_stop.Loss:
+def count(members: Sequence[Member], snapshot: Path, account: Any = None, **how: bool) -> at_the_stop.LossAtStop:
     with contextlib.ExitStack() as held:
         disks = [held.enter_context(contextlib.closing(CopiedDisk(m.data, m.name))) for m in members]
         at_the_stop.read_ends(disks)
-        return at_the_stop.count(disks, lambda: held.enter_context(snapshot.open("rb")), account, **how)
+        return at_the_stop.count_loss(disks, lambda: held.enter_context(snapshot.open("rb")), account, **how)
 
 
 def start_empty(member: Member, writes: int) -> None:
@@ -90,7 +90,7 @@ def test_every_write_up_to_the_stop_is_counted_also_after_a_compaction(kubeadm: 
             truth.deleted,
             truth.jobs,
         )
-        assert (loss.why, loss.beside) == ("", [])
+        assert (loss.why, loss.other_clusters) == ("", [])
 
 
 def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() -> None:
@@ -112,7 +112,9 @@ def test_the_writes_to_a_wiped_node_are_counted_apart(writes: int) -> None:
         account = recover(members)
         loss = count(members, members[0].box.directory / "built.db", account)
         assert (loss.changes, loss.why) == (Changes(), "")
-        assert [(one.hosts, one.writes, len(one.keys)) for one in loss.beside] == [(["m1"], writes, min(4, writes))]
+        assert [(one.hosts, one.writes, len(one.keys)) for one in loss.other_clusters] == [
+            (["m1"], writes, min(4, writes))
+        ]
 
 
 @pytest.mark.parametrize("writes", [3, 130])
@@ -123,7 +125,7 @@ def test_without_the_old_data_the_loss_is_unknown(writes: int) -> None:
         stop(members)
         start_empty(members[0], writes)
         loss = count(members, snapshot)
-        assert (loss.changes, bool(loss.why), [one.writes for one in loss.beside]) == (None, True, [writes])
+        assert (loss.changes, bool(loss.why), [one.writes for one in loss.other_clusters]) == (None, True, [writes])
 
 
 def test_one_disk_of_three_gives_a_lower_bound_and_a_damaged_one_is_passed_over() -> None:
@@ -178,7 +180,7 @@ def test_the_hosts_send_no_database_if_they_have_python(in_order: bool, tmp_path
             if not loss:
                 at_the_stop.read_ends(disks)
                 host.spent()
-                loss = at_the_stop.count(disks, lambda: snapshot)
+                loss = at_the_stop.count_loss(disks, lambda: snapshot)
             assert (loss.changes, loss.why) == (truth, "")
             assert (host.spent() < 1_000_000) == (equipment == "all")
 
@@ -223,7 +225,7 @@ def test_another_cluster_is_not_compared_with_the_snapshot() -> None:
         go_on(member)
         member.kill()
         loss = count([member], snapshot)
-        assert (loss.changes, [(one.hosts, one.set_up) for one in loss.beside]) == (None, [(["m1"], True)])
+        assert (loss.changes, [(one.hosts, one.is_set_up) for one in loss.other_clusters]) == (None, [(["m1"], True)])
 
 
 @pytest.mark.parametrize("second", ["ran", "voter", "learner"])

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.members.recovery.at_the_stop import compared, stored_keys
+from runbook.members.recovery.at_the_stop import compare_keys, read_stored_keys
 from tests.support.snapshot_file import keyspace, snapshot
 
 OLD, BRIEF, AFTER, LATE = (b"/registry/configmaps/a/" + name for name in (b"old", b"brief", b"after", b"late"))
@@ -20,7 +20,7 @@ def keys(tmp_path):
         path = tmp_path / "copy.db"
         path.write_bytes(snapshot(keyspace(history)))
         with path.open("rb") as file:
-            return stored_keys(file)
+            return read_stored_keys(file)
 
     return read
 
@@ -38,7 +38,7 @@ def keys(tmp_path):
     ],
 )
 def test_what_the_snapshot_lacks(keys, member, restored, created, changed, is_doubtful):
-    loss = compared("m1", keys(member), keys(restored))
+    loss = compare_keys("m1", keys(member), keys(restored))
     assert (list(loss.changes.created), list(loss.changes.changed)) == (created, changed)
     assert bool(loss.doubt) == is_doubtful
 
@@ -48,4 +48,4 @@ def test_what_the_snapshot_lacks(keys, member, restored, created, changed, is_do
 )
 def test_data_from_a_later_restore_is_recognised(keys, index, revision, was_restored):
     restored = replace(keys(HISTORY), index=50)
-    assert compared("m1", replace(restored, index=index, revision=revision), restored).was_restored == was_restored
+    assert compare_keys("m1", replace(restored, index=index, revision=revision), restored).was_restored == was_restored

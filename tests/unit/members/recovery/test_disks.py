@@ -18,7 +18,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format import content
 from runbook.etcd_files.wal import records
 from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from tests.support.forced_survivor import force_the_third
 from tests.support.members import Member, cluster, disks_of, noted, recover
 from tests.support.series import EVERY
@@ -70,7 +70,7 @@ def append(member: Member, keep: int | None = None) -> None:
     entry = proto((2, disk.log.last_term), (3, disk.log.last_index + 1), (4, put("/doubt", "v" * 3000)))
     with (member.data / "member/wal" / disk.log.end.file).open("r+b") as file:
         file.seek(disk.log.end.offset)
-        file.write(records.encoded(records.ENTRY, entry, disk.log.end.crc)[0][:keep])
+        file.write(records.encode_record(records.ENTRY, entry, disk.log.end.crc)[0][:keep])
 
 
 def test_a_member_that_lags_loses(members: list[Member]) -> None:
@@ -248,7 +248,7 @@ def test_a_changed_value_is_outvoted(members: list[Member], damaged: int) -> Non
 
 def values(members: list[Member]) -> Iterator[tuple[bytes, bytes]]:
     with (members[0].box.directory / "built.db").open("rb") as file:
-        yield from ((name, stored) for name, stored, *_ in opened(file).newest_first(b"key"))
+        yield from ((name, stored) for name, stored, *_ in open_database(file).newest_first(b"key"))
 
 
 def test_a_verdict_is_verified_damaged_or_unknown(members: list[Member]) -> None:
@@ -269,14 +269,14 @@ def test_a_database_without_a_log_is_used_with_a_warning(members: list[Member]) 
 
 def test_a_database_that_changes_while_it_is_read_is_unknown(members: list[Member], monkeypatch) -> None:
     """Each look finds a later transaction, whose pages have replaced those that the reader follows."""
-    numbers, real = itertools.count(100), CopiedDisk._database
+    numbers, real = itertools.count(100), CopiedDisk._open_database
 
     def moving(disk):
         database = real(disk)
         database.meta = replace(database.meta, txid=next(numbers), root=1)
         return database
 
-    monkeypatch.setattr(CopiedDisk, "_database", moving)
+    monkeypatch.setattr(CopiedDisk, "_open_database", moving)
     assert verdict(members[0]) == ("unknown", "changed-while-read")
 
 
@@ -295,7 +295,9 @@ def test_the_leaders_snapshot_counts_before_it_is_renamed(members: list[Member])
     with (m1.data / "member/wal" / own.log.end.file).open("r+b") as file:
         file.seek(own.log.end.offset)
         voters = proto(*((1, voter) for voter in own.log.voters))
-        file.write(records.encoded(records.SNAPSHOT, proto((1, index), (2, term), (3, voters)), own.log.end.crc)[0])
+        file.write(
+            records.encode_record(records.SNAPSHOT, proto((1, index), (2, term), (3, voters)), own.log.end.crc)[0]
+        )
     assert verdict(m1) == ("damaged", "database-behind-snap-file")
     shutil.copy(m2.data / "member/snap/db", m1.data / f"member/snap/{index:016x}.snap.db")
     assert verdict(m1) == ("verified", "")
@@ -355,14 +357,14 @@ def test_a_member_that_was_started_without_its_log_is_no_reason_to_refuse(monkey
 def test_a_log_that_was_being_written_is_read_again(members: list[Member]) -> None:
     with disks_of(members[1:2]) as (disk,):
         disk.read_log()
-        whole, real, reads = disk.log, disk._wal, itertools.count()
+        whole, real, reads = disk.log, disk._read_wal_file, itertools.count()
 
         def half_written(name):
             data = b"".join(itertools.islice(real(name), 1))
             at = whole.end.offset - 100
             yield data if next(reads) else data[:at] + b"?" + data[at + 1 :]
 
-        disk._wal = half_written
+        disk._read_wal_file = half_written
         disk.read_log()
         # Two attempts, and the search for a hole behind the end.
         assert (next(reads), disk.log.last_index, disk.verify().state) == (3, whole.last_index, "verified")

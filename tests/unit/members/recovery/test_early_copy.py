@@ -40,9 +40,9 @@ def test_it_gives_the_moment_only_if_the_log_agrees(monkeypatch):
 def test_the_responder_is_warned_if_it_has_no_room():
     disk, screen = Mock(HostDisk, applied=1, files=Mock(), database_path="db"), io.StringIO()
     disk.files.measure.return_value = [Mock(used=1 << 60)]
-    with waiting.notices(screen):
+    with waiting.printing_notices(screen):
         assert not early_copy.take(disk, io.BytesIO())
-    assert all(word in screen.getvalue() for word in ("warning", "compacts", "TMPDIR", scratch.place()))
+    assert all(word in screen.getvalue() for word in ("warning", "compacts", "TMPDIR", scratch.directory()))
     disk.copy_database.assert_not_called()
 
 

@@ -10,10 +10,10 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.position import Peer, Position
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.reader import Reader
-from runbook.etcd_files.wal.summary import Tail
+from runbook.etcd_files.wal.reader import WalReader
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.candidate import Candidate
-from runbook.members.recovery.election import Standing, elect, undisputed
+from runbook.members.recovery.election import Standing, elect, elect_undisputed
 from tests.support.wal import CLUSTER, Files, proto, put
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
@@ -53,7 +53,7 @@ def member(node, last, term=2, *, first=1, voters=THREE, history="a", revision=N
     files.state(term, 0, how.get("commit", last))
     if then:
         then(files)
-    reader = Reader(sink=(entries := Kept()))
+    reader = WalReader(sink=(entries := Kept()))
     for name, data in files.files.items():
         reader.begin(name)
         reader.feed(data)
@@ -72,12 +72,12 @@ def wiped(last=300, term=9, **how):
 
 
 def corrupt(candidate):
-    return replace(candidate, log=replace(candidate.log, tail=Tail.CORRUPT))
+    return replace(candidate, log=replace(candidate.log, tail=LogTail.CORRUPT))
 
 
 def refused(*candidates):
     with pytest.raises(Refused) as error:
-        undisputed(candidates)
+        elect_undisputed(candidates)
     assert all(candidate.name in error.value.message for candidate in candidates), "each host's figures are shown"
     return error.value.reference
 
@@ -108,7 +108,7 @@ def test_a_wiped_node_loses_with_the_old_ids_and_the_highest_term(first, last):
 def test_a_wiped_node_is_used_only_by_name():
     assert refused(wiped(), lost(2), lost(3)) == "member-data-unreadable"
     chosen = elect([wiped(), member(2, 50), member(3, 50)], "m1")
-    assert (chosen.winner, chosen.empty, chosen.complete) == ("m1", True, False)
+    assert (chosen.winner, chosen.is_empty, chosen.complete) == ("m1", True, False)
 
 
 def test_a_wiped_member_that_waits_for_its_peers_is_no_part_of_a_majority():

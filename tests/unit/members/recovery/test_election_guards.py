@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.cluster.identity import Marks
+from runbook.cluster.identity import ClusterMarks
 from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.election import Standing, elect, gather
+from runbook.members.recovery.election import Standing, elect, gather_evidence
 from tests.unit.members.recovery.test_election import corrupt, lost, member
 
 either = pytest.mark.parametrize("guarded", [False, True])
@@ -26,7 +26,7 @@ def is_disputed(*candidates):
 
 
 def test_no_host_is_asked_if_there_are_no_rivals():
-    assert gather([SimpleNamespace(candidate=lambda: lost(1))]) is None
+    assert gather_evidence([SimpleNamespace(candidate=lambda: lost(1))]) is None
 
 
 @either
@@ -61,8 +61,8 @@ def test_a_database_ahead_wins_unless_a_member_takes_writes(guarded):
 
 @either
 def test_only_a_restore_shows_the_choice_between_two_kubernetes_clusters(guarded):
-    ours = replace(member(1, 30, restored=not guarded), marks=Marks("a", set_up=True))
-    assert is_disputed(ours, replace(without_log(member(2, 20)), marks=Marks("b", set_up=True))) == guarded
+    ours = replace(member(1, 30, restored=not guarded), marks=ClusterMarks("a", set_up=True))
+    assert is_disputed(ours, replace(without_log(member(2, 20)), marks=ClusterMarks("b", set_up=True))) == guarded
 
 
 @pytest.mark.parametrize(

@@ -9,41 +9,41 @@ import pytest
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.cluster.identity import BY_KUBEADM, Marks
+from runbook.cluster.identity import BY_KUBEADM, ClusterMarks
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal.requests import PUT
 from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.election import Standing, elect, field_of
+from runbook.members.recovery.election import Standing, elect, make_ballot
 from runbook.members.recovery.keyspace import ENCRYPTED, Keyspace
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from tests.support.wal import proto
 from tests.unit.members.recovery.test_election import Kept, member, wiped
 
-IN_USE = Marks("a", workloads=True)
+IN_USE = ClusterMarks("a", workloads=True)
 
 
 @pytest.mark.parametrize(
     ("database", "snapshot", "result"),
     [
-        (Marks("a"), Marks(), "empty"),
-        (Marks("a"), Marks("a", revision=9), "empty"),
-        (Marks("a", set_up=True), Marks("b", set_up=True, revision=9000), "real"),
-        (IN_USE, Marks(), "suspected"),
+        (ClusterMarks("a"), ClusterMarks(), "empty"),
+        (ClusterMarks("a"), ClusterMarks("a", revision=9), "empty"),
+        (ClusterMarks("a", set_up=True), ClusterMarks("b", set_up=True, revision=9000), "real"),
+        (IN_USE, ClusterMarks(), "suspected"),
         (IN_USE, replace(IN_USE, revision=9), "real"),
         (IN_USE, replace(IN_USE, revision=9000), "real"),
-        (IN_USE, Marks("b", workloads=True, revision=9000), "suspected"),
-        (IN_USE, Marks("b", set_up=True, revision=9), "empty"),
-        (IN_USE, Marks("b", set_up=True, revision=9000), "empty"),
+        (IN_USE, ClusterMarks("b", workloads=True, revision=9000), "suspected"),
+        (IN_USE, ClusterMarks("b", set_up=True, revision=9), "empty"),
+        (IN_USE, ClusterMarks("b", set_up=True, revision=9000), "empty"),
     ],
 )
-def test_a_whole_log_without_the_setup(database: Marks, snapshot: Marks, result: str) -> None:
-    field = field_of([replace(wiped(), marks=database, shows_setup=database.set_up)], snapshot)
+def test_a_whole_log_without_the_setup(database: ClusterMarks, snapshot: ClusterMarks, result: str) -> None:
+    field = make_ballot([replace(wiped(), marks=database, shows_setup=database.set_up)], snapshot)
     assert ("empty" if field.emptied else "suspected" if field.suspected else "real") == result
 
 
-@pytest.mark.parametrize("marks", [Marks("a"), IN_USE])
-def test_an_empty_majority_loses_to_the_last_real_disk(marks: Marks) -> None:
+@pytest.mark.parametrize("marks", [ClusterMarks("a"), IN_USE])
+def test_an_empty_majority_loses_to_the_last_real_disk(marks: ClusterMarks) -> None:
     new = [replace(member(n, 900, 9, history="masterleases"), marks=marks, serves=True) for n in (1, 2)]
     chosen = elect([*new, member(3, 50, configured=True)])
     assert (chosen.winner, chosen.dispute, chosen.standing["m1"]) == ("m3", "", Standing.EMPTY)
@@ -51,17 +51,17 @@ def test_an_empty_majority_loses_to_the_last_real_disk(marks: Marks) -> None:
 
 @pytest.mark.parametrize(("uid", "histories"), [("a", ()), ("b", (("m2", "m1"), ("m3",)))])
 def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tuple) -> None:
-    logs = [replace(member(n, 90 + n), marks=Marks("a", set_up=True)) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), marks=Marks(uid, set_up=True))
+    logs = [replace(member(n, 90 + n), marks=ClusterMarks("a", set_up=True)) for n in (1, 2)]
+    last = replace(member(3, 50), log=None, entries=Kept(), marks=ClusterMarks(uid, set_up=True))
     assert elect([*logs, last]).histories == histories
     named = elect([*logs, last], "m1")
     assert (named.dispute, named.standing["m3"]) == ("", Standing.OTHER if histories else Standing.NO_LOG)
 
 
-@pytest.mark.parametrize("marks", [Marks("a"), Marks("a", set_up=True)], ids=["empty", "built anew"])
-def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(marks: Marks) -> None:
+@pytest.mark.parametrize("marks", [ClusterMarks("a"), ClusterMarks("a", set_up=True)], ids=["empty", "built anew"])
+def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(marks: ClusterMarks) -> None:
     new = [replace(member(n, 90, history="masterleases"), marks=marks) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), marks=Marks("b", set_up=True))
+    last = replace(member(3, 50), log=None, entries=Kept(), marks=ClusterMarks("b", set_up=True))
     disks = [CopiedDisk(Path("/nonexistent"), one.name) for one in (*new, last)]
     for disk, one in zip(disks, (*new, last), strict=True):
         disk.close()
@@ -73,9 +73,9 @@ def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(m
 
 def test_an_encrypted_kube_system_identifies_its_cluster_until_it_is_written_again() -> None:
     def uid(*values: bytes) -> str:
-        with scratch.room(0) as empty, scratch.room(0) as spool:
+        with scratch.create_file(0) as empty, scratch.create_file(0) as spool:
             write_snapshot(empty, {b"key": ()})
-            keyspace = Keyspace(opened(empty), spool)
+            keyspace = Keyspace(open_database(empty), spool)
             for value in values:
                 keyspace.apply(proto((PUT, proto((1, b"/registry/namespaces/kube-system"), (2, ENCRYPTED + value)))))
             return keyspace.marks(BY_KUBEADM).uid

@@ -8,10 +8,10 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.operate.late_rollback.rollback_source import SetAsideData
-from runbook.triage.choices import choices
-from runbook.triage.history_contents import compared
-from runbook.triage.member_data import judge
-from runbook.triage.way import Loss
+from runbook.triage.choices import list_choices
+from runbook.triage.history_contents import compare_histories
+from runbook.triage.member_data import judge_disks
+from runbook.triage.way import LostWrites
 from tests.support.members import noted
 from tests.unit.members.recovery.test_passed_over import (
     LOG,
@@ -87,8 +87,8 @@ def test_a_second_copy_does_not_hide_the_objects_of_a_history(tmp_path, log, own
     with disks_of(tmp_path, hosts) as disks:
         for disk in disks:
             disk.read_log()
-        judged = judge(cluster("killed killed killed"), disks, {}, 0)
-        assert {one.hosts: one.only.count for one in compared(judged, disks, "/registry")} == own
+        judged = judge_disks(cluster("killed killed killed"), disks, {}, 0)
+        assert {one.hosts: one.only.count for one in compare_histories(judged, disks, "/registry")} == own
 
 
 def test_a_rollback_names_no_member_with_the_same_database(tmp_path):
@@ -102,16 +102,16 @@ def test_a_rollback_names_no_member_with_the_same_database(tmp_path):
 RIVAL, BEHIND, RUINED = Host("forced", 0, 40, 3, removed=(2, 3)), Host("old", 22, 22), replace(WHOLE, damaged=True)
 
 
-@pytest.mark.parametrize(("second", "losses"), [(RUINED, [Loss("after-revision", revision=20)]), (WHOLE, [])])
+@pytest.mark.parametrize(("second", "losses"), [(RUINED, [LostWrites("after-revision", revision=20)]), (WHOLE, [])])
 def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged_database_has(tmp_path, second, losses):
     hosts = (RIVAL, second, BEHIND)
     with disks_of(tmp_path / "triage", hosts) as disks:
         for disk in disks:
             disk.read_log()
-        judged = judge(cluster("killed killed killed"), disks, {}, 0)
-        judged = replace(judged, rivals=tuple(compared(judged, disks, "/registry")))
-    choice = next(one for one in choices(situation(judged)) if "m3" in one.history.hosts)
-    assert list(choice.way.losses) == [Loss("other-cluster", ("m1",)), *losses]
+        judged = judge_disks(cluster("killed killed killed"), disks, {}, 0)
+        judged = replace(judged, rivals=tuple(compare_histories(judged, disks, "/registry")))
+    choice = next(one for one in list_choices(situation(judged)) if "m3" in one.history.hosts)
+    assert list(choice.way.losses) == [LostWrites("other-cluster", ("m1",)), *losses]
     recover(tmp_path, *hosts, member=choice.history.read_from)
     assert ("m2" in with_lost_writes(tmp_path, hosts)) == bool(losses)
 

@@ -10,7 +10,7 @@ from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal import requests
 from runbook.members.recovery import moment
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import open_database
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from tests.support.wal import proto
@@ -30,9 +30,9 @@ HIDDEN = ["crd crd b | !crd !crd -b -crd", "pvc pvc | !pvc -pvc", "ns a | !ns b 
 
 def offset(story: str, decrypt=None) -> int:
     """Return by how many revisions the result is after the right moment."""
-    with scratch.room(0) as empty, scratch.room(0) as spool:
+    with scratch.create_file(0) as empty, scratch.create_file(0) as spool:
         write_snapshot(empty, {b"key": ()})
-        keyspace = Keyspace(opened(empty), spool)
+        keyspace = Keyspace(open_database(empty), spool)
         for word in story.split():
             if word == "|":
                 right = keyspace.revision
@@ -42,7 +42,7 @@ def offset(story: str, decrypt=None) -> int:
             put, delete = proto((1, key.encode()), (2, value)), proto((1, key.encode()))
             keyspace.apply(proto((requests.DELETE, delete) if "-" in word else (requests.PUT, put)))
         how = Recovery(until=f"before-delete:{key}", decrypt=decrypt)
-        return moment.find(keyspace, moment.window_of(keyspace, 1), how, RecoveryReport())[0] - right
+        return moment.find_revision(keyspace, moment.find_window(keyspace, 1), how, RecoveryReport())[0] - right
 
 
 @pytest.mark.parametrize("story", SHOWN)

@@ -23,21 +23,21 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.own_data import WholeLog
 from runbook.etcd_files.wal import log_end
 from runbook.etcd_files.wal.entries import Entries
-from runbook.etcd_files.wal.summary import Tail
-from runbook.members.nodes import nodes_in
+from runbook.etcd_files.wal.summary import LogTail
+from runbook.members.nodes import read_nodes
 from runbook.members.recovery import history, log_search, skimming, sources
-from runbook.members.recovery.candidate import Relation, relation
+from runbook.members.recovery.candidate import LogRelation, relate_logs
 from runbook.members.recovery.disks import CopiedDisk, HostDisk
 from runbook.members.recovery.election import elect
-from runbook.members.remote_database import position_at_once, position_in
+from runbook.members.remote_database import ask_position, parse_position
 from runbook.model.finding import Severity
 from runbook.model.plan import Recovery
 from runbook.model.step import Result
 from runbook.operate.late_rollback import rollback_source
 from runbook.procedures import kept_data
 from runbook.stores.copying import on_host, shared_copy
-from runbook.survey.facts.etcd import Cluster
-from runbook.triage.deletions import deletions, with_deletions
+from runbook.survey.facts.etcd import ClusterFacts
+from runbook.triage.deletions import find_deletions, with_deletions
 from tests.support import wal
 from tests.support.check_facts import surveyed
 from tests.support.members import b64, cluster, disks_of, recover
@@ -52,7 +52,7 @@ MARKED = "a value that the log has too "
 def ends(files: dict[str, bytes]):
     with contextlib.closing(Entries()) as entries:
         lengths = {name: len(data) for name, data in files.items()}
-        for log in log_end.longer_ends(lengths, lambda name, first, end: files[name][first:end], entries):
+        for log in log_end.read_longer_ends(lengths, lambda name, first, end: files[name][first:end], entries):
             yield log, dict(entries.between(0, entries.last))
 
 
@@ -72,7 +72,7 @@ def test_each_end_of_a_log_is_an_end_of_the_whole(size):
         assert replace(whole, first_index=log.first_index, members=None, committed_members=None, changes=()) == log
         assert entries == {index: data for index, data in written.items() if index >= log.first_index}
     last = files.files[files.name]
-    assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is Tail.CORRUPT
+    assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is LogTail.CORRUPT
 
 
 @pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
@@ -92,7 +92,7 @@ def test_the_end_and_the_whole_tell_a_hole_from_a_torn_write(tmp_path, zeros, be
     with contextlib.closing(CopiedDisk(tmp_path)) as whole:
         whole.read_log()
     end, _ = list(ends({files.name: data}))[-1]
-    assert (end, end.tail is Tail.CORRUPT) == (whole.log, is_hole)
+    assert (end, end.tail is LogTail.CORRUPT) == (whole.log, is_hole)
 
 
 def renew(member, minute: int) -> None:
@@ -156,14 +156,14 @@ def host(request, monkeypatch, tmp_path):
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_position_and_end_cost_little(dead, host):
     disk = host.disk(dead.data)
-    assert skimming.weigh(disk, 1_000_000).is_large
-    assert not skimming.weigh(host.disk(dead.data.with_name("early")), 100_000).is_large
+    assert skimming.measure_disk(disk, 1_000_000).is_large
+    assert not skimming.measure_disk(host.disk(dead.data.with_name("early")), 100_000).is_large
     assert skimming.skim(disk, serves=False)
     assert skimming.was_set_up(disk)
     assert host.spent() < 300_000
     with disks_of([dead]) as (whole,):
         whole.read_log()
-    assert (position_at_once(disk.ask, disk.database_path), disk.log.end) == (whole.position, whole.log.end)
+    assert (ask_position(disk.ask, disk.database_path), disk.log.end) == (whole.position, whole.log.end)
     assert disk.verify().state == "unknown"
 
 
@@ -179,14 +179,14 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
         n, check = target(data, "m1"), WholeLog()
         restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
         answers = surveyed(restart, stopped, STATUS)
-        answers.examined = check.examine(restart, n.inputs, answers, None)
+        answers.examine_result = check.examine(restart, n.inputs, answers, None)
         assert [found.severity for found in check.judge(restart, n.inputs, answers)] == [severity]
 
 
 @pytest.mark.slow
 def test_python_finds_the_same_position(dead, host):
     disk = host.disk(dead.data)
-    assert position_in(disk.files.task("position", disk.database_path)) == disk.position
+    assert parse_position(disk.files.run_task("position", disk.database_path)) == disk.position
 
 
 @pytest.mark.slow
@@ -219,11 +219,11 @@ def test_an_older_disk_is_compared_on_the_host(dead, host, name, belongs, purged
     newer, older = host.disk(dead.data), host.disk(dead.data.with_name(name))
     older.read_log()
     assert skimming.skim(newer, serves=False)
-    assert relation(newer.candidate(), older.candidate()) is Relation.UNKNOWN
+    assert relate_logs(newer.candidate(), older.candidate()) is LogRelation.UNKNOWN
     if purged:
         newer.log_paths = lambda: [f"{1:016x}-{100:016x}.wal"]
     assert skimming.share_one_history([newer, older]) == belongs
-    assert (relation(newer.candidate(), older.candidate()) is Relation.SAME) == (belongs and not purged)
+    assert (relate_logs(newer.candidate(), older.candidate()) is LogRelation.SAME) == (belongs and not purged)
 
 
 @pytest.mark.slow
@@ -231,12 +231,13 @@ def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
     skimming.skim(disk := host.disk(dead.data), serves=False)
     host.spent()
     quick, counted = (
-        deletions(log_search.events(disk, [NAMESPACES], [NAMESPACES], counted=counted), 0) for counted in (False, True)
+        find_deletions(log_search.search_events(disk, [NAMESPACES], [NAMESPACES], counted=counted), 0)
+        for counted in (False, True)
     )
     assert host.spent() < 60_000
     with disks_of([dead]) as (whole,):
         whole.read_log()
-        assert counted == deletions(history.events(whole), 0)
+        assert counted == find_deletions(history.read_events(whole), 0)
     assert [(one.namespace, one.revision) for one in counted[1]] == [("shop", dead.deleted)]
     assert [one.namespace for one in quick[1]] == ["shop"]
     assert log_search.may_have_deleted(disk, [NAMESPACES], 0)
@@ -271,7 +272,7 @@ def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
         member.snapshot()
         member.kill()
         skimming.skim(disk := host.disk(member.data), serves=False)
-        _, found = deletions(log_search.events(disk, [NAMESPACES], [NAMESPACES], counted=True), 0)
+        _, found = find_deletions(log_search.search_events(disk, [NAMESPACES], [NAMESPACES], counted=True), 0)
     assert {deletion.namespace: deletion.revision for deletion in found} == truth
 
 
@@ -281,13 +282,13 @@ def test_the_nodes_come_without_the_database(dead, host, most):
     disk = host.disk(dead.data)
     with tempfile.TemporaryFile() as out:
         disk.download_keys(disk.database_path, "/registry/minions/", out)
-        assert [node.name for node in nodes_in(out)] == ["w2"]
+        assert [node.name for node in read_nodes(out)] == ["w2"]
     assert host.spent() < most
 
 
 def built(host, data) -> bytes:
     with tempfile.TemporaryFile() as out, shared_copy.keeping(str):
-        sources.from_members([host.disk(data)], Recovery("freshest"), out)
+        sources.build_from_members([host.disk(data)], Recovery("freshest"), out)
         return os.pread(out.fileno(), 32, out.seek(-32, os.SEEK_END))
 
 
@@ -324,11 +325,11 @@ def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
 
 @pytest.mark.slow
 def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
-    with shared_copy.meanwhile(), set_aside as kept:
+    with shared_copy.keeping_briefly(), set_aside as kept:
         (disk,) = kept.disks
         assert disk.verify().state == "verified"
     assert host.spent() < 5_500_000
-    assert not shared_copy.place().exists()
+    assert not shared_copy.copies_directory().exists()
 
 
 @pytest.mark.slow
@@ -347,9 +348,9 @@ def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside,
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(dead, host):
     skimming.skim(disk := host.disk(dead.data), serves=False)
-    found = with_deletions(Cluster(), disk, time.time() + 86_400)
+    found = with_deletions(ClusterFacts(), disk, time.time() + 86_400)
     assert ([gap.id for gap in found.not_checked], host.spent() < 300_000) == (["deletions"], True)
-    found = with_deletions(Cluster(), disk, 0)
+    found = with_deletions(ClusterFacts(), disk, 0)
     assert ([one.revision for one in found.deletions], found.not_checked) == ([dead.deleted], ())
 
 
@@ -364,5 +365,9 @@ def test_the_host_finds_the_deletion_of_any_range(host, key, end):
         skimmed, whole = host.disk(m.data), host.disk(m.data)
         assert skimming.skim(skimmed, serves=False)
         whole.read_log()
-        assert with_deletions(Cluster(), skimmed, 0).deletions == with_deletions(Cluster(), whole, 0).deletions != ()
+        assert (
+            with_deletions(ClusterFacts(), skimmed, 0).deletions
+            == with_deletions(ClusterFacts(), whole, 0).deletions
+            != ()
+        )
         assert log_search.may_have_deleted(skimmed, [NAMESPACES], 0)

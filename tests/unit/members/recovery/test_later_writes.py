@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.runner import run_here
-from runbook.members.recovery.later_writes import later_writes
+from runbook.checks.runner import run_locally
+from runbook.members.recovery.later_writes import find_later_writes
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result
 from tests.support.members import Member, cluster, recover
@@ -27,7 +27,7 @@ class Here:
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         self.rounds += 1
-        return {h: tuple(Result(None) if h in self.silent else run_here(c) for c in asks[h]) for h in asks}
+        return {h: tuple(Result(None) if h in self.silent else run_locally(c) for c in asks[h]) for h in asks}
 
 
 def built(members: Sequence[Member], *, released: bool = False) -> dict[str, Any]:
@@ -50,7 +50,7 @@ def later(members: Sequence[Member], account: Mapping[str, Any], hosts: Any = No
     places = {m.name: (str(m.data), str(m.data / "member/wal")) for m in members}
     return {
         name: (found.writes, found.names)
-        for name, found in later_writes(hosts or Here(), places, RecoveryReport.from_stored(account)).items()
+        for name, found in find_later_writes(hosts or Here(), places, RecoveryReport.from_stored(account)).items()
     }
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt_writer import write_snapshot
-from runbook.etcd_files.wal.records import sparse
+from runbook.etcd_files.wal.records import encode_message
 from tests.damage.formats import Content
 from tests.damage.judge import recover
 from tests.support.snapshot_file import revision
@@ -21,12 +21,12 @@ WRITES = [(number, f"/k/{number}", f"value {number}") for number in range(2, 9)]
 def disk(place: Path, first: int = 50, cut: int = 0, **damage) -> Path:
     """A lease and seven puts, compacted to revision 6. ``damage`` replaces parts of the database."""
     log = Files().cut(first).snap(first - 1, 2 * (first > 1), [NODE])
-    requests = [proto((8, sparse(600, LEASE))), *(put(key, value) for _, key, value in WRITES[:-1])]
-    requests.append(proto((4, sparse(b"/k/8", b"value 8", LEASE))))
-    requests.insert(6, proto((7, sparse(6))))
+    requests = [proto((8, encode_message(600, LEASE))), *(put(key, value) for _, key, value in WRITES[:-1])]
+    requests.append(proto((4, encode_message(b"/k/8", b"value 8", LEASE))))
+    requests.insert(6, proto((7, encode_message(6))))
     for index, data in enumerate(requests, first):
         log.entry(index, 2, data)
-    keys = {n: sparse(key.encode(), n, n, 1, value.encode(), LEASE * (n == 8)) for n, key, value in WRITES}
+    keys = {n: encode_message(key.encode(), n, n, 1, value.encode(), LEASE * (n == 8)) for n, key, value in WRITES}
     keys |= damage.get("keys", {})
     meta = {
         b"consistent_index": (index + damage.get("index", 0)).to_bytes(8, "big"),
@@ -35,7 +35,7 @@ def disk(place: Path, first: int = 50, cut: int = 0, **damage) -> Path:
         b"finishedCompactRev": revision(damage.get("finished", 6)),
     }
     buckets = {b"key": {revision(n): stored for n, stored in keys.items() if stored}, b"meta": meta}
-    buckets[b"lease"] = {LEASE.to_bytes(8, "big"): damage.get("lease", sparse(LEASE, 600))}
+    buckets[b"lease"] = {LEASE.to_bytes(8, "big"): damage.get("lease", encode_message(LEASE, 600))}
     for name in ("snap", "wal"):
         (place / "member" / name).mkdir(parents=True)
     with (place / "member/snap/db").open("w+b") as file:
@@ -56,8 +56,8 @@ def test_an_undamaged_disk(tmp_path: Path, first: int) -> None:
 
 
 DAMAGE = {
-    "a value below the compaction": {"keys": {5: sparse(b"/k/5", 5, 5, 1, b"valve 5")}},
-    "a key near the beginning of the log": {"keys": {3: sparse(b"/K/3", 3, 3, 1, b"value 3")}},
+    "a value below the compaction": {"keys": {5: encode_message(b"/k/5", 5, 5, 1, b"valve 5")}},
+    "a key near the beginning of the log": {"keys": {3: encode_message(b"/K/3", 3, 3, 1, b"value 3")}},
     "an old key that only a whole log misses": {"first": 1, "keys": {4: b""}},
     "all revisions since the compaction": {"keys": {6: b"", 7: b"", 8: b""}},
     "the same, beyond the log": {"keys": {6: b"", 7: b"", 8: b""}, "index": 9},
@@ -71,8 +71,8 @@ DAMAGE = {
     "a compaction beyond the last revision": {"scheduled": 1 << 40},
     "a compaction that finished beyond its schedule": {"finished": 1 << 40},
     "an index that is too low": {"index": -1},
-    "the ID of a lease": {"lease": sparse(LEASE + 1, 600)},
-    "the lease of the oldest key": {"keys": {2: sparse(b"/k/2", 2, 2, 1, b"value 2", LEASE + 1)}},
+    "the ID of a lease": {"lease": encode_message(LEASE + 1, 600)},
+    "the lease of the oldest key": {"keys": {2: encode_message(b"/k/2", 2, 2, 1, b"value 2", LEASE + 1)}},
 }
 
 
@@ -84,7 +84,7 @@ def test_damage_is_refused(tmp_path: Path, name: str) -> None:
 
 
 def test_the_log_has_the_time_to_live(tmp_path: Path) -> None:
-    warnings(disk(tmp_path, lease=sparse(LEASE, 88)))
+    warnings(disk(tmp_path, lease=encode_message(LEASE, 88)))
     assert Content((tmp_path / "built.db").read_bytes()).leases == {LEASE: 600}
 
 

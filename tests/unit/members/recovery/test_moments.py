@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.protobuf import terminating
+from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.wal import records
-from runbook.members.recovery.history import Event, events, newest_log
+from runbook.members.recovery.history import LogEvent, read_events, read_newest_log
 from runbook.model.object_name import parse_object
-from runbook.view.history import Selection
+from runbook.view.history import ChangeFilter
 from tests.support.members import Member, b64, cluster, disks_of, noted, recover
 from tests.support.wal import proto
 
@@ -138,8 +138,8 @@ def test_the_sum_of_a_moments_objects_outlasts_a_compaction(until: str) -> None:
 
 def test_the_history_finds_the_deletion(story: Story) -> None:
     with disks_of([story.member]) as disks:
-        found = list(events(newest_log(disks)))
-    first, *_ = deleted = list(filter(Selection(deleted=True), found))
+        found = list(read_events(read_newest_log(disks)))
+    first, *_ = deleted = list(filter(ChangeFilter(deleted=True), found))
     assert (first.verb, first.key, first.revision, first.exact) == (
         "terminate",
         NAMESPACE.encode(),
@@ -147,8 +147,8 @@ def test_the_history_finds_the_deletion(story: Story) -> None:
         True,
     )
     assert len(deleted) == 5
-    assert [e.verb for e in filter(Selection(parse_object("ns/payments")), found)] == ["put", "terminate", "delete"]
-    assert list(filter(Selection(since=first.time, deleted=True), found)) == deleted[:2]
+    assert [e.verb for e in filter(ChangeFilter(parse_object("ns/payments")), found)] == ["put", "terminate", "delete"]
+    assert list(filter(ChangeFilter(since=first.time, deleted=True), found)) == deleted[:2]
 
 
 def test_the_history_infers_outcomes_and_revisions_in_a_purged_log() -> None:
@@ -167,13 +167,13 @@ def test_the_history_infers_outcomes_and_revisions_in_a_purged_log() -> None:
         member.snapshot()  # commits the database
         member.kill()
         with disks_of([member]) as disks:
-            disk = newest_log(disks)
-            assert {(event.revision, event.key) for event in events(disk)} == truth
+            disk = read_newest_log(disks)
+            assert {(event.revision, event.key) for event in read_events(disk)} == truth
             later = list(disk.entries.between(100, disk.entries.last))
             disk.entries.truncate(0)
             for index, data in later:
-                disk.entries.add(records.Entry(index, 2, records.NORMAL, data))
-            assert {one for one in truth if one[0] > 150} <= _exact(events(disk)) <= truth
+                disk.entries.add(records.RaftEntry(index, 2, records.NORMAL, data))
+            assert {one for one in truth if one[0] > 150} <= _exact(read_events(disk)) <= truth
 
 
 def test_writes_that_the_log_lacks_do_not_raise_earlier_revisions() -> None:
@@ -191,20 +191,20 @@ def test_writes_that_the_log_lacks_do_not_raise_earlier_revisions() -> None:
         member.snapshot()
         member.kill()
         with disks_of([member]) as disks:
-            disk = newest_log(disks)
+            disk = read_newest_log(disks)
             entries = list(disk.entries.between(0, disk.entries.last))
             disk.entries.truncate(0)
             for index, data in entries:
-                disk.entries.add(records.Entry(index, 2, records.NORMAL, b"" if b"/dropped" in data else data))
-            found = [event for event in events(disk) if event.key in truth]
+                disk.entries.add(records.RaftEntry(index, 2, records.NORMAL, b"" if b"/dropped" in data else data))
+            found = [event for event in read_events(disk) if event.key in truth]
     assert {event.key: event.revision for event in found} == truth
     assert [event.key for event in found if not event.exact] == [b"/pod/5"]
 
 
-def _exact(found: Iterator[Event]) -> set[tuple[int, bytes]]:
+def _exact(found: Iterator[LogEvent]) -> set[tuple[int, bytes]]:
     return {(event.revision, event.key) for event in found if event.exact}
 
 
 def test_marks() -> None:
     created, deleted = (b"k8s\0" + proto((2, proto((1, proto((field, proto((1, 5)))))))) for field in (8, 9))
-    assert (terminating(created), terminating(deleted)) == (False, True)
+    assert (is_terminating(created), is_terminating(deleted)) == (False, True)

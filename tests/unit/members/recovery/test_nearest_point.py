@@ -7,7 +7,7 @@ import pytest
 from runbook.members.recovery import moment
 
 TAKEN = 1_800_000_000
-WINDOW = moment.Window(100, 120, ((100, TAKEN + 1), (110, TAKEN + 3)))
+WINDOW = moment.RevisionWindow(100, 120, ((100, TAKEN + 1), (110, TAKEN + 3)))
 
 
 @pytest.mark.parametrize(
@@ -15,4 +15,4 @@ WINDOW = moment.Window(100, 120, ((100, TAKEN + 1), (110, TAKEN + 3)))
     [(moment.rfc3339(TAKEN + 1), None), (moment.rfc3339(TAKEN + 4), 110), ("99", None), ("121", 120)],
 )
 def test_the_nearest_point(until: str, revision: int | None) -> None:
-    assert moment.nearest(WINDOW, until) == revision
+    assert moment.find_nearest_revision(WINDOW, until) == revision

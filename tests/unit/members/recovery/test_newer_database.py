@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.election import elect, undisputed
+from runbook.members.recovery.election import elect, elect_undisputed
 from tests.unit.members.recovery.test_election import member
 
 
@@ -17,7 +17,7 @@ def hosts(**log):
 
 
 def test_a_whole_log_of_the_cluster_gives_way() -> None:
-    assert undisputed(hosts(configured=True)).winner == "m1"
+    assert elect_undisputed(hosts(configured=True)).winner == "m1"
 
 
 @pytest.mark.parametrize(

@@ -15,13 +15,13 @@ from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.requests import REVOKE
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import opened
-from runbook.members.recovery.sources import from_members
+from runbook.members.recovery.rebuild import open_database
+from runbook.members.recovery.sources import build_from_members
 from runbook.model.plan import Recovery
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from runbook.survey.cause import Cure
-from runbook.triage.member_data import judge
-from runbook.triage.way import Loss
+from runbook.triage.member_data import judge_disks
+from runbook.triage.way import LostWrites
 from tests.support.members import noted
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, Files, proto, put
@@ -110,14 +110,14 @@ def disks_of(place, hosts):
 
 def recover(place, *hosts, member="freshest"):
     with disks_of(place, hosts) as disks, (place / "built.db").open("w+b") as out:
-        return from_members(disks, Recovery(member=member), out)
+        return build_from_members(disks, Recovery(member=member), out)
 
 
 def triage(place, *hosts):
     with disks_of(place, hosts) as disks:
         for disk in disks:
             disk.read_log()
-        return judge(cluster("killed killed killed"), disks, {}, 0)
+        return judge_disks(cluster("killed killed killed"), disks, {}, 0)
 
 
 LOG, DATABASE, WHOLE, WIPED = Host("old", log=25), Host("old", database=25), Host("old", 25, 25), Host("old")
@@ -255,7 +255,7 @@ def test_the_overruled_member_is_named_also_if_the_others_need_no_restore(tmp_pa
     assert "passed-over" in dict(warnings(judged))
     serving = cluster("wiped up up", passed_over=judged.passed_over)
     way = decide(serving)[0]
-    assert (way.id, way.losses) == (Cure.REPLACE, (Loss("passed-over", ("m1",)),))
+    assert (way.id, way.losses) == (Cure.REPLACE, (LostWrites("passed-over", ("m1",)),))
 
 
 def test_a_majority_vouches_only_for_its_own_history(tmp_path):
@@ -267,7 +267,7 @@ def test_a_majority_vouches_only_for_its_own_history(tmp_path):
 def test_a_point_in_time_names_the_overruled_member_too(tmp_path):
     judged = replace(triage(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE), deletions=DELETED)
     way = next(way for way in decide(judged) if way.id is Cure.POINT)
-    assert Loss("passed-over", ("m1",)) in way.losses
+    assert LostWrites("passed-over", ("m1",)) in way.losses
 
 
 def test_a_short_log_does_not_put_its_database_into_a_history(tmp_path):
@@ -277,8 +277,8 @@ def test_a_short_log_does_not_put_its_database_into_a_history(tmp_path):
 
 def with_lost_writes(place, hosts):
     """Return the members that have a key which the built snapshot lacks."""
-    with (place / "built.db").open("rb") as built, scratch.room(0) as spool:
-        restored = {change.key.decode() for change in Keyspace(opened(built), spool).newest_first()}
+    with (place / "built.db").open("rb") as built, scratch.create_file(0) as spool:
+        restored = {change.key.decode() for change in Keyspace(open_database(built), spool).newest_first()}
     return {f"m{node}" for node, host in enumerate(hosts, 1) if host.writes - restored}
 
 

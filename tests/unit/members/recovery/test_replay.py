@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(params=EVERY)
 def series(request: pytest.FixtureRequest) -> str:
     try:
-        programs.etcd(None, request.param)
+        programs.find_etcd(None, request.param)
     except Unavailable as error:
         pytest.skip(error.message)
     return str(request.param)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from runbook.etcd_files.format.bolt_writer import write_snapshot
-from runbook.etcd_files.wal.records import sparse
+from runbook.etcd_files.wal.records import encode_message
 from tests.damage.formats import PAGE, Content
 from tests.damage.salvaging import salvaged
 from tests.damage.writer import alive
@@ -32,17 +32,19 @@ class History:
 
     def _write(self, key, value, expects, stored):
         created, changed, version = self.live.get(key, (self.revision + 1, 0, 0))
-        compare = sparse(0, 2, key, 0, 0, changed if expects is None else expects)
-        operation = sparse(0, sparse(key, value)) if value else sparse(0, 0, sparse(key))
-        self.requests.append(proto((6, sparse(compare, operation))))
+        compare = encode_message(0, 2, key, 0, 0, changed if expects is None else expects)
+        operation = (
+            encode_message(0, encode_message(key, value)) if value else encode_message(0, 0, encode_message(key))
+        )
+        self.requests.append(proto((6, encode_message(compare, operation))))
         if expects not in (None, changed):
             return
         self.revision += 1
         self.live[key] = (created, self.revision, version + 1)
-        entry = {revision(self.revision): sparse(key, *self.live[key], value or b"")}
+        entry = {revision(self.revision): encode_message(key, *self.live[key], value or b"")}
         if not value:
             del self.live[key]
-            entry = {revision(self.revision) + b"t": sparse(key)}
+            entry = {revision(self.revision) + b"t": encode_message(key)}
         if stored:
             self.entries |= entry
             self.applied = len(self.requests)

@@ -10,7 +10,7 @@ from runbook.base.errors import Refused
 from runbook.cluster.kubeadm_objects import PHASES
 from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.encryption import PROVIDERS, EncryptionKey, decrypt
-from runbook.etcd_files.wal.records import sparse
+from runbook.etcd_files.wal.records import encode_message
 from runbook.members.salvage import editing
 from tests.support.objects import typed
 from tests.unit.members.salvage.disks import History
@@ -109,10 +109,14 @@ def test_a_value_that_does_not_decode_is_left_out(tmp_path, byte):
 
 
 def test_an_edit_of_protobuf_changes_nothing_else():
-    owners = b"".join(sparse(*[0] * 12, sparse(0, 0, 0, uid)) for uid in (b"gone", b"there"))
-    owners += sparse(*[0] * 98, b"new")
-    volume = b"k8s\0" + sparse(sparse(b"v1", b"PersistentVolume"), sparse(owners, sparse(0, 0, 0, 0, b"Delete")))
-    found = decode(editing.annotated(editing.retained(editing.without_owners(volume, {"gone"})), "a", "b"))
+    owners = b"".join(encode_message(*[0] * 12, encode_message(0, 0, 0, uid)) for uid in (b"gone", b"there"))
+    owners += encode_message(*[0] * 98, b"new")
+    volume = b"k8s\0" + encode_message(
+        encode_message(b"v1", b"PersistentVolume"), encode_message(owners, encode_message(0, 0, 0, 0, b"Delete"))
+    )
+    found = decode(
+        editing.with_annotation(editing.with_retain_policy(editing.without_owners(volume, {"gone"})), "a", "b")
+    )
     edited = found.body
     assert found.unknown == [(".metadata.#99", b"new")]
     assert edited["metadata"] == {"ownerReferences": [{"uid": "there"}], "annotations": {"a": "b"}}

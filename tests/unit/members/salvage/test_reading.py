@@ -10,7 +10,7 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.salvage.build import salvage
-from runbook.members.salvage.notes import lines
+from runbook.members.salvage.notes import format_listing
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import parse_recovery
 from tests.damage.formats import PAGE
@@ -153,7 +153,7 @@ def test_a_comparison_with_the_revision_of_another_key_counts_as_failed(disk):
 
 
 def test_the_listing_is_whole_although_the_notes_are_not(disk, monkeypatch):
-    monkeypatch.setattr("runbook.members.salvage.notes._LISTED", 3)
+    monkeypatch.setattr("runbook.members.salvage.notes._MAX_LISTED", 3)
     values = [b"value %d" % number for number in range(10)]
     for number, value in enumerate(values):
         disk.put(f"pods/n/{number}", value)
@@ -167,4 +167,4 @@ def test_the_listing_is_whole_although_the_notes_are_not(disk, monkeypatch):
         *(f"stale  pods/n/{number}" for number in range(10)),
     }
     assert not any(" more" in line for line in account.listing)
-    assert sum("7 more" in line for line in lines(account.notes)) == 2
+    assert sum("7 more" in line for line in format_listing(account.notes)) == 2

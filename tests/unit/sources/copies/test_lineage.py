@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.revision_bump import beyond, enough
+from runbook.checks.preflight.revision_bump import sufficient_bump, unreachable_revision
 from runbook.etcd_files.format import lease_clock
-from runbook.sources.copies.copy import Copy, Kind, Presence, Raft, Writes
+from runbook.sources.copies.copy import Copy, CopyKind, ObjectRevisions, Presence, RaftPosition
 from runbook.sources.copies.lineage import Relation, has_more, relate
 from runbook.sources.copies.ranking import rank
 from runbook.sources.copies.search import Hit
 from runbook.survey.cause import Cure
 from runbook.triage import old_data
-from runbook.triage.run_records import Records
+from runbook.triage.run_records import SwapRecord
 from tests.support.inventories import packed
 from tests.unit.triage.sketches import changed, cluster, decide, report, work_of
 
@@ -22,14 +22,14 @@ BUMP = 10**9
 
 def copy(revision, index, objects, *, term=2, ids="ab", at="h", ca=b"ours", created=None, bumped_to=0, **more):
     """Each letter of ``ids`` is a member, and each of ``at`` an address. All history is compacted."""
-    writes = Writes(packed(objects), (), revision, packed(created or {}), bumped_to)
-    raft = Raft(index, term, "", frozenset(ids), frozenset(at))
+    writes = ObjectRevisions(packed(objects), (), revision, packed(created or {}), bumped_to)
+    raft = RaftPosition(index, term, "", frozenset(ids), frozenset(at))
     more = {"source": f"at-{revision}", "uid": "ours", "last_write": 5000} | more
     return Copy(revision=revision, writes=writes, raft=raft, authorities=frozenset([ca]), **more)
 
 
 OBJECTS = {"a": 10, "job": 990}
-MEMBER = copy(1000, 1100, OBJECTS, source="member://freshest", kind=Kind.MEMBER, presence=Presence.MEMBER)
+MEMBER = copy(1000, 1100, OBJECTS, source="member://freshest", kind=CopyKind.MEMBER, presence=Presence.MEMBER)
 LATER = copy(2000, 2200, OBJECTS | {"b": 1500})
 RESTORED = {"revision": BUMP + 1050, "index": 60, "ids": "xy", "bumped_to": BUMP + 1000}
 CASES = {
@@ -90,7 +90,7 @@ def test_forks_without_a_member_or_a_restore_are_rivals():
 @pytest.mark.parametrize("wrong_by", [-3600, 60, 3600, 10**8])
 def test_no_single_lease_dates_a_copy(wrong_by):
     then = time.time() - 86400
-    assert lease_clock.agreed([then + wrong_by, then, then - 2, then - 10**6]) == then
+    assert lease_clock.agreed_time([then + wrong_by, then, then - 2, then - 10**6]) == then
 
 
 @pytest.mark.parametrize(
@@ -98,17 +98,17 @@ def test_no_single_lease_dates_a_copy(wrong_by):
     [((), None), (("r",), None), (("r", "r/back-1"), "r"), (("r", "r/back-1", "r/back-2"), "r.back-1")],
 )
 def test_only_the_directory_that_a_rollback_has_brought_back_may_be_chosen(swaps, present):
-    records = Records.of([Hit(f"/var/lib/runs/{directory}/swapped", at=1) for directory in swaps])
+    records = SwapRecord.from_markers([Hit(f"/var/lib/runs/{directory}/swapped", modified_at=1) for directory in swaps])
     for tag in ("r", "r.back-1", "r.back-2"):
-        assert bool(records.left_behind(f"/var/lib/etcd/.{tag}.old/member")) == (tag != present)
+        assert bool(records.why_left_behind(f"/var/lib/etcd/.{tag}.old/member")) == (tag != present)
 
 
 def test_a_runs_snapshot_beats_the_backups_that_it_has_given_up_unless_they_went_on():
     staged = copy(1000, 1100, OBJECTS, source="host://m1/runs/r/snapshot.db")
-    records = Records.of([Hit("/runs/r/swapped", at=6000)])
-    assert rank(records.marked([LATER, staged])).chosen.source == staged.source
+    records = SwapRecord.from_markers([Hit("/runs/r/swapped", modified_at=6000)])
+    assert rank(records.mark_copies([LATER, staged])).chosen.source == staged.source
     for since in (copy(objects=OBJECTS, last_write=9000, **RESTORED), replace(LATER, last_write=9000)):
-        assert rank(records.marked([staged, since])).chosen == since
+        assert rank(records.mark_copies([staged, since])).chosen == since
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,7 @@ def test_a_runs_snapshot_beats_the_backups_that_it_has_given_up_unless_they_went
     [("stopped", "survivor"), ("stopped stopped silent", "survivor"), ("stopped silent silent", "restart")],
 )
 def test_data_that_went_back_is_not_simply_started(states, way):
-    why = old_data.against_a_start(cluster(states), MEMBER, rank([MEMBER, LATER]))
+    why = old_data.why_restore_is_needed(cluster(states), MEMBER, rank([MEMBER, LATER]))
     assert decide(cluster(states, needs_restore=why))[0].id == way
 
 
@@ -131,7 +131,7 @@ def restored(source, bump, objects, **more):
     return copy(source + bump + 50, 60, objects, bumped_to=source + bump, **{"ids": "xy"} | more)
 
 
-@pytest.mark.parametrize("bump", [BUMP, enough(2000, 1000), 2 * BUMP, beyond(1_800_000_000)])
+@pytest.mark.parametrize("bump", [BUMP, sufficient_bump(2000, 1000), 2 * BUMP, unreachable_revision(1_800_000_000)])
 def test_a_restore_continues_its_source_and_nothing_later_with_each_bump_of_runbook(bump):
     assert not has_more(MEMBER, restored(1000, bump, {"a": 10}))
     assert has_more(LATER, restored(990, bump, OBJECTS))
@@ -146,14 +146,16 @@ def test_without_dates_a_second_restore_by_hand_is_not_undone():
 
 
 def test_a_backup_of_what_a_rollback_has_discarded_is_only_named():
-    records = Records.of([Hit("/runs/r/swapped", at=4000), Hit("/runs/r/back-1/swapped", at=6000)])
+    records = SwapRecord.from_markers(
+        [Hit("/runs/r/swapped", modified_at=4000), Hit("/runs/r/back-1/swapped", modified_at=6000)]
+    )
     brought_back = replace(LATER, source="host://m1/runs/r/back-1/snapshot.db", last_write=3900)
     discarded = restored(1000, BUMP, OBJECTS | {"c": BUMP + 1010})
-    ranking = rank(records.marked([discarded, brought_back]))
+    ranking = rank(records.mark_copies([discarded, brought_back]))
     assert ranking.chosen.source == brought_back.source
     assert [newer.source for newer in ranking.newer] == [discarded.source]
     since = restored(2000, 2 * BUMP + 7, {"a": 10}, ids="vw", last_write=6001)
-    assert rank(records.marked([discarded, brought_back, since])).chosen == since
+    assert rank(records.mark_copies([discarded, brought_back, since])).chosen == since
 
 
 def test_the_end_of_each_history_comes_before_older_copies_so_that_it_gets_a_plan():

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.sources.copies.copy import Copy, Evidence, Kind, Writes
+from runbook.sources.copies.copy import Copy, CopyKind, ObjectRevisions, SetupEvidence
 from runbook.sources.copies.ranking import rank
 from tests.support.inventories import packed
 
@@ -13,7 +13,7 @@ BUMP = 10**9
 
 
 def copy(source, revision, day, objects, deleted=None, compacted=None, uid="ours", **more):
-    writes = Writes(packed(objects), packed(deleted or {}), revision if compacted is None else compacted)
+    writes = ObjectRevisions(packed(objects), packed(deleted or {}), revision if compacted is None else compacted)
     return Copy(source, revision=revision, last_write=day * 86400, uid=uid, writes=writes, **more)
 
 
@@ -28,9 +28,13 @@ CASES = {
     "the same at a higher revision": (copy("x", 300, 3, {"a": 10, "b": 90, "d": 110}), "x", ["tuesday"]),
     "an object is gone without a tombstone": (copy("x", 300, 3, {"a": 10, "b": 90}, {}, 0), "x", ["tuesday"]),
     "a restore that was given up": (copy("x", BUMP + 120, 1, {"a": 10, "b": 90, "d": BUMP + 110}), "tuesday", ["x"]),
-    "an empty cluster in use": (copy("x", 900, 3, {"z": 5}, uid="new", evidence=Evidence.WORKLOADS), "tuesday", []),
-    "kubeadm-config was deleted": (copy("x", 300, 3, {"c": 150}, evidence=Evidence.WORKLOADS), "x", []),
-    "everything was deleted": (copy("x", 300, 3, {}, evidence=Evidence.NONE), "tuesday", []),
+    "an empty cluster in use": (
+        copy("x", 900, 3, {"z": 5}, uid="new", evidence=SetupEvidence.WORKLOADS),
+        "tuesday",
+        [],
+    ),
+    "kubeadm-config was deleted": (copy("x", 300, 3, {"c": 150}, evidence=SetupEvidence.WORKLOADS), "x", []),
+    "everything was deleted": (copy("x", 300, 3, {}, evidence=SetupEvidence.NONE), "tuesday", []),
     "a stranger's file": (copy("x", 300, 3, {"c": 150, "d": 250}, withheld="owner"), "tuesday", ["x"]),
     "a person's choice": (replace(MONDAY, source="x", obeyed="named"), "x", ["tuesday"]),
     "damage": (copy("x", 300, 3, {"d": 250}, unusable="cut"), "tuesday", []),
@@ -42,11 +46,11 @@ def test_content_decides_in_any_order(third, chosen, newer):
     for copies in itertools.permutations([MONDAY, TUESDAY, third]):
         ranking = rank(copies)
         assert (ranking.chosen.source, [one.source for one in ranking.newer]) == (chosen, newer)
-        assert all(ranking.reason(one) for one in ranking.copies)
+        assert all(ranking.explain(one) for one in ranking.copies)
 
 
 def test_a_withheld_copy_cannot_make_the_others_look_empty():
-    own = replace(MONDAY, evidence=Evidence.WORKLOADS)
+    own = replace(MONDAY, evidence=SetupEvidence.WORKLOADS)
     assert rank([copy("planted", 900, 3, {}, uid="other", withheld="owner"), own]).chosen == own
 
 
@@ -58,7 +62,7 @@ def test_among_members_the_later_term_wins_and_equals_keep_their_order():
 
 def test_a_snapshot_that_was_saved_while_the_api_was_down_does_not_beat_the_member():
     stored = Copy("stored", revision=190, last_write=TUESDAY.last_write + 3600, by_clock=True)
-    ranking = rank([stored, replace(TUESDAY, kind=Kind.MEMBER)])
+    ranking = rank([stored, replace(TUESDAY, kind=CopyKind.MEMBER)])
     assert (ranking.chosen.source, ranking.newer) == ("tuesday", [])
 
 

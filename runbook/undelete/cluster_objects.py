@@ -12,7 +12,7 @@ from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import clients
 from runbook.cluster.commands import script
-from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Plan
@@ -20,7 +20,7 @@ from runbook.model.repairs import Undelete
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.undelete import parcel, scopes
-from runbook.undelete.item import NAMESPACE, Id, Item, id_of
+from runbook.undelete.item import NAMESPACE, ObjectId, ParcelItem, id_of
 
 LOOK, CREATE, CHANGE = (load(__file__, name, f"undelete.{name}") for name in ("LOOK", "CREATE", "CHANGE"))
 Ask = Callable[[Command], Result]
@@ -50,15 +50,15 @@ class Resource(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Live:
+class LiveObject:
     """An object in the cluster. ``body`` may have only the metadata."""
 
-    id: Id
+    id: ObjectId
     body: Json = field(repr=False)
 
     def get(self, path: str) -> Any:
         """Return a field, such as ``spec.volumeName``; None if it is not set."""
-        return at(self.body, tuple(path.split(".")))
+        return field_at(self.body, tuple(path.split(".")))
 
     @property
     def uid(self) -> str:
@@ -77,52 +77,52 @@ class Live:
 
 
 @dataclass
-class Sight:
+class ClusterObjects:
     """What one look has shown. ``created`` has the UIDs of this run's objects, by the items' words."""
 
-    items: list[Item] = field(default_factory=list)
+    items: list[ParcelItem] = field(default_factory=list)
     created: dict[str, str] = field(default_factory=dict)
     served: dict[str, Resource] = field(default_factory=dict)
-    live: dict[Id, Live] = field(default_factory=dict)
-    expected: list[Item] = field(default_factory=list)
+    live: dict[ObjectId, LiveObject] = field(default_factory=dict)
+    expected: list[ParcelItem] = field(default_factory=list)
     """What should exist, although the run does not create it."""
     managers: dict[str, str] = field(default_factory=dict)
     unsure: set[str] = field(default_factory=set)
     """The words of the items whose line in ``created`` may be lost."""
 
-    def lasting(self, object_id: Id) -> Live | None:
+    def find_lasting(self, object_id: ObjectId) -> LiveObject | None:
         """Return an object, unless it or its namespace is being deleted."""
         live = self.live.get(object_id)
-        namespace = self.live.get(Id(NAMESPACE, "", object_id.namespace))
+        namespace = self.live.get(ObjectId(NAMESPACE, "", object_id.namespace))
         is_dying = any(candidate and candidate.get("metadata.deletionTimestamp") for candidate in (live, namespace))
         return None if is_dying else live
 
-    def own(self, item: Item) -> Live | None:
+    def find_created(self, item: ParcelItem) -> LiveObject | None:
         """Return an item's object, if this run has created it."""
         live = self.live.get(item.id)
-        return live if live and live.uid == self.created.get(item.word) else None
+        return live if live and live.uid == self.created.get(item.script_name) else None
 
-    def of_kind(self, *kinds: str) -> list[Live]:
+    def of_kind(self, *kinds: str) -> list[LiveObject]:
         """Return the objects of these kinds."""
         return [live for live in self.live.values() if live.id.kind in kinds]
 
 
-def entries(plan: Plan) -> list[Undelete]:
+def undelete_entries(plan: Plan) -> list[Undelete]:
     """Return the plan's entries that undelete."""
     return [entry for entry in plan.repair if isinstance(entry, Undelete)]
 
 
 def is_partial(plan: Plan) -> bool:
     """Return True if the plan goes on without objects that cannot be read or created."""
-    return any(entry.partial for entry in entries(plan))
+    return any(entry.partial for entry in undelete_entries(plan))
 
 
 def host_of(plan: Plan, inputs: RunInputs) -> Target:
     """Return the host through whose API server the objects are created."""
-    return Target(plan, inputs, plan.node(entries(plan)[0].via))
+    return Target(plan, inputs, plan.node(undelete_entries(plan)[0].via))
 
 
-def through(hosts: Hosts, target: Target) -> Ask:
+def asker_for(hosts: Hosts, target: Target) -> Ask:
     """Return the function that asks this host one question."""
     return lambda command: hosts.ask({target.name: [command]})[target.name][0]
 
@@ -137,7 +137,7 @@ def look(target: Target, purpose: scopes.Purpose) -> Command:
     return _look(target, target.run_dir, purpose, "")
 
 
-def look_first(target: Target, items: Iterable[Item]) -> Command:
+def look_first(target: Target, items: Iterable[ParcelItem]) -> Command:
     """Return the question before a run. Its answer lacks the items."""
     return _look(target, "", "", "\n".join(scopes.lines(scopes.Purpose.CHECK, items)))
 
@@ -154,16 +154,16 @@ def _look(target: Target, *arguments: str) -> Command:
     )
 
 
-def answer(result: Result) -> str:
+def require_output(result: Result) -> str:
     """Return the output. Raises ParseError, which never quotes that."""
     if not result.ok:
         raise ParseError(replace(result, out="").tail(1) or f"kubectl has ended with the code {result.code}")
     return result.out
 
 
-def parsed(text: str) -> Sight:
+def parse_objects(text: str) -> ClusterObjects:
     """Parse the output of a look. Raises ParseError."""
-    view = Sight()
+    view = ClusterObjects()
     try:
         for line in filter(None, text.split("\n")):
             _parse_line(view, line.split("\t"))
@@ -172,10 +172,10 @@ def parsed(text: str) -> Sight:
     return view
 
 
-def _parse_line(view: Sight, fields: list[str]) -> None:
+def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
     match fields:
         case ["item", text]:
-            item = parcel.item_of(text)
+            item = parcel.parse_item(text)
             if item.left_out:
                 view.expected.append(item)
             else:
@@ -195,17 +195,17 @@ def _parse_line(view: Sight, fields: list[str]) -> None:
             if any(more):
                 meta["managedFields"] = json.loads(more[0])
             body = {"apiVersion": version, "kind": kind, "metadata": meta}
-            view.live.setdefault(id_of(body), Live(id_of(body), body))
+            view.live.setdefault(id_of(body), LiveObject(id_of(body), body))
         case ["whole", text]:
             full_body = json.loads(text)
             full_body["metadata"].pop("managedFields", None)
             full_body.get("spec", {}).pop("template", None)  # with the line above, most of the memory
-            view.live[id_of(full_body)] = Live(id_of(full_body), full_body)
+            view.live[id_of(full_body)] = LiveObject(id_of(full_body), full_body)
         case _:
             raise ValueError
 
 
-def listed_whole(ask: Ask, target: Target, path: str, revision: int = 0) -> Iterator[Json]:
+def list_objects(ask: Ask, target: Target, path: str, revision: int = 0) -> Iterator[Json]:
     """Yield the objects of a list, which is read in pages: as of a revision, or as it is now. Raises ParseError."""
     start: Json = {"resourceVersion": revision, "resourceVersionMatch": "Exact"} if revision else {}
     limit = _FIRST_PAGE
@@ -214,7 +214,7 @@ def listed_whole(ask: Ask, target: Target, path: str, revision: int = 0) -> Iter
         result = ask(Command(arguments, target.plan.timeouts.command, changes=False, large_output=True))
         if not revision and result.code == 1 and "(NotFound)" in result.err:  # that version is not served
             return
-        text = answer(result)
+        text = require_output(result)
         try:
             page = json.loads(text)
         except ValueError:

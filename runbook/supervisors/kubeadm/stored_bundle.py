@@ -12,18 +12,18 @@ from typing import IO, Any
 from runbook.base.text import listed, plural
 from runbook.etcd_files.format.content import Content
 from runbook.model.bundle import Bundle, File
-from runbook.sources.opening.opener import Opened
-from runbook.sources.selection import Found
+from runbook.sources.opening.opener import OpenedSnapshot
+from runbook.sources.selection import SelectedSnapshot
 from runbook.stores import bundles
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar, StoredBundle
-from runbook.supervisors.kubeadm import archived, comparison, control_plane, fit, needs
+from runbook.supervisors.kubeadm import archived_bundle, comparison, control_plane, fit, needs
 
 
-def for_new_machines(
+def read_for_new_machines(
     store: Store,
-    selected: Found,
+    selected: SelectedSnapshot,
     snapshot: IO[bytes],
     packed_with_it: Sequence[File],
     keys_for: Callable[[str], Sequence[Any]],
@@ -32,11 +32,11 @@ def for_new_machines(
 ) -> Bundle:
     """Return a stored bundle, or else one from a tar, which nobody has signed. ``keys_for`` gets the bundle's name."""
     try:
-        stored = bundles.nearest(store, selected.sidecar, signed_by)
+        stored = bundles.find_nearest(store, selected.sidecar, signed_by)
     except bundles.NoBundle:
         if signed_by:
             raise
-        return archived.read(store, selected, packed_with_it, snapshot)
+        return archived_bundle.read_bundle(store, selected, packed_with_it, snapshot)
     return read_completed(store, selected.sidecar, stored, keys_for(stored.name), signed_by, planned)
 
 
@@ -57,23 +57,23 @@ def read_completed(
     if not (sidecar and stored.is_incomplete):
         return bundle
     with contextlib.suppress(bundles.NoBundle, Unsealable):
-        other = bundles.read(store, bundles.nearest(store, replace(sidecar, bundle=None), signed_by), keys)
+        other = bundles.read(store, bundles.find_nearest(store, replace(sidecar, bundle=None), signed_by), keys)
         if not needs.has_components(bundle):  # manifests have their host's address, so they do not mix
             return other
-        is_same_cluster = comparison.same_cluster(bundle, other)
+        is_same_cluster = comparison.is_same_cluster(bundle, other)
         if planned:
             other = replace(other, files=tuple(file for file in other.files if file.path in planned))
-        completed = comparison.completed(bundle, other) if is_same_cluster else bundle
+        completed = comparison.complete_from(bundle, other) if is_same_cluster else bundle
         if completed != bundle:
             return replace(completed, name=f"{bundle.name} (completed from {other.name})")
     return bundle
 
 
-def first_that_fits(
+def find_first_that_fits(
     store: Store,
     candidates: Sequence[Sidecar],
     keys: Sequence[Any],
-    snapshot: Opened,
+    snapshot: OpenedSnapshot,
     signed_by: Sequence[str] = (),
     planned: Sequence[str] = (),
 ) -> tuple[Sidecar, Bundle] | None:
@@ -85,18 +85,18 @@ def first_that_fits(
     unplanned = None
     for sidecar in candidates:
         try:
-            bundle = read_completed(store, sidecar, bundles.nearest(store, sidecar), keys, signed_by, planned)
+            bundle = read_completed(store, sidecar, bundles.find_nearest(store, sidecar), keys, signed_by, planned)
         except Unsealable:
             continue
-        if fit.judge(bundle, snapshot.path, snapshot.content).faults:
+        if fit.compare_with_snapshot(bundle, snapshot.path, snapshot.content).faults:
             continue
-        if not planned or set(planned) == set(control_plane.of(bundle).files):
+        if not planned or set(planned) == set(control_plane.parse_control_plane(bundle).files):
             return sidecar, bundle
         unplanned = unplanned or (sidecar, bundle)
     return unplanned
 
 
-class State(StrEnum):
+class BundleState(StrEnum):
     """What a stored bundle is worth. The values are public."""
 
     COMPLETE = "complete"
@@ -107,31 +107,38 @@ class State(StrEnum):
 
 
 @dataclass(frozen=True)
-class Verdict:
-    """``saw`` is a sentence about the bundle; the others are as in :class:`fit.Fit`."""
+class BundleVerdict:
+    """``saw`` is a sentence about the bundle; the others are as in :class:`fit.BundleFit`."""
 
-    state: State
+    state: BundleState
     saw: str
     lacks: tuple[str, ...] = ()
     unproven: tuple[str, ...] = ()
 
 
-def judge(store: Store, stored: StoredBundle, keys: Sequence[Any], snapshot: Path, content: Content) -> Verdict:
+def judge_bundle(
+    store: Store, stored: StoredBundle, keys: Sequence[Any], snapshot: Path, content: Content
+) -> BundleVerdict:
     """Read the bundle, and compare it with its snapshot. Raises StoreTrouble, NotBolt and OSError."""
     try:
         bundle = bundles.read(store, stored, keys)
     except Unsealable as error:
-        return Verdict(State.UNREAD if isinstance(error, Locked) else State.DAMAGED, str(error))
-    bundle_fit = fit.judge(bundle, snapshot, content)
+        return BundleVerdict(BundleState.UNREAD if isinstance(error, Locked) else BundleState.DAMAGED, str(error))
+    bundle_fit = fit.compare_with_snapshot(bundle, snapshot, content)
     if bundle_fit.lacks:
-        return Verdict(
-            State.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(bundle_fit.lacks)}", bundle_fit.lacks
+        return BundleVerdict(
+            BundleState.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(bundle_fit.lacks)}", bundle_fit.lacks
         )
     if bundle_fit.faults:
-        return Verdict(State.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(bundle_fit.faults)}")
+        return BundleVerdict(BundleState.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(bundle_fit.faults)}")
     if bundle_fit.unproven:
-        return Verdict(
-            State.COMPLETE, f"the bundle is complete, but {'; '.join(bundle_fit.unproven)}", (), bundle_fit.unproven
+        return BundleVerdict(
+            BundleState.COMPLETE,
+            f"the bundle is complete, but {'; '.join(bundle_fit.unproven)}",
+            (),
+            bundle_fit.unproven,
         )
     files = plural(len(bundle.files), "file")
-    return Verdict(State.COMPLETE, f"the bundle is complete: {files}, with the CAs and keys of the snapshot's cluster")
+    return BundleVerdict(
+        BundleState.COMPLETE, f"the bundle is complete: {files}, with the CAs and keys of the snapshot's cluster"
+    )

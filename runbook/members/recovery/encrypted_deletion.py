@@ -10,8 +10,8 @@ import itertools
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed
-from runbook.etcd_files.format.object_names import RESTLESS, namespace_of
-from runbook.members.recovery.keyspace import Change, Keyspace
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, namespace_of
+from runbook.members.recovery.keyspace import KeyChange, Keyspace
 from runbook.model.object_name import ObjectName
 from runbook.model.recovery_report import RecoveryReport
 
@@ -21,16 +21,16 @@ _ADMISSION_LAG = 1000
 _MAX_SHOWN = 5
 
 
-def first_step(
-    keyspace: Keyspace, known: Change, first_revision: int, name: ObjectName, report: RecoveryReport
-) -> Change:
+def find_first_step(
+    keyspace: Keyspace, known: KeyChange, first_revision: int, name: ObjectName, report: RecoveryReport
+) -> KeyChange:
     """Return a change before which the object was not being deleted. Raises Refused if none can be shown.
 
     ``known`` is the earliest change known to belong to the deletion. The window begins at ``first_revision``.
     """
     earlier = (change for change in keyspace.newest_first() if change.key == known.key and change.name < known.name)
     versions = list(itertools.takewhile(lambda change: not change.deletes, earlier))
-    if versions[0].parsed().version == 1:
+    if versions[0].parse().version == 1:
         return known
     if known.revision <= first_revision:  # the caller refuses a moment outside the window
         return known
@@ -47,34 +47,34 @@ def first_step(
     return start
 
 
-def _find_first_step_of_namespace(keyspace: Keyspace, known: Change, versions: list[Change]) -> Change | None:
+def _find_first_step_of_namespace(keyspace: Keyspace, known: KeyChange, versions: list[KeyChange]) -> KeyChange | None:
     """Return the first update after the last creation in a namespace; None if the mark may be still earlier.
 
     The admission plugin NamespaceLifecycle lets nothing be created in a namespace that is marked.
     """
-    namespace, created, deletions = known.key.removeprefix(NAMESPACES), versions[0].parsed().created, []
+    namespace, created, deletions = known.key.removeprefix(NAMESPACES), versions[0].parse().created, []
     for change in keyspace.newest_first():
         if change.revision < known.revision and namespace in change.key and namespace_of(change.key) == namespace:
             if not change.deletes:
-                created = max(created, change.parsed().created)
-            elif not change.key.startswith(RESTLESS):
+                created = max(created, change.parse().created)
+            elif not change.key.startswith(CONSTANTLY_WRITTEN_KEYS):
                 deletions.append(change.revision)
     for start, before in itertools.pairwise([known, *versions]):
         if before.revision <= created:
             emptied = any(before.revision < revision < start.revision for revision in deletions)
-            may_be_marked = before.parsed().version > 1 and created - before.revision < _ADMISSION_LAG
+            may_be_marked = before.parse().version > 1 and created - before.revision < _ADMISSION_LAG
             return None if may_be_marked and emptied else start
     return None
 
 
-def _describe_choices(known: Change, versions: list[Change], first_revision: int, name: ObjectName) -> str:
+def _describe_choices(known: KeyChange, versions: list[KeyChange], first_revision: int, name: ObjectName) -> str:
     message = f"{name} is encrypted, so runbook cannot see which of its updates began the deletion"
     if not known.key.startswith(NAMESPACES):
         message += f"; if it had no finalizers, use until={known.revision - 1}"
     updates = [
         f"until={change.revision - 1}"
         for change in versions
-        if change.parsed().version > 1 and change.revision > first_revision
+        if change.parse().version > 1 and change.revision > first_revision
     ]
     if not updates:
         return f"{message}; the moment before its last update needs an older snapshot"

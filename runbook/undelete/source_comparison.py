@@ -8,37 +8,49 @@ from dataclasses import dataclass, field
 
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.step import Target
-from runbook.undelete import managers, sight
-from runbook.undelete.item import POD, Id, Item, addresses, annotations_digest, controller_of, digests, id_of, some
+from runbook.undelete import cluster_objects, managers
+from runbook.undelete.cluster_objects import ClusterObjects
+from runbook.undelete.item import (
+    POD,
+    ObjectId,
+    ParcelItem,
+    addresses_of,
+    annotations_digest,
+    controller_of,
+    digests,
+    id_of,
+    list_briefly,
+)
 from runbook.undelete.packing import clean
-from runbook.undelete.sight import Sight
 
 
 @dataclass
-class Account:
+class SourceComparison:
     """All objects are by their names. ``differing`` says how, and quotes no value but an address or a volume."""
 
-    back: list[str] = field(default_factory=list)
+    restored: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     differing: dict[str, str] = field(default_factory=dict)
-    own: list[str] = field(default_factory=list)
+    differing_created: list[str] = field(default_factory=list)
     """Those of them that the run has created."""
     unmanaged: list[str] = field(default_factory=list)
     """These lack their old field managers."""
 
     def differences(self) -> str:
         """Return the first differences, for a message."""
-        return some(f"{name} ({how})" for name, how in self.differing.items())
+        return list_briefly(f"{name} ({how})" for name, how in self.differing.items())
 
 
-def compared(view: Sight, items: Iterable[Item], ask: sight.Ask, target: Target) -> Account:
+def compare(
+    view: ClusterObjects, items: Iterable[ParcelItem], ask: cluster_objects.Ask, target: Target
+) -> SourceComparison:
     """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
     unseen = {item.id: item for item in items if not item.part}
-    comparison = Account()
-    replaced_uids = {item.uid for item in view.items if item.word in view.created}
+    comparison = SourceComparison()
+    replaced_uids = {item.uid for item in view.items if item.script_name in view.created}
     owner_uids: dict[str, set[str]] = {}
     for resource, path in _lists_for(view, unseen.values()):
-        for body in sight.listed_whole(ask, target, path):
+        for body in cluster_objects.list_objects(ask, target, path):
             metadata = body["metadata"]
             if id_of(body) not in unseen or metadata.get("deletionTimestamp"):
                 continue
@@ -47,16 +59,16 @@ def compared(view: Sight, items: Iterable[Item], ask: sight.Ask, target: Target)
             uid = metadata.get("uid", "")
             if uid != item.uid:
                 replaced_uids.add(item.uid)
-            _compare_object(comparison, item, body, resource, is_created=uid == view.created.get(item.word))
+            _compare_object(comparison, item, body, resource, is_created=uid == view.created.get(item.script_name))
     for name, uids in owner_uids.items():
         if uids & replaced_uids:
             comparison.differing[name] = "it points to its deleted owner, so Kubernetes may still delete it"
-    comparison.back = [name for name in comparison.back if name not in comparison.differing]
+    comparison.restored = [name for name in comparison.restored if name not in comparison.differing]
     comparison.missing = [str(object_id) for object_id in unseen]
     return comparison
 
 
-def _lists_for(view: Sight, items: Iterable[Item]) -> list[tuple[sight.Resource, str]]:
+def _lists_for(view: ClusterObjects, items: Iterable[ParcelItem]) -> list[tuple[cluster_objects.Resource, str]]:
     """Return the resource and the path of each list that is needed to see these items."""
     namespaces_by_kind: dict[tuple[str, str], set[str]] = defaultdict(set)
     for item in items:
@@ -70,7 +82,9 @@ def _lists_for(view: Sight, items: Iterable[Item]) -> list[tuple[sight.Resource,
     return lists
 
 
-def _compare_object(comparison: Account, item: Item, body: Json, resource: sight.Resource, *, is_created: bool) -> None:
+def _compare_object(
+    comparison: SourceComparison, item: ParcelItem, body: Json, resource: cluster_objects.Resource, *, is_created: bool
+) -> None:
     """Add one object to the comparison. This strips its ``body``."""
     name = str(item.id)
     if is_created and item.managers and managers.is_pending(body):
@@ -80,16 +94,16 @@ def _compare_object(comparison: Account, item: Item, body: Json, resource: sight
     clean(resource.in_etcd, body)
     difference = _describe_difference(item, body, is_created=is_created)
     if not difference and not is_detached:
-        comparison.back.append(name)
+        comparison.restored.append(name)
         return
     comparison.differing[name] = difference or "owners"
     if is_created:
-        comparison.own.append(name)
+        comparison.differing_created.append(name)
 
 
-def _describe_difference(item: Item, body: Json, *, is_created: bool) -> str:
-    if item.addresses and item.addresses != addresses(body):
-        return f"has {some(addresses(body))} instead of {some(item.addresses)}"
+def _describe_difference(item: ParcelItem, body: Json, *, is_created: bool) -> str:
+    if item.addresses and item.addresses != addresses_of(body):
+        return f"has {list_briefly(addresses_of(body))} instead of {list_briefly(item.addresses)}"
     if item.volume:
         volume = body.get("spec", {}).get("volumeName")
         if volume != item.volume:
@@ -98,18 +112,18 @@ def _describe_difference(item: Item, body: Json, *, is_created: bool) -> str:
     fields = sorted({name for name, _ in digests(body).items() ^ item.digests.items()})
     if not is_created and item.annotations not in ("", annotations_digest(body)):
         fields.append("annotations")
-    return some(fields)
+    return list_briefly(fields)
 
 
-def not_made(view: Sight) -> list[Item]:
+def find_not_recreated(view: ClusterObjects) -> list[ParcelItem]:
     """Return what a controller should have by now, and has not. A new name may stand in for an old one."""
     awaited = [*view.expected, *(item for item in view.items if item.part)]
     known = {item.id for item in (*awaited, *view.items)}
-    others = (live for live in view.live.values() if live.id not in known and view.lasting(live.id))
+    others = (live for live in view.live.values() if live.id not in known and view.find_lasting(live.id))
     spare = Counter(_slot(live.id, live.owners) for live in others)
     missing = []
     for item in awaited:
-        if view.lasting(item.id):
+        if view.find_lasting(item.id):
             continue
         slot = _slot(item.id, item.owners)
         if spare[slot] and item.owners and (item.id.kind == POD or not item.part):
@@ -119,7 +133,7 @@ def not_made(view: Sight) -> list[Item]:
     return missing
 
 
-def _slot(object_id: Id, owners: list[Json]) -> tuple[object, ...]:
+def _slot(object_id: ObjectId, owners: list[Json]) -> tuple[object, ...]:
     controller = controller_of(owners)
     name = "" if controller.get("kind") == POD else controller.get("name")  # the pod may have a new name itself
     return object_id.kind, object_id.namespace, controller.get("kind"), name

@@ -6,27 +6,27 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from runbook.base.text import listed, some
+from runbook.base.text import list_first_few, listed
 from runbook.etcd_files.format.object_names import kind_of, name_of
-from runbook.etcd_files.wal.writes import shown
+from runbook.etcd_files.wal.writes import printable_key
 
-NAMES = 20
+MAX_NAMES = 20
 """Objects that one note lists."""
 BUILT_EARLIER = "built-earlier"
 """The note of a snapshot that an earlier command has built. The disks may have changed since."""
 
 
-def names(keys: Iterable[bytes]) -> list[str]:
+def printable_names(keys: Iterable[bytes]) -> list[str]:
     """Return printable names of objects."""
-    return [shown(name_of(key)) for key in keys]
+    return [printable_key(name_of(key)) for key in keys]
 
 
-def by_kind_and_name(keys: Sequence[bytes]) -> str:
+def describe_by_kind(keys: Sequence[bytes]) -> str:
     """Count objects by kind, and name some. Rare kinds come first, so that pods do not hide a namespace."""
     kinds = Counter(map(kind_of, keys))
-    first = names(sorted(keys, key=lambda key: kinds[kind_of(key)])[:NAMES])
-    counts = listed(f"{shown(kind.encode())} {count}" for kind, count in kinds.most_common(NAMES))
-    return f"{counts} ({some(first, NAMES, total=len(keys))})"
+    first = printable_names(sorted(keys, key=lambda key: kinds[kind_of(key)])[:MAX_NAMES])
+    counts = listed(f"{printable_key(kind.encode())} {count}" for kind, count in kinds.most_common(MAX_NAMES))
+    return f"{counts} ({list_first_few(first, MAX_NAMES, total=len(keys))})"
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class PassedOver:
     names: tuple[str, ...] = ()
     loses: str = ""
 
-    def joined(self, other: PassedOver) -> PassedOver:
+    def merge(self, other: PassedOver) -> PassedOver:
         """Return the members and the losses of both."""
         everyone = tuple(dict.fromkeys((*self.names, *other.names)))
         return PassedOver(everyone, "; ".join(loss for loss in (self.loses, other.loses) if loss))
