@@ -189,6 +189,7 @@ def load_plan_argument(argument: str, command: str, tell: Tell) -> Backup:
 
 
 def plan_needed_error(argument: str, command: str) -> UsageError:
+    """Return the error for a store's URL where a command needs a backup plan."""
     return UsageError(
         f"{mask_input(argument)} is the URL of a store, but {command} needs a backup plan",
         reference="backup-plan-needed",

@@ -12,7 +12,7 @@ from runbook.sources.opening.opener import open_snapshot
 
 
 class Inspection:
-    """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``why_unchecked`` says why they are not.
+    """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``why_unchecked`` is set.
 
     No trouble with this machine's disk stops the backup, unless the look is ``required``, because nothing else shows
     the ``revision``. With ``off_disk``, the copy is in memory if it fits there.

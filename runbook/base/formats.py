@@ -66,6 +66,6 @@ def parse_release(version: object) -> tuple[int, ...]:
 
 
 def describe_later_writer(version: object) -> str:
-    """Like :meth:`Format.describe_if_later`, for a file that has a known format but values that this program does not know."""
+    """Like :meth:`Format.describe_if_later`, for a file of a known format with unknown values."""
     is_newer = parse_release(version) > parse_release(__version__)
     return f"from a later release of runbook ({version}; this is {__version__})" if is_newer else ""

@@ -74,7 +74,7 @@ def refuses_snapshot(server: tuple[int, int], snapshot: tuple[int, int]) -> bool
 
 
 def recommended_version(version: Version) -> Version:
-    """Return a version of the series without any bug in :data:`KNOWN_BUGS`, from which etcd supports the next upgrade."""
+    """Return a version of the series without :data:`KNOWN_BUGS`, from which etcd supports the next upgrade."""
     if version >= (3, 7, 0):
         return version
     return (3, 6, 11) if version[:2] == (3, 6) else (3, 5, 26)

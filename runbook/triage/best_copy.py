@@ -85,7 +85,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
 
 
 def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> ClusterFacts:
-    """Take from the result of :func:`with_ranked_copies` only what concerns a cluster that keeps its data, if it may."""
+    """Take from :func:`with_ranked_copies` only what concerns a cluster that keeps its data, if it may."""
     is_behind = ranked.needs_restore or ranked.copies_newer_than(cluster.survivor)
     if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
         return cluster

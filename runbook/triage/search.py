@@ -32,7 +32,7 @@ from runbook.triage.disk_copies import SetAsideDirectory
 
 @dataclass
 class CopySearch:
-    """``visits`` and ``facts`` are of all hosts that ``hosts`` can ask, and ``exit_stack`` closes further connections."""
+    """``visits`` and ``facts`` cover all that ``hosts`` can ask. ``exit_stack`` closes further connections."""
 
     given: SnapshotCandidate
     seen: Sequence[HostFacts]

@@ -44,7 +44,7 @@ def member_statuses(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
 
 
 def view_questions(target: Target) -> list[Command]:
-    """Return the questions for :func:`parse_cluster_view`. They are patient, because a slow peer must not count as dead."""
+    """Return the questions for :func:`parse_cluster_view`. They are patient: a slow peer is not a dead one."""
     return [with_longer_timeout(member_list_question(target)), with_longer_timeout(all_statuses_question(target))]
 
 

@@ -43,7 +43,7 @@ class RunningKeys:
 
 
 def parse_live_keys(result: Result, identifying: Sequence[Result] = ()) -> RunningKeys | None:
-    """Parse the answers to :func:`key_listing_question` and :func:`cluster_identity_questions`; None if this host's etcd does not answer."""
+    """Parse the listing of keys and the cluster's identity; None if this host's etcd does not answer."""
     rows, why = key_listing.parse_lines(result)
     if why:
         return RunningKeys(why=why)
@@ -99,7 +99,7 @@ def cluster_identity_questions(target: Target, prefix: str) -> list[Command]:
 
 
 def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
-    """Put the questions of :func:`cluster_identity_questions`, and return the results for ``identity_keys.parse_identity``."""
+    """Ask for the cluster's identity, and return the results for ``identity_keys.parse_identity``."""
     namespace, config = questions
     answers = yield {"namespace": namespace, "config": config}
     return answers["namespace"], answers["config"]
@@ -107,7 +107,7 @@ def ask_identity(questions: Sequence[Command]) -> Collecting[Sequence[Result]]:
 
 @dataclass(frozen=True)
 class KeyListing:
-    """A member's answers to :func:`key_listing_question` and, if it has listed keys, to :func:`cluster_identity_questions`."""
+    """A member's listing of keys and, if it has listed any, its answers about the cluster's identity."""
 
     keys: Result
     identity: Sequence[Result] = ()

@@ -252,7 +252,7 @@ def _describe_gap_on_other_members(
 
 
 def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> LossAtStop | None:
-    """Count the loss of members that were stopped in good order. Return None for all others: they need :func:`count_loss`.
+    """Count the loss of members that were stopped in good order. Others give None, and need :func:`count_loss`.
 
     All members are of one cluster and stopped at about the same entry, the snapshot is of their history, and one
     database has every write of every log. Then there is nothing to elect or to replay, and no log has to travel.

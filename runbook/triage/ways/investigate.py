@@ -40,14 +40,16 @@ class Investigate(WayRule):
     def as_last_answer(self, situation: Situation) -> Way:
         """Return the way for a cluster for which no other one can be recommended."""
         remark = "the evidence supports no repair and no restore"
-        if is_salvage_the_only_option(situation) and not describe_unverified_data(situation.cluster):
+        unverified_data = describe_unverified_data(situation.cluster)
+        if is_salvage_the_only_option(situation) and not unverified_data:
             remark = "only damaged data is known"
         if situation.cluster.undecided:
             remark = "the copies are of several histories, and nothing shows which one the cluster ran last"
-        why = f"{remark}: {describe_unverified_data(situation.cluster) or join_evidence(situation.faults) or describe_blind_spot(situation)}"
+        reason = unverified_data or join_evidence(situation.faults) or describe_blind_spot(situation)
+        why = f"{remark}: {reason}"
         return replace(
             self._offer_with_outage(situation.cluster, Rank.OTHERWISE, why),
-            remark=why if describe_unverified_data(situation.cluster) else remark,
+            remark=why if unverified_data else remark,
         )
 
     def _offer_with_outage(self, cluster: ClusterFacts, rank: Rank, why: str) -> Way:

@@ -36,7 +36,7 @@ def printing_notices(stream: TextIO, says: Callable[[], str] | None = None) -> I
 
 
 def showing_activity(stream: TextIO, doing: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
-    """Like :func:`printing_notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
+    """Like :func:`printing_notices`, but without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
 
     def describe_wait() -> str:
