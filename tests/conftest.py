@@ -22,7 +22,7 @@ from tests.examples import PROFILE, examples
 from tests.waits import set_waits
 
 pytest_plugins = ["tests.targets", "tests.long.plugin", "tests.support.kubeconfigs"]
-pytest.register_assert_rewrite("tests.support.golden")
+pytest.register_assert_rewrite("tests.support")
 from tests.support.golden import golden  # noqa: E402 - after the line above, so that differences are shown
 
 signal.signal(signal.SIGINT, signal.default_int_handler)

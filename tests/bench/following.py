@@ -14,8 +14,8 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import Client, client_context
-from tests.lab.test_follow import following, metric, shipped
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.lab_backups import Keeper
+from tests.support.lab_follower import following, metric, shipped
 from tests.support.members import b64
 
 RATE, SECONDS, WRITERS, VALUE = 200, 60, 50, 2048

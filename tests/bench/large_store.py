@@ -18,7 +18,7 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.members.followed import restoring
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.lab_backups import Keeper
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import Answer, MockStore, Request, serving
 

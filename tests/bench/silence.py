@@ -11,7 +11,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.view.progress import waiting
 from tests.lab.kit import Desk
-from tests.lab.test_terminal import QUESTION, typed_run
+from tests.support.terminal_run import QUESTION, typed_run
 
 
 def main(mib: int) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from tests.bench.recovery import fill
 from tests.lab.kit import Desk
-from tests.lab.test_recovery import kill_etcd
+from tests.support.lab_recovery import kill_etcd
 
 RELEASED = "9968abf"
 ROOT = Path(__file__).parents[2]

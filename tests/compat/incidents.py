@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from tests.compat.responder import Responder
 from tests.lab.addresses import move
 from tests.lab.repairkit import MANIFESTS, plan, restore_alone
-from tests.lab.test_undelete import delete, open_shop
+from tests.support.lab_shop import delete, open_shop
 
 FORMER = "/etc/kubernetes/manifests.old"
 NEW_ADDRESS = "10.0.1.20"

@@ -4,31 +4,11 @@ import pytest
 
 from tests.compat.releases import WITH_REPAIRS
 from tests.compat.responder import Responder
-from tests.faults.triage.damage import takes_writes
 from tests.lab.repairkit import LEFT, finish, members, plan, writing
+from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 
 pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)]
 RENEWED = ("m1", "m2")
-FILES = "find /etc/kubernetes /etc/systemd/system -type f -exec cksum {} + | sort"
-
-
-def kill_after(at, release, file, step):
-    at.killed(release, ("run", file, "--yes"), {"event": "step", "step": step, "to": "DONE"})
-
-
-def assert_whole(at):
-    at.lab.wait_healthy(180)
-    for node in at.lab.nodes:
-        takes_writes(at, node.name)
-    at.assert_old(at.least)
-    assert {name for name, member in members(at).items() if not member.get("isLearner")} == {"m1", "m2", "m3"}
-
-
-def certificate(at, host):
-    """Return the serial number of the API server's certificate. Fails unless the server presents the one on disk."""
-    served = at.sh(host, f"openssl s_client -connect {at.lab.host(host).ip}:6443 | openssl x509 -noout -serial")
-    assert served == at.sh(host, "openssl x509 -noout -serial -in /etc/kubernetes/pki/apiserver.crt")
-    return served
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, mentions
-from tests.lab.test_other_hosts_env import LOGIN
+from tests.support.login_environments import LOGIN
 
 DATA = "/var/lib/etcd"
 WAL = "/var/lib/etcd-wal/wal"

@@ -8,7 +8,7 @@ from functools import partial
 from runbook.checks.preflight.members import ADD_MEMBER
 from tests.faults.kit import Row
 from tests.lab.kit import mentions
-from tests.lab.test_other_hosts_pods import Pod, edit, put
+from tests.support.lab_pod_edits import Pod, edit, put
 
 
 def frozen(row: Row, host: str, change: Callable[[Pod], None]) -> Callable[[], None]:

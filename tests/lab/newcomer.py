@@ -17,7 +17,7 @@ from runbook.lab import Lab
 from runbook.lab.handle import OPERATOR
 from runbook.lab.layout import Host
 from tests.lab.conftest import eventually
-from tests.lab.test_ssh_configurations import POLICY, RED_HAT
+from tests.support.ssh_policies import POLICY, RED_HAT
 
 HOSTS = ("--host", "cp1", "--host", "cp2", "--host", "cp3")
 SSHD_CONFIG = "/etc/ssh/sshd_config"

@@ -16,9 +16,9 @@ import pytest
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
-from tests.lab import test_checks_lab as kit
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
+from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
 from tests.support.slow_line import slow_line
 from tests.waits import set_waits

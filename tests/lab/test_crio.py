@@ -8,7 +8,7 @@ import pytest
 from tests.lab import crio, systems
 from tests.lab.kit import Desk
 from tests.lab.repairkit import on
-from tests.lab.test_stock_layouts import triage
+from tests.support.stock_layouts import triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 PKI = "/etc/kubernetes/pki/etcd"

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.test_drill import Cluster
-from tests.lab.test_drill import cluster as cluster
+from tests.support.drill_cluster import Cluster
+from tests.support.drill_cluster import cluster as cluster
+from tests.support.drill_tools import tools
 from tests.support.drills import Drills
 from tests.support.network_watch import Seen, watched
 from tests.unit.drill.conftest import drills as drills
-from tests.unit.drill.test_run import tools
 
 pytestmark = pytest.mark.lab
 

@@ -15,7 +15,7 @@ import pytest
 from runbook.lab import Lab, toolchain
 from runbook.lab.programs import cache_dir
 from tests.lab.kit import BUMP, Desk, mentions
-from tests.lab.test_restore import begins
+from tests.support.journal_commands import begins
 from tests.support.series import BUILT
 
 pytestmark = pytest.mark.lab

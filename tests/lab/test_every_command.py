@@ -13,7 +13,7 @@ from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
 from tests.lab.kit import BUMP
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.lab_backups import Keeper
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 

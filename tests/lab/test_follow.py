@@ -2,44 +2,21 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
-import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from runbook.backup.follow.service import METRICS
 from runbook.lab import Lab
-from runbook.lab.errors import LabError
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP
-from tests.lab.test_recovery import kill_etcd, notes
-from tests.lab.test_snapshot_save import Keeper
-from tests.lab.test_snapshot_stores import Shipper, place
+from tests.support.lab_backups import Keeper
+from tests.support.lab_follower import _put, following, metric, shipped
+from tests.support.lab_recovery import kill_etcd, notes
+from tests.support.lab_stores import Shipper, place
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
-
-
-@contextlib.contextmanager
-def following(desk: Keeper) -> Iterator[subprocess.Popen[str]]:
-    """Ends with SIGKILL."""
-    process = desk.popen("snapshot", "follow", desk.backup)
-    try:
-        yield process
-    finally:
-        process.kill()
-        print(process.communicate()[1])
-
-
-def metric(desk: Keeper, name: str) -> float:
-    return METRICS.read(METRICS.file(desk.home, "test")).get(name, 0)
-
-
-def shipped(desk: Keeper, host: str) -> None:
-    revision = desk.revision(host)
-    eventually("the store has the revision", lambda: metric(desk, "revision") >= revision)
 
 
 def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
@@ -99,12 +76,6 @@ def test_the_follower_survives_a_restore(fresh_lab: Callable[..., Lab], tmp_path
         shipped(desk, "m1")
         assert (process.poll(), metric(desk, "revision") > BUMP) == (None, True)
     assert [(one["suspect"], one["segments"] > 0) for one in desk.listed()["snapshots"]] == [("", True)] * 2
-
-
-def _put(desk: Keeper, host: str) -> str:
-    with contextlib.suppress(LabError):
-        return desk.etcdctl(host, "put", "era", "kept")
-    return ""
 
 
 def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:

@@ -12,9 +12,9 @@ import yaml
 from runbook.backup import metrics
 from tests.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.kubeadm_host import pod
-from tests.unit.checks.test_admission_webhooks import FAILURE, SUSPEND, webhook
+from tests.support.lab_backups import Keeper
 
 pytestmark = pytest.mark.lab
 POLICY = "/etc/kubernetes/pki/audit.yaml"

@@ -18,8 +18,8 @@ from runbook.drill.game_day.faults import FAULTS, choose_scenario
 from runbook.drill.record import Json
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
-from tests.lab.test_drill import Cluster
-from tests.lab.test_drill import cluster as cluster
+from tests.support.drill_cluster import Cluster
+from tests.support.drill_cluster import cluster as cluster
 from tests.support.drills import Drills
 from tests.support.events import check_events
 from tests.support.network_watch import watched

@@ -26,7 +26,10 @@ from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.lab.kit import mentions
 from tests.patience import patient
+from tests.support import known_hosts_file
 from tests.waits import set_waits
+
+hosts_file = known_hosts_file.hosts_file
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
@@ -45,11 +48,6 @@ def cause(answer: Result) -> HostFailureCause | None:
 def seen_key(bench: Bench) -> tuple[str, bytes]:
     kind, blob = bench.host_key().split()
     return kind, base64.b64decode(blob)
-
-
-@pytest.fixture
-def hosts_file(tmp_path: Path) -> Path:
-    return tmp_path / "known hosts"
 
 
 # --- host keys ------------------------------------------------------------------------------------------------------

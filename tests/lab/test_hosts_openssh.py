@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab import hosts_kit, test_hosts_upload
+from tests.lab import hosts_kit
 from tests.lab.test_hosts_act import *  # noqa: F403 - pytest collects them here too
 from tests.lab.test_hosts_connect import (  # noqa: F401
-    hosts_file,
     test_a_connection_that_breaks_is_asked_once_more,
     test_a_host_whose_sshd_hangs_is_given_up,
     test_a_link_that_dies_is_noticed_in_seconds_and_what_was_answered_counts,
@@ -31,10 +30,12 @@ from tests.lab.test_hosts_upload import (  # noqa: F401
     test_from_one_nodes_disk_to_another_and_to_itself,
     test_small_ones_to_all_hosts_as_any_user,
 )
+from tests.support import lab_uploads
+from tests.support.known_hosts_file import hosts_file  # noqa: F401
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 TRANSPORT = "openssh"
-bench, quiet_lab, large = hosts_kit.bench, hosts_kit.quiet_lab, test_hosts_upload.large
+bench, quiet_lab, large = hosts_kit.bench, hosts_kit.quiet_lab, lab_uploads.large
 
 
 @pytest.fixture

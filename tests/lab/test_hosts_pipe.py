@@ -19,17 +19,18 @@ from runbook.hosts.upload import Delivery
 from runbook.model.step import Result, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import HostFailureCause
-from tests.lab import hosts_kit, test_hosts_upload
+from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
-from tests.lab.test_hosts_upload import DEST, large_sha, one, only_a_part, there, wait_for_half
 from tests.patience import patient
+from tests.support import lab_uploads
+from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
 from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
 quiet_lab = hosts_kit.quiet_lab
-large = test_hosts_upload.large
+large = lab_uploads.large
 
 
 def children() -> list[str]:

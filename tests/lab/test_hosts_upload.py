@@ -16,32 +16,20 @@ from runbook.model.step import Command, Result, Upload
 from runbook.model.transport import Claim
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, do, meanwhile
+from tests.support import lab_uploads
+from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
 from tests.waits import set_waits
+
+large = lab_uploads.large
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
 quiet_lab = hosts_kit.quiet_lab
-DEST = f"{RUN_DIR}/it's the file"
 SMALL = os.urandom(300_000)
 
 
 def sha(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
-
-
-@pytest.fixture(scope="module")
-def large(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """200 MiB: enough to be cut in the middle, and above the size that gets a process of its own."""
-    path = tmp_path_factory.mktemp("large") / "the snapshot.db"
-    with path.open("wb") as file:
-        for _ in range(200):
-            file.write(os.urandom(1 << 20))
-    return path
-
-
-def large_sha(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @pytest.fixture(params=["ssh", "interpreter"])
@@ -56,22 +44,6 @@ def way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     else:
         monkeypatch.setattr(ssh_upload, "deliver_with_ssh", lambda *_: None)
     return str(request.param)
-
-
-def there(bench: Bench, host: str = "m1") -> list[str]:
-    """Everything that an upload could have left beside the wrapper's own files, and a file's own note of its proof."""
-    names = bench.sh(f"ls -A {RUN_DIR}", host).splitlines()
-    notes = [f"{n}.proven" for n in names]
-    return [n for n in names if n not in ("commands", "epoch", "epoch.lock", "format", "lock", "running", *notes)]
-
-
-def only_a_part(bench: Bench, host: str = "m1") -> bool:
-    """Nothing is there but what the next attempt continues."""
-    return all(name.endswith(".part") for name in there(bench, host))
-
-
-def one(bench: Bench, upload: Upload, user: str = "ops", host: str = "m1") -> Result:
-    return bench.connect(host, user=user).act({host: [upload]}, bench.key(), ListRecorder())[host]
 
 
 def test_small_ones_to_all_hosts_as_any_user(bench: Bench, tmp_path: Path) -> None:
@@ -140,14 +112,6 @@ def test_a_mismatch_leaves_nothing_and_says_where_the_fault_is(bench: Bench, lar
 
 def test_a_mismatch_of_a_small_one_too(bench: Bench) -> None:
     refused(bench, Upload(DEST, "0" * 64, content=SMALL), sha(SMALL))
-
-
-def wait_for_half(bench: Bench) -> None:
-    """Until the host has received a good part of the large file."""
-    # asked in one loop there: to start a shell for each look takes too long on a busy machine
-    much = f"[ $(stat -c %s {RUN_DIR}/*.part 2>/dev/null || echo 0) -gt 20000000 ]"
-    look = f"for i in $(seq 600); do {much} && exit 0; sleep 0.05; done; exit 1"
-    assert bench.lab.exec("m1", ["sh", "-c", look]).returncode == 0, "nothing came"
 
 
 def test_a_connection_cut_in_the_middle_is_made_again_and_the_file_comes(bench: Bench, large: Path, way: str) -> None:

@@ -14,7 +14,7 @@ from runbook.lab import Lab
 from tests.faults.kit import begins
 from tests.lab.conftest import NAME, eventually
 from tests.lab.repairkit import on
-from tests.lab.test_layouts import Operator
+from tests.support.lab_operator import Operator
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 MANIFESTS = "/etc/kubernetes/manifests"

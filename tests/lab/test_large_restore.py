@@ -13,8 +13,8 @@ from runbook.cluster import node_listing
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load
 from tests.lab.kit import Desk
-from tests.lab.test_snapshot_save import Keeper
 from tests.support import production_data, slow_line
+from tests.support.lab_backups import Keeper
 from tests.support.ssh_bytes import SshBytes
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]

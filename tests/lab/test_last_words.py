@@ -12,7 +12,7 @@ from runbook.lab import Lab
 from tests.lab.conftest import NAME
 from tests.lab.kit import Desk, mentions
 from tests.lab.proofkit import sh
-from tests.lab.test_restore import ends
+from tests.support.journal_commands import ends
 
 pytestmark = pytest.mark.lab
 

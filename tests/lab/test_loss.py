@@ -12,7 +12,7 @@ from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
 from runbook.runs.journal import Line
 from tests.lab.kit import Desk, enlarged
-from tests.lab.test_recovery import kill_etcd
+from tests.support.lab_recovery import kill_etcd
 
 pytestmark = pytest.mark.lab
 PRECIOUS, ACCOUNT = "/registry/secrets/default/precious", "/registry/serviceaccounts/default/revoked"

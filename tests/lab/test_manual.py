@@ -10,31 +10,13 @@ import pytest
 import yaml
 
 from tests.support import webhook_server
+from tests.support.manual_labs import LABS
 from tests.tutorial import scenes
 from tests.tutorial.reader import OUTDATED, Reader
 from tests.tutorial.shell import COLUMNS, LINES
 from tools.docs import FOLDER
 
 pytestmark = pytest.mark.lab
-LABS = {
-    "install": {"nodes": 3},
-    "incident": {"nodes": 3},
-    "incident:gone": {"nodes": 3},
-    "incident:split": {"nodes": 3},
-    "restore": {"nodes": 3},
-    "restore:until": {"nodes": 1},
-    "resume": {"nodes": 3},
-    "repairs": {"nodes": 3},
-    "repairs:renew": {"nodes": 1},
-    "repairs:revert": {"nodes": 1},
-    "repairs:readdress": {"nodes": 1},
-    "backups": {"nodes": 1},
-    "team": {"nodes": 3},
-    "other-clusters": {"nodes": 1, "api_hosts": 1},
-    "other-clusters:fresh": {"nodes": 1},
-    "other-clusters:salvage": {"nodes": 1},
-}
-"""The lab of each page, or of ``PAGE:STORY``."""
 
 
 @pytest.mark.timeout(1200)

@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from tests.lab.kit import Desk
-from tests.lab.test_stock_layouts import login
+from tests.support.stock_layouts import login
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 

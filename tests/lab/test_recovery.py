@@ -19,9 +19,9 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from tests.lab.kit import BUMP, Desk, enlarged
 from tests.lab.moments import PARTS
+from tests.support.lab_recovery import NAMESPACE, VALUE, kill_etcd, notes
 
 pytestmark = pytest.mark.lab
-NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
 MANY_WRITES = """
 import http.client, ssl
 pki = "/etc/kubernetes/pki/etcd/"
@@ -34,18 +34,8 @@ for _ in range(300):
 """
 
 
-def notes(desk: Desk) -> dict[str, Any]:
-    return {note["id"]: note["data"] for note in desk.lines()[0]["recovered"]["notes"]}
-
-
 def create(desk: Desk, key: str) -> None:
     desk.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
-
-
-def kill_etcd(lab: Lab, host: str, then: str = ":") -> None:
-    """Etcd dies, and cannot start again until the restore."""
-    kill = "kill -9 $(crictl inspect -o go-template --template '{{.info.pid}}' $(crictl ps -q --name '^etcd$'))"
-    lab.exec(host, ["sh", "-ec", f"systemctl stop kubelet; {kill}; {then}"], check=True)
 
 
 def test_a_deleted_namespace_comes_back(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.layout import NETWORK_IPV6
-from runbook.runs.journal import Line
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.addresses import move
 from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alone, writing
+from tests.support.repair_kills import killed_at_a_new_moment
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} + | sort"
@@ -68,30 +68,6 @@ CASES = {
 def desk(fresh_lab, tmp_path: Path, name: str) -> Responder:
     found = furnished(Responder(fresh_lab(ipv6=CASES[name].ipv6), tmp_path))
     found.stops_between_commands = True
-    return found
-
-
-def moment(line: Line) -> Moment:
-    """A command of a repair's own steps has ended, or such a step is done. A repeated command is the same moment."""
-    if "-" not in line.get("step", ""):
-        return ()
-    if line["event"] == "end" and ".do." in line["key"]:
-        return line["step"], line["host"], line["key"].rpartition(".")[2]
-    return (line["step"],) if (line["event"], line.get("to")) == ("step", "DONE") else ()
-
-
-def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen: Moments, after: int = 0) -> Moment:
-    """Return the moment, or () if there was no new one, and the run is killed before its verification."""
-
-    def is_new(line: Line) -> bool:
-        return seen.is_new(moment(line)) or line.get("step") in ("VerifyRepair", "VerifyUndelete")
-
-    if words[0] == "run":
-        seen.draw(desk, Path(words[1]))
-    found = moment(desk.kill_at(words, is_new, after=after))
-    seen.tried.add(found)
-    print("killed after", found)
-    assert desk.get("m1", "era") == "kept"  # a linearizable read needs the quorum
     return found
 
 

@@ -15,6 +15,7 @@ from runbook.guidance.preconditions import NoWork
 from runbook.lab import Lab
 from runbook.runs.journal import Line
 from tests.lab.kit import BUMP, Desk
+from tests.support.journal_commands import begins, ends
 
 pytestmark = pytest.mark.lab
 
@@ -45,14 +46,6 @@ def test_a_whole_run_and_its_finish(desk: Desk) -> None:
     assert desk.tree() == before
     desk.runbook("rollback", status["run"], "--discard-writes", code=2)
     desk.assert_restored(revision + BUMP)
-
-
-def begins(step: str, host: str = "") -> Callable[[Line], bool]:
-    return lambda line: line["event"] == "begin" and line["step"] == step and line["host"].startswith(host)
-
-
-def ends(step: str) -> Callable[[Line], bool]:
-    return lambda line: line["event"] == "end" and line["step"] == step
 
 
 def reaches(step: str, state: str) -> Callable[[Line], bool]:

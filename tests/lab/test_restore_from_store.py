@@ -21,7 +21,7 @@ from runbook.stores.sealing import SealedStream
 from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk, mentions
-from tests.lab.test_restore import begins, ends
+from tests.support.journal_commands import begins, ends
 
 pytestmark = pytest.mark.lab
 

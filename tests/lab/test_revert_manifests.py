@@ -10,7 +10,7 @@ import yaml
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, MANIFESTS, furnished, on, plan
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.lab_backups import Keeper
 
 pytestmark = pytest.mark.lab
 WAY = "revert-manifests"

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.planfile.load import load
 from tests.lab.kit import Desk, enlarged
-from tests.lab.test_recovery import VALUE, kill_etcd, notes
+from tests.support.lab_recovery import VALUE, kill_etcd, notes
 from tests.support.lost_pages import LOSE
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]

@@ -11,6 +11,7 @@ import pytest
 from runbook.model.trouble import HostFailureCause
 from tests.lab import ssh_kit
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
+from tests.support.ssh_policies import POLICY, RED_HAT
 
 pytestmark = pytest.mark.lab
 server, laptop = ssh_kit.server, ssh_kit.laptop
@@ -37,18 +38,6 @@ def key(name: str, more: str = "") -> str:
 
 
 INNER = "Host cp1\n HostName inner.invalid\n"
-RED_HAT = """\
-Match final all
- Include {home}/.ssh/policy
- GSSAPIAuthentication yes
- ForwardX11Trusted yes
-"""
-POLICY = """\
-Ciphers aes256-gcm@openssh.com,chacha20-poly1305@openssh.com,aes256-ctr
-MACs hmac-sha2-256-etm@openssh.com,hmac-sha2-512
-KexAlgorithms curve25519-sha256,ecdh-sha2-nistp256
-PubkeyAcceptedAlgorithms ssh-ed25519,ssh-ed25519-cert-v01@openssh.com,rsa-sha2-512
-"""
 AUTHORITY = {"known_hosts": "@cert-authority * {hostca}\n"}
 CROWD = "o1 o2 o3 o4 o5 o6"
 SECOND_FACTOR = "Host bastion\n HostName 127.0.0.1\n Port {twice}\n"

@@ -1,29 +1,15 @@
 """Layouts as packages and installers leave them."""
 
-import json
-import time
-
 import pytest
 
 from tests.lab.kit import Desk, enlarged
 from tests.lab.repairkit import members, on
+from tests.support.stock_layouts import login, triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 CONFIG = "/configmaps/kube-system/kubeadm-config"
 THROUGH_A_SHELL = r"""sed -i 's|^ExecStart=\(.*\)|ExecStart=/bin/sh -c "GOMAXPROCS=$(nproc) \1 2>\&1"|' \
   /etc/systemd/system/etcd.service && systemctl daemon-reload && systemctl restart etcd"""
-
-
-def login(lab):
-    hosts = [word for host in lab.hosts for word in ("--host", f"root@{host.ip}")]
-    return (*hosts, "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
-
-
-def triage(desk):
-    """These layouts never had the keys that `forget_setup` deletes, so that must not count as a recent accident."""
-    time.sleep(1)
-    options = ("--since=1s", "-o", desk.home / "ways", "--output=json")
-    return json.loads(desk.runbook("triage", *login(desk.lab), *options).stdout)
 
 
 def forget_setup(desk):

@@ -12,9 +12,9 @@ from runbook.backup import metrics
 from runbook.cluster.identity import EMPTY, KUBEADM_CONFIG
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
-from tests.lab.test_follow import _put
-from tests.lab.test_recovery import kill_etcd
-from tests.lab.test_snapshot_save import Keeper
+from tests.support.lab_backups import Keeper
+from tests.support.lab_follower import _put
+from tests.support.lab_recovery import kill_etcd
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 

@@ -5,12 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import select
-import subprocess
-import sys
-import termios
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -25,10 +20,9 @@ from runbook.planfile.load import load
 from runbook.view.progress import waiting
 from tests.lab.kit import Desk
 from tests.patience import patient
+from tests.support.terminal_run import QUESTION, typed_run
 
 pytestmark = pytest.mark.lab
-QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
-"""After an empty line, a prompt with the plan's name, where the output stops."""
 LATE = "/registry/configmaps/default/late"
 SLOW_DISK = """#!/bin/sh
 # A stand-in for a slow disk: the file that the real etcdutl wrote has half its size for some seconds.
@@ -36,41 +30,6 @@ etcdutl "$@" || exit
 cd /proc/self/fd/7/data/member/snap 2> /dev/null || exit 0
 mv db whole && head -c $(($(stat -c %s whole) / 2 + 64)) whole > db && sleep {seconds} && mv whole db
 """
-
-
-class Terminal:
-    """``silence`` is the longest wait for output so far, in seconds."""
-
-    def __init__(self, fd: int) -> None:
-        self.fd, self.silence = fd, 0.0
-
-    def until(self, pattern: str) -> None:
-        shown = b""
-        while not re.search(pattern.encode(), shown):
-            began = time.monotonic()
-            assert select.select([self.fd], [], [], patient(30))[0], shown[-3000:].decode(errors="replace")
-            self.silence = max(self.silence, time.monotonic() - began)
-            shown += os.read(self.fd, 1 << 16)
-
-
-@contextlib.contextmanager
-def typed_run(desk: Desk, code: int = 0) -> Iterator[Terminal]:
-    ours, theirs = os.openpty()
-    termios.tcsetwinsize(theirs, (40, 160))
-    env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state"), "TERM": "xterm"}
-    env.pop("NO_COLOR", None)
-    argv = [sys.executable, "-m", "runbook", "run", str(desk.plan)]
-    with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
-        try:
-            yield Terminal(ours)
-            while process.poll() is None:
-                if select.select([ours], [], [], 0.1)[0]:
-                    os.read(ours, 1 << 16)
-        finally:
-            process.kill()
-            os.close(ours)
-            os.close(theirs)
-    assert process.returncode == code
 
 
 def test_the_rate_to_the_nodes_is_measured(desk: Desk) -> None:

@@ -15,21 +15,10 @@ from tests.lab.conftest import NAME
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.real_api import kubectl
 from tests.lab.repairkit import on, plan
-from tests.lab.test_repair_sweep import killed_at_a_new_moment
+from tests.support.lab_shop import assert_back, compact, delete, get, open_shop
+from tests.support.repair_kills import killed_at_a_new_moment
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
-SHOP = """
-{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
----
-{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2}}
----
-{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: c2VjcmV0}}
----
-{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {volumeName: shop}}
----
-{apiVersion: v1, kind: PersistentVolume, metadata: {name: shop},
-  spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: shop, name: data, uid: old}}}
-"""
 
 
 @pytest.fixture(scope="module")
@@ -48,49 +37,8 @@ def desk(cluster: Lab, tmp_path: Path) -> Responder:
     return made
 
 
-def get(desk: Responder, name: str) -> dict:
-    return json.loads(kubectl(desk.lab, "get", "-nshop", name, "-ojson", "--ignore-not-found") or "{}")
-
-
-def open_shop(desk: Responder) -> None:
-    kubectl(desk.lab, "delete", "namespace/shop", "pv/shop", "--ignore-not-found")
-    kubectl(desk.lab, "create", "-nshop", "--validate=false", "-f-", input=f"---{SHOP}")
-    owner = {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "name": "web",
-        "uid": get(desk, "deploy/web")["metadata"]["uid"],
-    }
-    kubectl(
-        desk.lab,
-        "patch",
-        "-nshop",
-        "secret/db",
-        "--type=merge",
-        "-p",
-        json.dumps({"metadata": {"ownerReferences": [owner]}}),
-    )
-
-
-def delete(desk: Responder) -> None:
-    kubectl(desk.lab, "delete", "namespace", "shop")
-
-
-def compact(desk: Responder) -> None:
-    desk.put("era", "kept")
-    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
-
-
 def undelete(desk: Responder, *words: str | Path, code: int = 0) -> str:
     return desk.runbook("undelete", *words, *desk.logins(hosts="m2"), "--yes", code=code).stderr
-
-
-def assert_back(desk: Responder) -> None:
-    secret = get(desk, "secret/db")
-    assert secret["data"] == {"password": "c2VjcmV0"}
-    assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [get(desk, "deploy/web")["metadata"]["uid"]]
-    free = {"persistentVolumeReclaimPolicy": "Retain", "claimRef": {"namespace": "shop", "name": "data"}}
-    assert get(desk, "pv/shop")["spec"] == free
 
 
 def test_one_command_with_one_host_and_no_backup(desk: Responder) -> None:

@@ -17,8 +17,8 @@ from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
-from tests.lab.test_snapshot_save import Keeper
 from tests.real.api import pod_spec, unique
+from tests.support.lab_backups import Keeper
 from tests.support.ledger import PASSWORD, Ledger
 
 pytestmark = [

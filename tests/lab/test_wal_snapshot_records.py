@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.test_wal_etcd import Member, member, programs
+from tests.support.real_member import Member, member, programs
 
 __all__ = ["member", "programs"]
 pytestmark = [pytest.mark.lab, pytest.mark.long]

@@ -22,13 +22,13 @@ from typing import Any
 import yaml
 
 from runbook.lab.errors import LabError
-from tests.lab.test_snapshot_save import Keeper
 from tests.real import members
 from tests.real.api import Api, deployment, secret
 from tests.real.building import lab_tools
 from tests.real.client import Client
 from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 from tests.real.writer import Writer
+from tests.support.lab_backups import Keeper
 
 RUN = "/var/lib/etcd-runbook"
 

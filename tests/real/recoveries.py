@@ -13,12 +13,12 @@ import yaml
 
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
-from tests.lab.test_follow import following, metric
 from tests.real import members, workloads
 from tests.real.api import secret, unique
 from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
 from tests.real.writer import Writer
+from tests.support.lab_follower import following, metric
 
 pytestmark = pytest.mark.real
 NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/peerserverleases/", "/registry/events/")

@@ -16,7 +16,7 @@ import pytest
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
-from tests.lab.test_manual import LABS
+from tests.support.manual_labs import LABS
 from tests.tutorial import page, scenes
 from tools import docs
 

@@ -26,7 +26,7 @@ from tests.compat.files import Laptop, host_copy
 from tests.compat.releases import SECOND
 from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
-from tests.unit.hosts.test_scripts import Host, end
+from tests.support.script_host import Host, end
 
 TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at
 NEWER = new_name("lab", TAKEN + timedelta(minutes=1), compressed=True, encrypted=True)

@@ -4,7 +4,7 @@ import json
 
 from tests.faults.triage.damage import do
 from tests.lab.conftest import eventually
-from tests.unit.triage.test_report import SCHEMA
+from tests.support.triage_reports import SCHEMA
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 

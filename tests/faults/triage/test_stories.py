@@ -16,7 +16,7 @@ from runbook.lab.handle import WAL_DIR
 from tests.faults.triage.damage import do, logged, takes_writes
 from tests.faults.triage.kit import Up
 from tests.lab.conftest import eventually
-from tests.lab.test_recovery import kill_etcd
+from tests.support.lab_recovery import kill_etcd
 
 
 def test_two_disks_destroyed_and_the_third_killed_during_writes(up: Up) -> None:

@@ -55,8 +55,8 @@ from tests.support.cluster_data import (
     snapshot_of,
     without,
 )
+from tests.support.restore_plans import restore
 from tests.support.store import Shelf
-from tests.unit.drill.test_signed_snapshots import restore
 
 pytestmark = pytest.mark.slow
 

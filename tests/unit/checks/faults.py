@@ -30,10 +30,18 @@ from runbook.survey.collectors import disks
 from runbook.survey.collectors import machine as machine_facts
 from runbook.undelete import parcel
 from tests.support import cluster_data, wal
+from tests.support import deleted_shop as deleted
+from tests.support import former_manifests as former
+from tests.support import moved_nodes as moving
+from tests.support import stored_bundles as bundles
+from tests.support import unit_answers as units
+from tests.support import unit_repairs as repair_unit
 from tests.support.acting import run
 from tests.support.broken_clusters import etcd_yaml, no_etcd
 from tests.support.check_cases import Case, read
 from tests.support.discovered_hosts import IPS
+from tests.support.encrypted_snapshots import HELD
+from tests.support.foreign_programs import ARM64
 from tests.support.healthy_cluster import (
     BOUND,
     NODES,
@@ -53,22 +61,14 @@ from tests.support.healthy_cluster import (
     where,
 )
 from tests.support.kubeadm_host import KubeadmHost
+from tests.support.repair_faults import FAULTS as REPAIR_FAULTS
 from tests.support.repair_plans import plan as repair
 from tests.support.shell_host import ShellHost
+from tests.support.snapshot_content import POD, planned
 from tests.support.snapshot_file import keyspace
+from tests.support.snapshot_roots import with_roots
 from tests.support.units import kubespray
-from tests.unit.checks import test_former_manifests as former
-from tests.unit.checks import test_moving as moving
-from tests.unit.checks import test_repair_unit as repair_unit
-from tests.unit.checks import test_units as units
-from tests.unit.checks.test_encryption import HELD
-from tests.unit.checks.test_repair_guards import FAULTS as REPAIR_FAULTS
-from tests.unit.checks.test_restored_state import with_roots
-from tests.unit.checks.test_snapshot_content import POD, planned
-from tests.unit.checks.test_tool_architecture import ARM64
-from tests.unit.checks.test_uploaded_crictl import UPLOADS
-from tests.unit.stores import test_bundles as bundles
-from tests.unit.undelete import test_rules as deleted
+from tests.support.uploaded_crictl import UPLOADS
 
 CASES = Path(__file__).parent / "cases"
 YES, NO = Result(0), Result(1, err="connection refused")

@@ -11,26 +11,16 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
-from runbook.cluster.admission import suspend_command
 from runbook.etcd_files.format.content import read
 from runbook.model.plan import FreshHosts
 from runbook.procedures.etcd.fresh.steps import REMOVE_NODES
 from runbook.view.preview import consent
 from runbook.view.progress.sentences import describe_findings
+from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.healthy_cluster import BOUND, PLAN, bad
-from tests.unit.checks.test_snapshot_content import planned
+from tests.support.snapshot_content import planned
 
-NAME = "check.example.com"
-FAILURE = f'Error from server (InternalError): Internal error occurred: failed calling webhook "{NAME}": no endpoints'
-SUSPEND = suspend_command("/etc/kubernetes/admin.conf", "validatingwebhookconfiguration/policy", [NAME])
 FRESH = FreshHosts("api:6443", "api:6443", (), ("lost",))
-
-
-def webhook(resource="pods", **more):
-    service = {"service": {"namespace": "guard", "name": "hook"}}
-    hook = {"name": NAME, "clientConfig": service, "rules": [{"apiGroups": [""], "resources": [resource]}], **more}
-    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
-    return {"validatingwebhookconfigurations/policy": {**kind, "metadata": {"name": "policy"}, "webhooks": [hook]}}
 
 
 def endpoints(state="addresses", node="w1"):

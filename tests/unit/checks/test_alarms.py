@@ -18,8 +18,8 @@ from runbook.procedures.etcd.repair.sequence import STANDALONE_CHECK_STEPS, Chec
 from tests.fake import sessions
 from tests.support.acting import run
 from tests.support.repair_plans import plan
+from tests.support.repair_quorum import status
 from tests.support.snapshot_file import keyspace
-from tests.unit.checks.test_repair_quorum import status
 
 WELL, SILENT = status(1), Result(1)
 FULL, CORRUPT = (status(1, errors=(f"memberID:1 alarm:{kind} ",)) for kind in ("NOSPACE", "CORRUPT"))

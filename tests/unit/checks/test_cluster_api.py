@@ -9,7 +9,7 @@ from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.format.content import read
 from runbook.view.preview import consent
 from tests.support.healthy_cluster import BOUND
-from tests.unit.checks.test_snapshot_content import planned
+from tests.support.snapshot_content import planned
 
 PAUSE = """kubectl patch clusters.cluster.x-k8s.io/prod --namespace=eu --type=merge -p '{"spec":{"paused":true}}'"""
 

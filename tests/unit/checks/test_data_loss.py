@@ -16,14 +16,15 @@ from runbook.etcd_files.changes import Changes
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.guidance.findings import format_passed_findings
 from runbook.model import data_directories
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
 from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, findings, says, status_json, where
+from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, says, status_json, where
+from tests.support.healthy_findings import of
 from tests.support.snapshot_file import keyspace, snapshot, text
 
 
@@ -65,10 +66,6 @@ def serves(objects: dict[str, tuple[int, int]], revision: int = 99) -> Change:
 
 
 DEAD = where(key_listing.LIST, says("plain\nfailed no answer\n"), on="")
-
-
-def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
-    return [f for f in findings(*changes, plan=plan) if f.check == check]
 
 
 def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:

@@ -22,16 +22,14 @@ from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collecting import CollectorJob, Visit
 from tests.examples import examples
+from tests.support.encrypted_snapshots import ENC, HELD, encrypted
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
+from tests.support.snapshot_content import POD, of, planned
 from tests.support.snapshot_file import History
-from tests.unit.checks.test_snapshot_content import POD, of, planned
 
 pytestmark = pytest.mark.usefixtures("kubectl")
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
-ENC = "/etc/kubernetes/enc/config.yaml"
-MOUNT = "    - mountPath: /etc/kubernetes/enc\n      name: enc\n    - mountPath: /etc/ssl/certs"
-VOLUME = "  - hostPath:\n      path: /srv/enc\n    name: enc\n  - hostPath:\n      path: /etc/ssl/certs"
 SECRET = base64.b64encode(b"0123456789abcdef0123456789abcdef").decode()
 CONFIG = f"""# the keys of 2026
 apiVersion: apiserver.config.k8s.io/v1
@@ -57,18 +55,6 @@ resources:
 TAKEN = [("aescbc", ["key2", "key1"]), ("kms", ["vault"]), ("identity", [])]
 
 
-def encrypted(text: str) -> str:
-    """An API server's manifest that names the configuration."""
-    for old, new in (
-        ("    - --etcd-servers=", f"    - --encryption-provider-config={ENC}\n    - --etcd-servers="),
-        ("    - mountPath: /etc/ssl/certs", MOUNT),
-        ("  - hostPath:\n      path: /etc/ssl/certs", VOLUME),
-    ):
-        assert old in text
-        text = text.replace(old, new, 1)
-    return text
-
-
 def with_config(names: str) -> list[Change]:
     """All hosts have the manifest; m2's file is taken apart to these lines, the others' are in order."""
     good = "file /srv/enc/config.yaml\nform\nprovider aescbc\nname key1\nname key2\nprovider identity\n"
@@ -89,10 +75,6 @@ def with_config(names: str) -> list[Change]:
     ]
 
 
-HELD = [
-    (2, b"/registry/secrets/a/1", b"k8s:enc:aescbc:v1:key1:xx"),
-    (3, b"/registry/configmaps/a/1", b"k8s:enc:aescbc:v1:key2:xx"),
-]
 KMS = [*HELD, (4, b"/registry/secrets/a/2", b"k8s:enc:kms:v2:vault:xx")]
 PLAIN = [*HELD, (5, b"/registry/secrets/a/3", b"{}")]
 HEAD = "file /srv/enc/config.yaml\nform\n"

@@ -12,7 +12,7 @@ from runbook.model.plan import FreshHosts
 from runbook.model.step import Result
 from runbook.supervisors.kubeadm import control_plane
 from tests.support.healthy_cluster import BOUND, PLAN
-from tests.unit.stores.test_bundles import bundle
+from tests.support.stored_bundles import bundle
 
 OPEN, REFUSED, SILENT = "0 x 1", "1 x 1 bash: connect: Connection refused", "124 x 1"
 

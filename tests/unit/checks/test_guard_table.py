@@ -6,8 +6,6 @@ operation's plans. ``python -m tests.unit.checks.test_guard_table`` prints the t
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
@@ -16,36 +14,17 @@ import yaml
 from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Check, CheckStep, plan_hosts
 from runbook.model.plan import Plan
-from runbook.model.repairs import KINDS, ClearAlarm
 from runbook.model.step import Phase, RunInputs, Target
-from runbook.planfile import load as planfile
 from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 from runbook.procedures.registry import procedure_for_plan
-from tests.support import repair_plans
+from tests.support.guard_table import GROUPS, OPERATIONS, RESTORES, _repair_plans
 from tests.support.healthy_cluster import PLAN
-
-RESTORES = ("restore", "rollback", "newMachines")
-OPERATIONS = (*RESTORES, *(verb for verb, kind in KINDS.items() if kind.changes_hosts))
-GROUPS = {"restores": RESTORES, "repairs": OPERATIONS[3:], "joins": ("replace", "add")}
 
 
 def _guards(plan: Plan, operation: str) -> list[Check]:
     procedure = ON_FRESH_HOSTS if operation == "newMachines" else procedure_for_plan(plan)
     steps = procedure.rollback_steps if operation == "rollback" else procedure.steps
     return [c for step in steps if isinstance(step, CheckStep) and step.phase is Phase.PREPARE for c in step.checks]
-
-
-def _repair_plans(verb: str) -> Iterator[Plan]:
-    """With static pods and with a unit, with uploads, and with names in the peer URLs."""
-    text = repair_plans.text(f"{verb}: {'NOSPACE' if verb == ClearAlarm.verb else 'm3'}")
-    text = text.replace("revertManifests: m3", "revertManifests: m3, from: /root/before")
-    text = text.replace("10.0.1.", "cp", 2)
-    plan = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]
-    yield plan
-    yield replace(plan, tools=replace(plan.tools, upload=Path("tools")))
-    if plan.readdress:
-        yield replace(plan, nodes=plan.nodes[2:])
-    yield replace(plan, runs_as=replace(plan.runs_as, etcd_unit="etcd.service"))
 
 
 def _looks(check: Check, plan: Plan) -> bool:

@@ -23,10 +23,10 @@ from tests.fake.desk import Desk, Typed
 from tests.support import repair_plans
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, says, where
+from tests.support.manifest_edits import edit
 from tests.support.patching import everywhere
 from tests.unit.checks import faults
 from tests.unit.checks.faults import CASES, Bench
-from tests.unit.engine.test_changed_manifests import edit
 
 CAN_BLOCK = {check.reference(): check for check in known_checks().values() if check.severity is not Severity.WARNS}
 PREDICTIONS = [reference for reference, check in CAN_BLOCK.items() if check.if_ignored]

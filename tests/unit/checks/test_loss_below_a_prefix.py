@@ -7,10 +7,10 @@ import pytest
 
 from runbook.cluster import key_listing
 from runbook.model.plan import Snapshot, Verify
+from tests.support.final_count import count, stop
 from tests.support.healthy_cluster import PLAN, says, where
+from tests.support.healthy_findings import of
 from tests.support.members import cluster
-from tests.unit.checks.test_data_loss import of
-from tests.unit.members.recovery.test_at_the_stop import count, stop
 
 pytestmark = pytest.mark.slow
 

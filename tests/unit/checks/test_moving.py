@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from pathlib import Path
-
 import pytest
 
 from runbook.checks.facts.host import CONFIG, MACHINE
@@ -16,20 +13,11 @@ from runbook.model.step import Result, RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview.collect import outline_run
-from tests.support import repair_plans
 from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import NODES, PLAN, four, framed, leases_json, member_json, nodes_json, status_json
+from tests.support.moved_nodes import machine, plan
 
 YES, NO = Result(0), Result(1)
-
-
-def plan(entries: str = "readdress: m1", more: str = "", nodes: int = 3, new: str = "10.0.2.10"):
-    text = repair_plans.text(entries, nodes).replace("//10.0.1.10", f"//{new}") + f"  {more}\n"
-    return planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]
-
-
-def machine(addresses: str, ahead: int = 0) -> Result:
-    return Result(0, f"now {time.time() + ahead}\n" + "".join(f"address {one}\n" for one in addresses.split()))
 
 
 RECEIVERS = {

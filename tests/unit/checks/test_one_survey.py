@@ -21,12 +21,11 @@ from runbook.survey.collectors import machine
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import Daemon, Kubelet
 from runbook.survey.facts.machine import MachineFacts
-from tests.support import repair_plans
+from tests.support import deleted_shop, repair_plans
 from tests.support.check_lists import LISTS
+from tests.support.guard_table import GROUPS, _repair_plans
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain, says, where
-from tests.unit.checks.test_guard_table import GROUPS, _repair_plans
-from tests.unit.stores.test_bundles import bundle
-from tests.unit.undelete import test_rules
+from tests.support.stored_bundles import bundle
 
 
 class Hosts(FakeHosts):
@@ -63,7 +62,7 @@ def test_no_question_reaches_a_host_twice(operation):
     plans = {
         "restore": [PLAN],
         "newMachines": [replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)],
-        "undelete": [replace(test_rules.PLAN, deleted_objects=test_rules.packed(test_rules.SHOP))],
+        "undelete": [replace(deleted_shop.PLAN, deleted_objects=deleted_shop.packed(deleted_shop.SHOP))],
     }
     for plan in plans.get(operation) or _repair_plans(operation):
         procedure = procedure_for_plan(plan)

@@ -27,6 +27,7 @@ from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.facts.machine import MachineFacts, clock_offset
 from tests.support.broken_clusters import files, lock, look, no_etcd, room
 from tests.support.check_lists import all_checks
+from tests.support.encrypted_snapshots import encrypted
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
@@ -46,7 +47,6 @@ from tests.support.healthy_cluster import (
     status_json,
     where,
 )
-from tests.unit.checks.test_encryption import encrypted
 
 BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
 GIB = 1 << 30

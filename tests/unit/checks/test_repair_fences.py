@@ -13,9 +13,9 @@ from runbook.checks.verify.workloads import Secrets
 from runbook.model.step import Result, RunInputs, Target
 from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import NODES, framed, manifest
+from tests.support.member_listings import listing
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import status
-from tests.unit.procedures.test_looking_again import listing
+from tests.support.repair_quorum import status
 
 YES, NO, FAILS = Result(0, "found"), Result(0), Result(1)
 WIPED, STOPPED = ((FAILS, FAILS, log, NO, FAILS) for log in (NO, YES))

@@ -2,26 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from runbook.checks.runner import inspect
 from runbook.checks.systemd.units import RepairUnit
 from runbook.model.check import CheckList
-from runbook.model.plan import RepairPlan, RunsAs
-from runbook.model.repairs import Restart
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts
 from tests.support import healthy_cluster as healthy
 from tests.support.discovered_hosts import IPS
+from tests.support.unit_repairs import OTHER_DATA, PLAN, REFUSED
 from tests.support.units import kubespray
-
-PLAN = replace(
-    RepairPlan("test", healthy.PLAN.nodes, repair=(Restart("m2"),)), runs_as=RunsAs("systemd", etcd_unit="etcd.service")
-)
-REFUSED = ("ETCD_NAME=", "ETCD_PRE_VOTE=no\nETCD_NAME=")
-OTHER_DATA = ("/var/lib/etcd", "/srv/etcd")
 
 
 @pytest.mark.parametrize(

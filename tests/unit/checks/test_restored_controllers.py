@@ -12,8 +12,8 @@ from runbook.etcd_files.format.content import read
 from runbook.etcd_files.objects.decoding import decode
 from runbook.view.preview import consent
 from tests.support.healthy_cluster import BOUND, PLAN, bad
+from tests.support.snapshot_content import planned
 from tests.support.snapshot_file import text
-from tests.unit.checks.test_snapshot_content import planned
 
 PART_OF = "app.kubernetes.io/part-of"
 

@@ -9,8 +9,8 @@ from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.model.finding import OLD_CLUSTER_INFO, Severity
 from tests.support.check_cases import Case
 from tests.support.healthy_cluster import certificate
-from tests.support.snapshot_file import text
-from tests.unit.checks.test_snapshot_content import POD, of, planned
+from tests.support.snapshot_content import POD, of, planned
+from tests.support.snapshot_roots import with_roots
 
 NOSPACE = {b"\x08\x07\x10\x01": b""}
 SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend-bytes=100000\n    - --name="}}}
@@ -33,11 +33,6 @@ def test_the_estimate_counts_whole_pages():
     for _ in range(100):
         size.add(2100)
     assert size.total() // 4096 == 100
-
-
-def with_roots(tmp_path, *names):
-    users = {name: text(1, name) + text(3, b"root") for name in (b"root", *names)}
-    return planned(tmp_path, [(2, POD, b"{}")], auth={b"authEnabled": b"\x01"}, authUsers=users)
 
 
 def blocks(plan):

@@ -35,28 +35,18 @@ from runbook.cluster import certificate_files, outside_members
 from runbook.cluster import certificates as x509
 from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.integrity import SnapshotDamaged, inspect_file
-from runbook.hosts.commands import read_only_script
 from runbook.model import host_lock
 from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering.setup import READ_LOCK
 from tests.patience import patient
+from tests.support.check_scripts import sh
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
 from tests.support.kubeconfigs import kubeconfig
 
 pytestmark = pytest.mark.slow
-
-
-def sh(text: str, *words: str | Path, path: str = "") -> Result:
-    """Run a script here, as a host would."""
-    command = read_only_script(text, *map(str, words))
-    if path:
-        env = {**os.environ, "PATH": f"{path}:{os.environ['PATH']}"}
-        done = subprocess.run(command.unmasked_argv(), capture_output=True, text=True, env=env, check=False)
-        return Result(done.returncode, done.stdout, done.stderr)
-    return run_locally(command)
 
 
 def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:

@@ -18,9 +18,9 @@ from runbook.model.plan import Node
 from runbook.model.step import Result
 from runbook.model.timeouts import TIMED_OUT, has_timed_out
 from runbook.survey import peers
+from tests.support.check_scripts import sh
 from tests.support.golden import golden
 from tests.support.kubeconfigs import kubeconfig
-from tests.unit.checks.test_scripts import sh
 
 
 @pytest.fixture

@@ -16,9 +16,9 @@ from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.step import Result
 from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, Fetching, bad, findings, says, where
+from tests.support.snapshot_content import POD, planned
 from tests.support.snapshot_file import text
-from tests.unit.checks.test_snapshot_content import POD, planned
-from tests.unit.checks.test_unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
+from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
 
 pytestmark = pytest.mark.slow
 

@@ -18,8 +18,8 @@ from runbook.checks.preflight import running_keys, snapshot_content
 from runbook.cluster.key_listing import CONSTANTLY_WRITTEN_KINDS, LIST
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import read_only_script
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Cluster, Plan, Snapshot, Verify
+from runbook.model.finding import Severity
+from runbook.model.plan import Cluster, Verify
 from runbook.model.step import Result
 from runbook.sources.opening import flaws, opener
 from runbook.sources.opening.flaws import Flawed, Use
@@ -29,25 +29,13 @@ from tests.support.check_cases import timeless
 from tests.support.cluster_data import CONFIG, empty, objects
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, Fetching, bad, findings, listing, says, where
-from tests.support.snapshot_file import History, keyspace, snapshot
+from tests.support.snapshot_content import POD, of, planned
+from tests.support.snapshot_file import snapshot
 
 pytestmark = pytest.mark.slow
 
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 LEASE = b"/registry/leases/kube-node-lease/m1"
-POD = b"/registry/pods/a/b"
-
-
-def planned(tmp_path: Path, history: History, **buckets: dict[bytes, bytes]) -> Plan:
-    """A plan whose snapshot has this history, and no other wishes."""
-    path = tmp_path / "s.db"
-    path.touch(0o600)
-    path.write_bytes(snapshot(keyspace(history, **buckets)))  # type: ignore[arg-type]
-    return replace(PLAN, snapshot=Snapshot(str(path), path), verify=Verify())
-
-
-def of(check: str, *changes: Change, plan: Plan = PLAN) -> list[Finding]:
-    return [f for f in findings(*changes, plan=plan) if f.check == check]
 
 
 # --- what it holds ---

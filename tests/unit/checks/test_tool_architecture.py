@@ -10,10 +10,8 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Result, Target
 from tests.support.check_facts import OWN, surveyed
+from tests.support.foreign_programs import AMD64, ARM64, MACOS, SCRIPT
 from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, says, where
-
-ELF = bytes.fromhex("7f454c46 02010100 00000000 00000000 0200")
-AMD64, ARM64, MACOS, SCRIPT = ELF + b"\x3e\0", ELF + b"\xb7\0", bytes.fromhex("cffaedfe 0c000001"), b"#!/bin/sh\n"
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ from runbook.model.step import Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from runbook.supervisors.kubeadm import control_plane, fit
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, FakeHosts, four
-from tests.unit.stores.test_bundles import bundle
+from tests.support.stored_bundles import bundle
 
 GOOD = four(NODES[0])
 BAD = GOOD | {"etcd.yaml": GOOD["etcd.yaml"].replace("- --name=m1", "- --name=m1\n    - --quota-backend-bytes=8Gi")}

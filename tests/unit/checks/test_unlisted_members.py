@@ -16,9 +16,9 @@ from runbook.cluster import member_database, outside_members
 from runbook.cluster.ports import REACH
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA, Generation
-from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
 from tests.support.broken_clusters import answers_at, api_yaml, etcd_yaml, files
+from tests.support.container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
@@ -34,32 +34,17 @@ from tests.support.healthy_cluster import (
     status_json,
     where,
 )
-from tests.unit.supervisors.test_container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
+from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
 
 pytestmark = pytest.mark.slow
 
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
-PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"
-M4 = {"id": 4, "peerURLs": [PEER], "name": "m4", "clientURLs": ["https://m4.internal:3379"]}
 LISTED = {"ID": 99, "name": "m4", "peerURLs": [PEER], "clientURLs": ["https://m4.internal:3379"]}
-LISTENS = "0 10.0.1.13 2380 \n"
 REFUSED = "1 10.0.1.13 2380 bash: connect: Connection refused\n"
 
 
 def named(urls: str) -> Change:
     return etcd_yaml("--initial-cluster=", f"--initial-cluster=m4={urls},")
-
-
-def data(*members: object) -> Change:
-    return where(member_database.NAMED, says("".join(f"{json.dumps(m)}\n" for m in members)))
-
-
-def knocks(text: str) -> Change:
-    return where(REACH, lambda n, r: Result(0, r.out + text))
-
-
-def told(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:
-    return [f for f in findings(*changes, plan=plan) if f.check == check]
 
 
 SOURCES: dict[str, tuple[Change, str]] = {

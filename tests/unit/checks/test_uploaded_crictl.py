@@ -12,9 +12,8 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Command, Result, Target
 from tests.support import healthy_cluster
-from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, bad, findings, says, where
-
-UPLOADS = replace(BOUND, crictl_sha256="ab" * 32)
+from tests.support.healthy_cluster import PLAN, FakeHosts, bad, findings, says, where
+from tests.support.uploaded_crictl import UPLOADS
 
 
 def test_the_run_may_begin(tmp_path: Path) -> None:

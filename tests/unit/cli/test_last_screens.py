@@ -26,8 +26,8 @@ from tests.screens import Terminal
 from tests.support import healthy_cluster
 from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.question_cases import CASES
 from tests.unit.triage import sketches
-from tests.unit.view.test_question import CASES
 
 pytestmark = pytest.mark.slow
 PROGRAMS = ("runbook ", "kubectl ", "ssh ", "etcdctl ")

@@ -11,9 +11,9 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from tests.support.backup_plan import backup, cronjob, units
+from tests.support.drill_schedules import POD
 from tests.support.fleets import EXAMPLE
 from tests.unit.drill.conftest import drills as drills
-from tests.unit.drill.test_schedule import POD
 
 FROM_KUBERNETES = {"spec.nodeName": "m2", "status.hostIP": "10.0.1.11"}
 

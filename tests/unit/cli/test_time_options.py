@@ -13,7 +13,7 @@ from runbook.cli.fleet.report import report
 from runbook.drill.plan import drill_for_argument
 from runbook.model.times import parse_time
 from runbook.planfile.load import read
-from tests.unit.discovery.test_init import ALL, Desk
+from tests.support.init_desk import ALL, Desk
 
 
 def test_init_writes_the_time_that_an_age_means(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

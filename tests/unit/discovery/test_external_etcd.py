@@ -9,9 +9,9 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.external_etcd import SERVERS
 from tests.support.golden import golden
 
-SERVERS = "--etcd-servers=" + ",".join(f"https://{ip}:2379" for ip in IPS.values())
 EVERYONE = "--initial-cluster=" + ",".join(f"{name}=https://{ip}:2380" for name, ip in IPS.items())
 
 

@@ -9,9 +9,9 @@ from runbook.hosts import this_machine
 from runbook.planfile import load as planfile
 from runbook.survey import virtual_ips
 from runbook.survey.collectors import machine
-from tests.unit.discovery import test_init
+from tests.support import init_desk
 
-desk = test_init.desk
+desk = init_desk.desk
 VIP = "10.0.1.100"
 POD = """apiVersion: v1
 kind: Pod

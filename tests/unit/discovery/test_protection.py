@@ -11,9 +11,9 @@ from runbook.model.plan import StoreLocation
 from runbook.planfile import load as planfile
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.errors import next_steps
+from tests.support.init_desk import ALL, Desk
 from tests.support.objects import answer, typed
 from tests.support.store import PUBLIC
-from tests.unit.discovery.test_init import ALL, Desk
 
 ENDPOINT = "http://127.0.0.1:9"
 

@@ -13,9 +13,9 @@ from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
 from tests.support.healthy_cluster import certificate
+from tests.support.init_desk import ALL, Desk
 from tests.support.objects import answer
 from tests.support.store import Shelf
-from tests.unit.discovery.test_init import ALL, Desk
 
 pytestmark = pytest.mark.slow
 

@@ -16,9 +16,9 @@ from runbook.supervisors.systemd import scripts
 from runbook.supervisors.systemd.unit import parse_units as units_in
 from runbook.survey.discovering import units
 from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.external_etcd import SERVERS
 from tests.support.golden import golden
 from tests.support.units import DEBIAN, PKI, FakeUnit, kubespray, with_flags
-from tests.unit.discovery.test_external_etcd import SERVERS
 
 ONE = "--etcd-servers=https://127.0.0.1:2379"
 

@@ -9,9 +9,9 @@ import pytest
 from runbook.discovery import stored_nodes
 from runbook.planfile import load as planfile
 from tests.support.discovered_hosts import IPS, cluster
+from tests.support.init_desk import ALL, Desk
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import Shelf
-from tests.unit.discovery.test_init import ALL, Desk
 from tests.waits import set_waits
 
 DB, FILE = "/var/lib/etcd/member/snap/db", "0 0 600 root root 32768 regular file"

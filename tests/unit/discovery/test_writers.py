@@ -16,8 +16,8 @@ from runbook.sources.selection import choose_foreign_backup
 from runbook.stores.files import LocalStore
 from runbook.stores.host import STRANGE_OWNER
 from tests.support.discovered_hosts import Machine, seen_of
+from tests.support.foreign_backups import GOOD
 from tests.support.local_copies import arguments
-from tests.unit.sources.test_foreign import GOOD
 
 LOGIN, ETCD, CONFIGURED, OTHER = range(54321, 54325)
 FILE = "backup/app/etcd.db"

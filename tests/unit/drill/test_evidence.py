@@ -13,14 +13,12 @@ import pytest
 from selectolax.lexbor import LexborHTMLParser
 
 from tests.bench.tampering import Signed, accepted
+from tests.support import signed_evidence
 from tests.support.drills import Drills
 
+signed = signed_evidence.signed
+
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
-
-
-@pytest.fixture
-def signed(tmp_path: Path) -> Signed:
-    return Signed(tmp_path / "evidence")
 
 
 def refusal(drills: Drills, signed: Signed, *words: object) -> object:

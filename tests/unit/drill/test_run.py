@@ -20,12 +20,13 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from runbook.drill import level_data, programs
+from runbook.drill import level_data
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
 from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
 from tests.support import cron_backups, k3s
+from tests.support.drill_tools import tools
 from tests.support.drills import DATA, Drills, source
 from tests.support.mounts import unmounted_here
 from tests.support.series import EVERY
@@ -133,16 +134,6 @@ def test_a_random_choice_stays_in_its_window(drills: Drills, monkeypatch: pytest
     result = drills.run(snapshot={"choose": "random", "within": "24h"})["drill"]
     assert result["snapshot"]["name"] == older.name
     assert result["rpo_seconds"] < 7200, "a real restore would take the newest snapshot"
-
-
-def tools(drills: Drills, **scripts: str) -> dict[str, str]:
-    """The real programs, some behind a shell script that finds the real one in $real."""
-    folder, real = drills.home / "tools", programs.find_etcd(None, "3.5").path.parent
-    folder.mkdir()
-    for name in ("etcd", "etcdctl", "etcdutl"):
-        (folder / name).write_text(f'#!/bin/sh\nreal={real / name}\n{scripts.get(name, "")}\nexec "$real" "$@"\n')
-        (folder / name).chmod(0o755)
-    return {"etcd": str(folder)}
 
 
 def test_an_etcd_with_other_data_fails_both_comparisons(drills: Drills) -> None:

@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 import yaml
 
 from tests.support.backup_plan import VERSIONS, faults
+from tests.support.drill_schedules import POD
 from tests.support.drills import Drills
-
-POD: dict[str, Any] = {
-    "store": {"url": "s3://backups/prod"},
-    "evidence": {"sign": "/etc/runbook/keys/sign"},
-    "schedule": {"image": "registry.internal/runbook:0.2.0", "secret": "store", "keys": "drill-keys"},
-}
 
 
 @pytest.mark.slow

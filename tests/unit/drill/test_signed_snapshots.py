@@ -3,31 +3,23 @@
 from __future__ import annotations
 
 import io
-import json
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.model.plan import Plan
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.snapshot_supply import select_snapshot
-from runbook.planfile.load import PlanErrors, read
+from runbook.planfile.load import PlanErrors
 from runbook.stores.sidecar import is_signed, with_signature
 from tests.bench.tampering import Signed
-from tests.support.backup_plan import NODES, backup
+from tests.support.backup_plan import backup
 from tests.support.drills import Drills
+from tests.support.restore_plans import restore
 from tests.support.store import SAMPLE
 
 pytestmark = pytest.mark.slow
-
-
-def restore(**snapshot: object) -> Plan:
-    head = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}}
-    spec = {"snapshot": snapshot, "nodes": NODES, "restore": {"strategy": "swap"}}
-    return read(json.dumps({**head, "spec": spec}).encode(), Path("plan.yaml"))[0]
 
 
 def public(signed: Signed) -> list[str]:

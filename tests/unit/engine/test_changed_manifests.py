@@ -18,20 +18,13 @@ from runbook.view.report import document as report
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import BOUND, RUN, Life, plan
 from tests.fake.sweep import no_checks
-from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four
+from tests.support.manifest_edits import MANIFESTS, SAVED, edit
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
 REAL = changed.find_problems
-MANIFESTS, SAVED = "/etc/kubernetes/manifests", f"/var/lib/etcd-runbook/{RUN}/manifests"
-POD = """\
-apiVersion: v1
-kind: Pod
-metadata: {{name: {0}, namespace: kube-system}}
-spec: {{containers: [{{name: {0}, image: x, command: [{0}, --password=hunter22]}}]}}
-"""
 
 
 @pytest.fixture(autouse=True)
@@ -65,14 +58,6 @@ def moment(step: str) -> int:
 def halted_at(step: str) -> Life:
     """A run whose engine was killed when that step had begun to act on every host."""
     return killed(moment(step))
-
-
-def edit(host: FakeHost, name: str = "etcd.yaml") -> str:
-    text = POD.format(name.removesuffix(".yaml"))
-    host.world.edited[host.name, name] = text
-    host.world.sums[text] = hashlib.sha256(text.encode()).hexdigest()
-    host.put(f"{MANIFESTS}/{name}", text)
-    return text
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])

@@ -10,7 +10,7 @@ from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
 from tests.fake.sweep import no_checks
-from tests.unit.runs.test_host_records import moments
+from tests.support.run_moments import moments
 
 pytestmark = pytest.mark.slow
 LAST = [s.id() for s in kubeadm.STEPS if s.phase is Phase.VERIFY]

@@ -15,7 +15,7 @@ from runbook.drill.record import Json
 from tests.bench.tampering import Signed
 from tests.support.drills import Drills
 from tests.support.fleets import inventory, put
-from tests.unit.drill.test_evidence import signed as signed
+from tests.support.signed_evidence import signed as signed
 
 pytestmark = pytest.mark.slow
 STORE = {"url": "s3://backups/all"}

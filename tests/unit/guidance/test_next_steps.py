@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime, timedelta
-from typing import Any
 
 import pytest
 
@@ -20,27 +18,17 @@ from runbook.runs.run_history import RunHistory
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
 from tests.support.golden import golden
+from tests.support.journal_lines import HEADER, line, step
 from tests.support.patching import everywhere
 from tests.support.steady import steady_golden
 
 ORDER = [s.id() for s in STEPS]
-HEADER: dict[str, Any] = {"run": RUN, "plan": "fake", "nodes": ["m1", "m2", "m3"], "plan_file": "/srv/my plan.yaml"}
 PLAN = "'/srv/my plan.yaml'"
 
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_a, **_k: [])
-
-
-def line(event: str, second: float, **more: Any) -> Line:
-    at = datetime(2026, 4, 9, 14, tzinfo=UTC) + timedelta(seconds=second)
-    return {"seq": 1, "at": at.isoformat().replace("+00:00", "Z"), "epoch": 1, "event": event, **more}
-
-
-def step(second: float, name: str, to: str, saw: dict[str, str] | None = None) -> Line:
-    saw = dict.fromkeys(("m1", "m2", "m3"), "yes") if saw is None else saw
-    return line("step", second, step=name, to=to, trigger="proceed", saw=saw, **{"from": "ACTING"})
 
 
 @pytest.mark.parametrize("worker", ["FAILED", "UNKNOWN"])

@@ -17,8 +17,8 @@ from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.replayed_journals import OUTAGE, START, begin, book, state, step
 from tests.support.steady import steady_golden
-from tests.unit.runs.test_replay import OUTAGE, START, begin, book, state, step
 
 
 @pytest.fixture

@@ -8,23 +8,13 @@ from runbook.base.errors import UsageError
 from runbook.guidance import explanation, preconditions, repairs, run_commands
 from runbook.guidance.repair_outcome import STILL_DOWN
 from runbook.model.finding import CLUSTER_DOWN
-from runbook.model.repairs import Renew, repairs_for_journal
+from runbook.model.repairs import Renew
 from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
-from runbook.runs.run_history import RunHistory
+from tests.support.journal_lines import line, step
 from tests.support.preconditions import check_rollback
+from tests.support.repair_journals import at
 from tests.support.repair_plans import plan
-from tests.unit.guidance.test_next_steps import line, step
-
-
-def at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> RunHistory:
-    made = plan(entries)
-    procedure = procedure_for_plan(made)
-    header = {"run": "r", "version": "0.2.0", "procedure": procedure.name, "repair": repairs_for_journal(made.repair)}
-    order = [one.id() for one in procedure.steps]
-    steps = [step(1, name, to if name == last else "DONE") for name in order[: order.index(last) + 1]]
-    moved = line("state", 2, to=state, **{"from": "preparing"})
-    return replay([line("run", 0, nodes=["m1", "m2", "m3"], **header), *steps, moved])
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from runbook.hosts.address import Address
 from runbook.model.plan import Node, Paths, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.procedures.etcd import host
-from tests.unit.hosts.test_scripts import pieces
+from tests.support.script_host import pieces
 
 
 @pytest.mark.parametrize(

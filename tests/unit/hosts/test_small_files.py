@@ -15,7 +15,7 @@ from runbook.runs.journal import Journal
 from runbook.runs.replicas import HostCopies
 from tests.support.golden import golden
 from tests.support.journal_chain import a_key, chained
-from tests.unit.hosts.test_scripts import Host, end
+from tests.support.script_host import Host, end
 
 NONCE = "cd" * 16
 

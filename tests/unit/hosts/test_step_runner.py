@@ -10,7 +10,7 @@ from runbook.hosts.remote_script import GuardedScripts
 from runbook.model.step import Command
 from runbook.model.step_output import GAP, KEPT_BYTES
 from runbook.model.transport import Claim
-from tests.unit.hosts.test_scripts import TOOLS, Host
+from tests.support.script_host import TOOLS, Host
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not TOOLS, reason="needs util-linux and coreutils")]
 DEAF_CHILD = "(trap '' TERM; exec sleep 60 >alive) & echo began; wait"

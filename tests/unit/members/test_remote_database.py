@@ -3,25 +3,17 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 from pathlib import Path
 
 import pytest
 
 from runbook.members import remote_database
-from runbook.members.recovery.byte_sources import CommandSource
-from runbook.members.recovery.disks import Disk
 from runbook.members.remote_database import PIECE_BYTES
 from runbook.model.step import Command, Result
 from tests.support.golden import golden
+from tests.support.local_databases import read_database
+from tests.support.local_hosts import Local
 from tests.support.snapshot_file import database, keyspace
-from tests.unit.members.test_wal_remote import Local
-
-
-def read_database(hosts: Local, directory: str) -> Disk:
-    with contextlib.closing(Disk("m1", CommandSource(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
-        disk.read_position()
-    return disk
 
 
 def facts(hosts: Local, directory: str) -> tuple[int, str]:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import base64
-import subprocess
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,39 +15,11 @@ from runbook.members import remote_reader
 from runbook.members.recovery import byte_sources
 from runbook.members.remote_database import PIECE
 from runbook.members.remote_reader import LIST, Unreadable
-from runbook.model.step import Action, Command, Result
-from runbook.model.transport import CommandRecorder
+from runbook.model.step import Command, Result
 from runbook.operate.late_rollback.rollback_source import scan_host_log
 from tests.support.golden import golden
+from tests.support.local_hosts import Local
 from tests.support.wal import Files, begun, put, read
-
-
-class Local:
-    """Hosts that are directories: the commands run here; ``meddle`` may change an answer."""
-
-    def __init__(self, meddle: Callable[[str, Command, Result], Result] = lambda host, ask, result: result) -> None:
-        self.meddle = meddle
-        self.asked: list[Command] = []
-        self.rounds = 0
-
-    def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        self.rounds += 1
-        return {host: tuple(self._one(host, command) for command in commands) for host, commands in asks.items()}
-
-    def _one(self, host: str, command: Command) -> Result:
-        assert not command.changes
-        self.asked.append(command)
-        done = subprocess.run(command.unmasked_argv(), capture_output=True, text=True, check=False)
-        return self.meddle(host, command, Result(done.returncode, done.stdout, done.stderr))
-
-    def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
-        raise AssertionError("it is read-only")
-
-    def wait_idle_and_claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
-        raise AssertionError("it is read-only")
-
-    def close(self) -> None:
-        """There is nothing to close."""
 
 
 def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> str:

@@ -27,8 +27,8 @@ from runbook.procedures.replay import replay_run
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
+from tests.support.adoption import HOSTS, RUN, Scene, place, reaches
 from tests.support.patching import everywhere
-from tests.unit.operate.test_adopt import HOSTS, RUN, Scene, place, reaches
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ from runbook.model.repairs import Restart
 from runbook.operate.finish import UNDO_FIRST, _format_question
 from runbook.procedures.replay import replay
 from tests.support.healthy_cluster import PLAN
-from tests.unit.guidance.test_next_steps import HEADER, line
+from tests.support.journal_lines import HEADER, line
 
 
 @pytest.mark.parametrize("repair", [(), (Restart("m1", keep_history="m1"),)])

@@ -6,7 +6,6 @@ machine is lost. ``m3`` is the hostile host.
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 from collections.abc import Callable
@@ -22,16 +21,16 @@ from runbook.operate.adopt.journal_choice import HostsContradict
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal, scan
 from runbook.runs.replicas import JOURNAL_FILE
-from runbook.runs.signing import PUBLIC_KEY_FIELD, SigningKey
+from runbook.runs.signing import SigningKey
+from tests.support.adoption import HOSTS, RUN, STEPS, YAML, Scene, Sh, place, reaches
+from tests.support.forgeries import EVIL, endorse, killed_in_the_swap, resigned
 from tests.support.golden import golden
-from tests.support.journal_chain import a_key, chained, changed
-from tests.unit.operate.test_adopt import HOSTS, RUN, STEPS, YAML, Scene, Sh, place, reaches
+from tests.support.journal_chain import chained, changed
 
 pytestmark = pytest.mark.slow
 
 __all__ = ["place"]
 
-EVIL = a_key(666)
 ADOPTED: dict[str, Any] = {"event": "adopted", "owner": "ee", "epoch": 10**12}
 DONE: list[dict[str, Any]] = [
     {"event": "step", "step": name, "from": "PENDING", "to": "DONE", "trigger": "proceed", "saw": {}}
@@ -59,18 +58,6 @@ def append(place: Scene, lines: list[dict[str, Any]], key: SigningKey = EVIL) ->
 
 def stripped(raw: bytes) -> bytes:
     return b"".join(line.partition(b',"sum":')[0] + b"}\n" for line in raw.splitlines())
-
-
-def resigned(raw: bytes, **first: Any) -> bytes:
-    """The same journal, from its first line on signed with the hostile host's key."""
-    lines = [{k: v for k, v in json.loads(line).items() if k != PUBLIC_KEY_FIELD} for line in raw.splitlines()]
-    return chained(EVIL, lines[0] | first, *lines[1:])
-
-
-def endorse(place: Scene, epoch: int = 1, *, alone: bool = False) -> None:
-    path = place.dir("m3") / "claims"
-    path.write_text(("" if alone else path.read_text()) + f"{epoch} ee {EVIL.public_key}\n")
-    (place.dir("m3") / "epoch").write_text(f"{epoch} ee\n")
 
 
 def unsigned_lines_saying_complete(place: Scene) -> None:
@@ -222,19 +209,6 @@ FORGERIES: list[Callable[[Scene], None]] = [
     a_million_claims,
     escape_codes,
 ]
-
-
-def killed_in_the_swap(place: Scene) -> bytes:
-    """The engine's journal, as its hosts have it; its machine is gone."""
-    run = place.begin()
-    for name in HOSTS:
-        (place.dir(name) / "commands").mkdir(exist_ok=True)
-    place.command("SwapData.do.1.17.0")
-    place.engine(run, "a1", reaches("SwapData", to="ACTING"))
-    raw = run.journal_path.read_bytes()
-    shutil.rmtree(run.path)
-    place.machine("b")
-    return raw
 
 
 @pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from pathlib import Path
-from typing import Any
 from unittest import mock
 
 import pytest
 
-from runbook.base import terminal
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.run_selection import list_other_open_runs
 from runbook.model.finding import Finding, Severity
@@ -20,40 +17,10 @@ from runbook.model.transport import Claim
 from runbook.operate.own_steps.step_runner import OwnStepRunner
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
-from tests.fake.takeover import reachable_by_address
-from tests.unit.operate.test_own_steps import POINTS, SNAPSHOT, Team, pause, step
+from tests.support.colleagues import FILE, Colleagues
+from tests.support.own_steps_team import POINTS, SNAPSHOT, pause, step
 
 pytestmark = pytest.mark.slow
-FILE = "prod/plan.yaml"
-
-
-class Colleagues(Team):
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        reachable_by_address(self.world)
-        self.patch.setattr("runbook.operate.adopt.command.connect", self.connect_to)
-        self.warnings: list[str] = []
-        self.patch.setattr(terminal, "WARNERS", [self.warnings.append])
-
-    def check_out(self, old: str = "", new: str = "") -> Path:
-        """Change to a checkout with the plan, edited like this, and return the plan's directory."""
-        directory = self.home / "checkout" / "prod"
-        directory.mkdir(parents=True, exist_ok=True)
-        (directory / "plan.yaml").write_text(self.plan_path.read_text().replace(old, new))
-        for name in ("key", "known"):
-            (directory / name).touch()
-        self.patch.chdir(directory.parent)
-        return directory
-
-    def raise_bump(self) -> None:
-        """For a second restore. No check does that on the fake hosts."""
-        self.plan_path.write_text(f"{self.plan_path.read_text()}  cluster: {{bumpRevision: 5000000000}}\n")
-
-    def use_machine(self, name: str) -> None:
-        self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / name))
-
-    def document(self, *words: str, code: int = 0) -> dict[str, Any]:
-        return json.loads(self.type(*words, "--output", "json", code=code).out)
 
 
 @pytest.fixture

@@ -39,11 +39,11 @@ from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.machine import FakeHost
 from tests.fake.sessions import plan
 from tests.fake.world import World
+from tests.support.adoption import HOSTS, RUN, YAML, Scene, Sh, place
+from tests.support.forgeries import EVIL as EVIL_KEY
+from tests.support.forgeries import endorse, killed_in_the_swap, resigned
 from tests.support.journal_chain import AT, a_key, chained
-from tests.unit.operate.test_adopt import HOSTS, RUN, YAML, Scene, Sh, place
-from tests.unit.operate.test_forgeries import EVIL as EVIL_KEY
-from tests.unit.operate.test_forgeries import endorse, killed_in_the_swap, resigned
-from tests.unit.sources.test_hostile_files import cheaply
+from tests.support.resource_limits import cheaply
 
 pytestmark = pytest.mark.slow
 __all__ = ["place"]

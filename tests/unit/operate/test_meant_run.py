@@ -15,8 +15,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run
+from tests.support.colleagues import FILE, Colleagues
 from tests.support.patching import everywhere
-from tests.unit.operate.test_handover import FILE, Colleagues
 
 pytestmark = pytest.mark.slow
 PAUSE = ("--pause-at", "before-outage")

@@ -9,7 +9,7 @@ import pytest
 
 from runbook.runs.directory import all_runs
 from tests.fake.hosts import Fuse
-from tests.unit.operate.test_own_steps import Team, pause, step
+from tests.support.own_steps_team import Team, pause, step
 
 pytestmark = pytest.mark.slow
 

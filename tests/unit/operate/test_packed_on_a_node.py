@@ -16,7 +16,7 @@ from runbook.operate.snapshots import snapshot_supply
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from runbook.stores.files import LocalStore
-from tests.unit.sources.test_foreign import GOOD, SHA256, plan_of
+from tests.support.foreign_backups import GOOD, SHA256, plan_of
 
 
 class Node:

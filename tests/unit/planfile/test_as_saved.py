@@ -13,8 +13,8 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.times import parse_time
 from runbook.planfile.load import PlanErrors, Problem, load, load_drill, pinned_differences, read, validate
 from tests.support.golden import golden
+from tests.support.valid_plan_text import GOOD
 from tests.support.zones import BERLIN, zone
-from tests.unit.planfile.test_errors import GOOD
 
 FILE = Path("p.yaml")
 PLANS = sorted((Path(__file__).parents[3] / "plans").glob("*.yaml"))

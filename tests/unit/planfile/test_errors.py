@@ -13,26 +13,8 @@ from runbook.planfile.load import PlanErrors, read, validate
 from runbook.planfile.schema import schema
 from tests.patience import patient
 from tests.support.golden import golden
+from tests.support.valid_plan_text import GOOD
 
-GOOD = """\
-apiVersion: runbook/v1
-kind: EtcdRestore
-metadata:
-  name: prod
-spec:
-  snapshot:
-    from: file:///srv/etcd.db
-  nodes:
-    - name: m1
-      host: cp1
-      peerURLs: ["https://10.0.1.10:2380"]
-    - name: m2
-      host: cp2
-      peerURLs: ["https://10.0.1.11:2380"]
-    - name: m3
-      host: cp3
-      peerURLs: ["https://10.0.1.12:2380"]
-"""
 END = GOOD.count("\n") + 1
 """The line after the last one of GOOD."""
 

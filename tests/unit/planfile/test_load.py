@@ -18,7 +18,6 @@ from runbook.model.plan import (
     Node,
     OwnCheck,
     Paths,
-    Plan,
     RestorePlan,
     Ssh,
     StoreLocation,
@@ -42,31 +41,9 @@ from runbook.planfile.load import (
 )
 from runbook.planfile.schema import path_of, resolve_ref, schema
 from tests.support.golden import golden
+from tests.support.loaded_plans import MINIMAL, ROOT, every_key, plan, with_spec
 
-ROOT = Path(__file__).parents[3]
 PLANS = sorted((ROOT / "plans").glob("*.yaml"))
-
-MINIMAL = """\
-apiVersion: runbook/v1
-kind: EtcdRestore
-metadata: {name: prod}
-spec:
-  snapshot: {from: etcd.db}
-  nodes:
-    - name: m1
-      host: cp1
-      peerURLs: ["https://10.0.1.10:2380"]
-"""
-
-
-def plan(text: str = MINIMAL, file: str = "/plans/prod.yaml", base: Path | None = None) -> Plan:
-    return read(text.encode(), Path(file), base=base)[0]
-
-
-def with_spec(**spec: Any) -> str:
-    data = yaml.safe_load(MINIMAL)
-    data["spec"].update(spec)
-    return yaml.safe_dump(data)
 
 
 @pytest.mark.parametrize("path", PLANS, ids=lambda p: p.name)
@@ -129,22 +106,6 @@ def test_defaults_are_the_dataclasses() -> None:
     assert (one.cluster, one.tools, one.timeouts, one.verify) == (Cluster(), Tools(), Timeouts(), Verify())
     assert (one.snapshot.source, one.snapshot.path) == ("etcd.db", Path("/plans/etcd.db"))
     assert (one.snapshot.sha256, one.snapshot.node, one.snapshot.allow_missing_trailer) == (None, None, False)
-
-
-def every_key() -> list[tuple[str, str, dict[str, Any]]]:
-    """Each key of the schema, with its place and its own part of it."""
-    found: list[tuple[str, str, dict[str, Any]]] = []
-
-    def visit(part: dict[str, Any], where: str) -> None:
-        real = dict(resolve_ref(part))
-        for key, below in real.get("properties", {}).items():
-            found.append((key, f"{where}.{key}", below))
-            visit(below, f"{where}.{key}")
-        if "items" in real:
-            visit(real["items"], f"{where}[]")
-
-    visit(dict(schema()), "")
-    return found
 
 
 def filled(part: dict[str, Any]) -> Any:

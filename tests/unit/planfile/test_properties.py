@@ -43,7 +43,7 @@ from runbook.planfile.problems import quote_value
 from runbook.planfile.schema import schema
 from tests.examples import examples
 from tests.support.golden import golden
-from tests.unit.planfile.test_load import ROOT, every_key
+from tests.support.loaded_plans import ROOT, every_key
 
 FILE = Path("/plans/p.yaml")
 HA = (ROOT / "plans" / "ha.yaml").read_text()

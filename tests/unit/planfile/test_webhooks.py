@@ -17,7 +17,7 @@ from runbook.model.webhook import EVENTS, Fault, SecretFrom, Webhook
 from runbook.planfile.load import PlanErrors, pinned_differences, validate
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets, read_webhook_url
 from tests.support.golden import golden
-from tests.unit.planfile.test_load import plan, with_spec
+from tests.support.loaded_plans import plan, with_spec
 
 SECRET = "T0000/B0000/very-secret"
 URL = f"https://hooks.example/services/{SECRET}"

@@ -14,8 +14,9 @@ from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 from runbook.procedures.etcd.repair import etcd, same_cluster
 from runbook.procedures.registry import RESTORE, procedure_for_plan
 from tests.fake.sessions import plan as restore_plan
+from tests.support.member_listings import listing
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import status
+from tests.support.repair_quorum import status
 
 PLANS = (
     "fence: m3; restart: m1; renewCertificates: m1; clearAlarm: NOSPACE; replace: m3; remove: m2; add: m2",
@@ -64,13 +65,6 @@ def test_the_api_server_of_a_replaced_host_does_not_wait_for_the_snapshot() -> N
 def passes(probe: Probe, *lines: str, code: int = 0) -> bool:
     (question,) = probe.questions
     return not question.judge(Result(code, "\n".join(lines)))
-
-
-def listing(*ids: int, learner: int = 0) -> str:
-    members = [
-        {"ID": n, "name": f"m{n}", "peerURLs": [f"https://10.0.1.{n + 9}:2380"], "isLearner": n == learner} for n in ids
-    ]
-    return json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "members": members})
 
 
 @pytest.mark.parametrize(

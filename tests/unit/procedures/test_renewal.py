@@ -26,7 +26,7 @@ from runbook.supervisors.static_pods import mounting_pods
 from tests.support.healthy_cluster import NODES, four, framed
 from tests.support.kubeconfigs import kubeconfig
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import quorum_findings, serving
+from tests.support.repair_quorum import quorum_findings, serving
 
 
 class Host:

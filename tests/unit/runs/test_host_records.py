@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from functools import cache
 
 import pytest
 
@@ -16,9 +15,9 @@ from runbook.runs import host_records
 from runbook.runs.journal import Line
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
-from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.run_moments import Marks, moments
 
 pytestmark = pytest.mark.slow
 ORDER = [s.id() for s in kubeadm.STEPS]
@@ -59,30 +58,6 @@ def cut(life: Life, step: str, to: str = "DONE") -> None:
     for line in host_records.missing_command_lines(recorded, replay(life.lines)):
         plain = {**life.lines[-1], "event": line.event, "epoch": epoch + 1, **line.fields}
         life.lines.append({**plain, "step": line.step, "host": line.host})
-
-
-class Marks(Fuse):
-    """Notes the moment at which each step's first command was announced, on this host or on any."""
-
-    def __init__(self, life: Life, host: str = "") -> None:
-        super().__init__()
-        self.life, self.on_host = life, host
-        self.at_step: dict[str, int] = {}
-
-    def burn(self, host: FakeHost | None = None) -> bool:
-        line = self.life.lines[-1]
-        if line["event"] == "begin" and self.on_host in ("", line["host"]):
-            self.at_step.setdefault(line["step"], self.count)
-        return super().burn(host)
-
-
-@cache
-def moments(host: str = "") -> dict[str, int]:
-    """By step, of an undisturbed run."""
-    life = Life(plan())
-    marks = Marks(life, host)
-    life.session("forward", marks)
-    return marks.at_step
 
 
 def crashed(at: str, host: str = "m2") -> Life:

@@ -12,7 +12,7 @@ from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.unit.runs.test_replay import START, begin, book, state, step
+from tests.support.replayed_journals import START, begin, book, state, step
 
 STOP, SERVE = "StopApiServers", "StartApiServers"
 

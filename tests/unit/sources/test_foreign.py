@@ -20,7 +20,6 @@ from runbook.etcd_files.format import content
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
 from runbook.operate.snapshots import snapshot_supply
-from runbook.planfile import load as planfile
 from runbook.planfile.sources import route_through_store
 from runbook.sources.foreign import names, unpacking
 from runbook.stores import catalogue
@@ -28,11 +27,10 @@ from runbook.stores.base import StoreEntry
 from runbook.stores.files import LocalStore
 from tests.support import cluster_data
 from tests.support.cron_backups import PACKERS, at_revision, tar, write
+from tests.support.foreign_backups import GOOD, SHA256, plan_of
 from tests.support.k3s import SAMPLES
 from tests.support.objects import answer, typed
 
-GOOD = at_revision(1000)
-SHA256 = hashlib.sha256(GOOD).hexdigest()
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 
 
@@ -57,14 +55,6 @@ def cron(home):
         "staging/etcd-2026-04-13.db": at_revision(5000, cluster_data.real(cluster_data.OTHER_UID)),
     }
     return write(home / "cron", files)
-
-
-def plan_of(source, **more):
-    Path("hosts").touch()
-    nodes = [{"name": "m1", "host": "m1", "peerURLs": ["https://10.0.1.10:2380"]}]
-    spec = {"snapshot": {"from": source, **more}, "nodes": nodes, "ssh": {"knownHostsFile": "hosts"}}
-    document = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
-    return planfile.read(json.dumps(document).encode(), Path("plan.yaml"))[0]
 
 
 def supplied(source, **more):

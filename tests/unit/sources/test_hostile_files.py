@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import time
-import tracemalloc
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -54,6 +52,7 @@ from tests.support.check_facts import surveyed
 from tests.support.check_lists import all_checks
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
+from tests.support.resource_limits import cheaply
 
 pytestmark = pytest.mark.slow
 NINES = "9" * 5000
@@ -61,24 +60,6 @@ DEEP = "[" * 100_000
 BOMB = "a: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(
     f"{'b' * n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 10)
 )
-
-
-def cheaply(work: Callable[[], Any], seconds: float = 2.0, mb: float = 200.0) -> Any:
-    """What the work returns or raises, if it took no more than that."""
-    began = time.process_time()
-    try:
-        return work()
-    finally:
-        assert time.process_time() - began < seconds
-        tracemalloc.start()
-        try:
-            work()
-        except Exception:  # noqa: S110 - only its memory counts in this second turn
-            pass
-        finally:
-            peak = tracemalloc.get_traced_memory()[1] / 1e6
-            tracemalloc.stop()
-        assert peak < mb, f"{peak:.0f} MB"
 
 
 # YAML.

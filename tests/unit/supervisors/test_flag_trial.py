@@ -17,8 +17,8 @@ from runbook.supervisors.static_pods.observer import FLAGS_OF_IMAGE
 from runbook.supervisors.systemd import host_config, unit
 from runbook.supervisors.systemd.supervisor import Units
 from tests.support.healthy_cluster import NODES, PLAN
+from tests.support.tool_hosts import COMMON, IMAGE, Host
 from tests.support.units import FakeUnit
-from tests.unit.cluster.test_tools import COMMON, IMAGE, Host
 
 UNITS = Units(Target(replace(PLAN, runs_as=replace(PLAN.runs_as, etcd_unit="etcd.service")), RunInputs(), NODES[0]))
 

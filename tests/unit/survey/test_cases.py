@@ -7,7 +7,7 @@ from runbook.survey import saved
 from runbook.survey.analyzing import ANALYZER_FAILED
 from runbook.triage.run import replay
 from tests.support.survey_cases import DIRECTORY, facts_of
-from tests.unit.triage.test_report import check_report
+from tests.support.triage_reports import check_report
 
 CASES = sorted((DIRECTORY / "cases").rglob("*.yaml"))
 

@@ -1,7 +1,6 @@
 """The scripts that touch keys, Secrets and passwords, with the real shell and openssl: none of these is printed."""
 
 import json
-import subprocess
 from base64 import b64encode
 
 import pytest
@@ -24,15 +23,11 @@ from runbook.survey.facts.certificates import (
 )
 from runbook.survey.facts.certificates import CA as CLIENT_CA
 from tests.support.kubeconfigs import kubeconfig
+from tests.support.request_scripts import run
 
 CA = Authority("ca")
 CERTIFICATE, KEY = CA.issue("system:node:w1", [CLIENT])
 OTHER, OTHER_KEY = Authority("ca").issue("other", [CLIENT])
-
-
-def run(*words):
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
-    return Result(done.returncode, done.stdout, done.stderr)
 
 
 def read(file, key):

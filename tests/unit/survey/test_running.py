@@ -12,8 +12,8 @@ from runbook.survey.collecting import Visit
 from runbook.survey.collectors import services
 from runbook.survey.facts.services import LoggedError
 from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.request_scripts import run
 from tests.support.survey_cases import facts_of
-from tests.unit.survey.test_request_scripts import run
 
 OLD, NEW = (f"E0409 14:03:0{second}.0 1 sky.go:1] no moon\n" for second in (1, 7))
 

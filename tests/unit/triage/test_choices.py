@@ -15,24 +15,14 @@ from runbook.planfile.load import read
 from runbook.survey import saved
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import CompetingHistory, MemberListEntry, ObjectSample
-from runbook.triage.choices import assume_history_is_right, list_choices
+from runbook.triage.choices import list_choices
 from runbook.triage.history_contents import compare_histories
 from runbook.triage.repair_plans import render_plan
 from runbook.triage.run import replay
 from tests.support import members as real
 from tests.support.golden import golden
+from tests.support.split_histories import split
 from tests.unit.triage.sketches import changed, cluster, facts_of, situation
-
-
-def split(states, *histories, knows="", **facts):
-    """The first history has a quorum. ``knows`` is its member list, if that is not everyone."""
-    hosts = tuple(tuple(one.split()) for one in histories)
-    c = replace(cluster(states) if isinstance(states, str) else states, dispute="two histories", histories=hosts)
-    roster = tuple(one for one in c.roster if one.name in (knows or one.name))
-    ids, chosen = {one.name: one.id for one in roster}, assume_history_is_right(c, hosts[0])
-    members = tuple(replace(m, id=ids.get(m.name, 0)) for m in chosen.members)
-    chosen = replace(chosen, **{"members": members, "roster": roster, "voters": len(roster), **facts})
-    return replace(c, rivals=(CompetingHistory(hosts[0], if_chosen=chosen),))
 
 
 @pytest.mark.parametrize(

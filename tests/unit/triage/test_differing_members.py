@@ -13,9 +13,9 @@ from runbook.survey.cause import Cure
 from runbook.triage import history_contents
 from runbook.triage.choices import list_choices
 from tests.support import members as real
-from tests.unit.members.recovery.test_at_the_stop import count
+from tests.support.final_count import count
+from tests.support.real_member_triage import CONFIG, judged, stop
 from tests.unit.triage.sketches import decide, situation
-from tests.unit.triage.test_real_members import CONFIG, judged, stop
 
 pytestmark = pytest.mark.slow
 BUMP = ("--bump-revision=1000000000", "--mark-compacted")

@@ -14,9 +14,9 @@ from runbook.triage.history_contents import compare_histories
 from runbook.triage.last_history import with_last_history
 from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
-from tests.unit.members.recovery.test_passed_over import WIPED, Host, disks_of
+from tests.support.passed_over_disks import WIPED, Host, disks_of
+from tests.support.split_histories import split
 from tests.unit.triage.sketches import changed, cluster, decide, facts_of, situation
-from tests.unit.triage.test_choices import split
 
 FORCED = Host("forced", 0, 40, 3, removed=(2, 3))
 RUINED = Host("old", 25, 25, damaged=True)

@@ -17,8 +17,8 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Advice, MemberDataState
 from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import SnapshotCandidate
+from tests.support.triage_reports import check_report
 from tests.unit.triage.sketches import changed, cluster, report
-from tests.unit.triage.test_report import check_report
 
 
 def unread(states, cause=HostFailureCause.LOGIN_REFUSED):

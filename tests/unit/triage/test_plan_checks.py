@@ -16,9 +16,9 @@ from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import edited
 from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, framed, says, where
+from tests.support.live_triage import BACKUP, PLANS, live  # noqa: F401
+from tests.support.triage_reports import check_report
 from tests.unit.triage import sketches
-from tests.unit.triage.test_report import check_report
-from tests.unit.triage.test_screens import BACKUP, PLANS, live  # noqa: F401
 
 pytestmark = pytest.mark.slow
 REAL = plan_checks.PlanChecks.find_blockers

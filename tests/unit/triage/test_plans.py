@@ -16,7 +16,7 @@ from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.choices import list_choices
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
-from tests.unit.discovery.test_init import ALL, Desk
+from tests.support.init_desk import ALL, Desk
 from tests.unit.triage.sketches import DELETED, changed, cluster, decide, situation
 
 

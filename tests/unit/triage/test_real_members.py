@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Sequence
-from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
@@ -19,39 +18,21 @@ from runbook.sources.copies.copy import Copy
 from runbook.supervisors.static_pods.observer import parse_exit
 from runbook.survey.cause import Cure
 from runbook.survey.exits import find_exit_cause
-from runbook.survey.facts.etcd import COPIED, EMPTIED, ClusterFacts, MemberDataState
+from runbook.survey.facts.etcd import COPIED, EMPTIED, MemberDataState
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import orphan_logs
 from runbook.triage.disk_copies import CopyOffer
-from runbook.triage.member_data import judge_disks
 from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.lab.conftest import eventually
 from tests.support import members as real
+from tests.support.built_snapshots import built
 from tests.support.forced_survivor import force_the_third, overtake_the_third
+from tests.support.real_member_triage import CONFIG, judged, stop
 from tests.support.series import EVERY
-from tests.unit.members.recovery.test_disks import built
 from tests.unit.triage.sketches import cluster, decide, situation
 
 pytestmark = pytest.mark.slow
-CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
-
-
-def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> ClusterFacts:
-    with real.disks_of(members) as disks:
-        for member, disk in zip(members, disks, strict=True):
-            disk.setup, disk.peer_urls = setup, frozenset({member.peer})
-            disk.read_log()
-        c = cluster(states, setup=setup)
-        unread = tuple(replace(m, data=MemberDataState.UNKNOWN, has_database=True) for m in c.members)
-        return judge_disks(replace(c, members=unread), disks, configured, 0)
-
-
-def stop(*members: real.Member) -> None:
-    for member in members:
-        member.snapshot()  # commits the database
-    for member in members:
-        member.kill()
 
 
 def cause(member: real.Member, *flags: str) -> str:

@@ -1,66 +1,22 @@
 """What triage prints, its exit codes, and its decision from a file of facts."""
 
 import json
-import re
 from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
-from jsonschema import Draft202012Validator
 
-from runbook.base.errors import RepeatCommand
-from runbook.base.layout import Screen
 from runbook.cli.main import cli
 from runbook.survey import saved
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cure, InspectionStep
 from runbook.survey.subjects import analyzers, catalogue
 from runbook.triage import situation
 from tests.support.healthy_facts import healthy
 from tests.support.survey_cases import facts_of
+from tests.support.triage_reports import TERMINAL, check_report, last_screen
 from tests.unit.triage.sketches import STATES, changed, cluster, report
 
-SCHEMA = Draft202012Validator(json.loads(CliRunner().invoke(cli, ["schema", "triage"]).stdout))
-TERMINAL = Screen(80, 24)
 TOKEN = "abcdef.0123456789abcdef"
-
-
-def last_screen(made, screen=TERMINAL):
-    text = made.text(screen)
-    lines = text[text.index("\nVerdict:") + 1 :].splitlines()
-    assert TERMINAL.count_rows(lines) <= TERMINAL.visible_rows
-    return " ".join(" ".join(lines).split())
-
-
-def check_report(made):
-    """The JSON fits its schema. The text has each cause, remedy, command, loss and warning, and fits its screen."""
-    SCHEMA.validate(json.loads(json.dumps(made.document())))
-    s, way = made.situation, made.ways[0]
-    shown = last_screen(made)
-    piped = made.text(Screen(0, 24))
-    assert words(piped) == words(made.text(TERMINAL))
-    for one in {one.id: one for one in reversed(s.faults)}.values():
-        assert f"[{one.id}]" in shown
-        assert words(one.evidence, s)[-25:] in words(shown, s)
-    assert all(f"[{one.id}]" in piped for one in s.analysis.roots)
-    for one in s.faults or s.analysis.roots:
-        assert words(one.remedy, s) in words(piped, s) or (way.source and way.id in one.cured_by)
-    needed = [step.command for step in way.steps if not isinstance(step, InspectionStep | RepeatCommand)]
-    needed += [text for _, text in made.warnings]
-    if way.id not in (Cure.NOTHING, Cure.INVESTIGATE):
-        needed += [way.plan, way.source, way.loses]
-    assert [text for text in needed if words(text) not in words(piped)] == []
-    rows = TERMINAL.count_rows(made.text(TERMINAL).splitlines())
-    if len({one.id for one in s.faults}) <= 1:
-        assert rows <= 24
-    if way.id is Cure.NOTHING and len(s.hosts) <= 3 and len(s.analysis.roots) <= 1 and not s.cluster.deletions:
-        assert rows <= 12
-
-
-def words(text, without_hosts_of=None):
-    """Return a text without its layout, and optionally without what changes where hosts are merged."""
-    dropped = {"and", *(m.name for m in without_hosts_of.hosts)} if without_hosts_of else ()
-    return " ".join(word for word in re.findall(r"[^\s,;:#()]+", text) if word not in dropped)
 
 
 @pytest.mark.parametrize("state", STATES)

@@ -10,47 +10,19 @@ from click.testing import CliRunner
 from runbook.base.age_keys import IDENTITY_VARIABLE
 from runbook.cli.main import cli
 from runbook.discovery import draft as drafting
-from runbook.discovery import init
 from runbook.survey import saved
-from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import run
-from runbook.triage.examine import TriageOptions
 from runbook.triage.grouping import merge_sentences
+from tests.support import live_triage
 from tests.support.golden import golden
+from tests.support.live_triage import BACKUP, PLANS
 from tests.support.survey_cases import facts_of
-from tests.unit.discovery.test_init import ALL, Desk
+from tests.support.triage_reports import TERMINAL, check_report
 from tests.unit.triage import sketches
-from tests.unit.triage.test_report import TERMINAL, check_report
+
+live = live_triage.live
 
 DISABLED = {"hosts": {"all": {"kubelet": {"daemon": {"at_boot": "disabled"}}}}}
-BACKUP = SnapshotCandidate("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)
-PLANS = Path("incidents/2026-04-09/prod-eu1/plans")
-LOGIN = {
-    "identity_file": Path("/home/responder/.ssh/prod_ed25519"),
-    "known_hosts_file": Path("/etc/ssh/prod_known_hosts"),
-}
-
-
-@pytest.fixture
-def live(tmp_path, monkeypatch):
-    """Return a triage that finds the given facts, and really writes its plans."""
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
-    monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    desk.init(*ALL)
-    (asked, seen, source), draft = calls[0], plan_from(*calls[0]).draft
-    asked = replace(asked, verb="triage", out=None, ssh=replace(asked.ssh, **LOGIN))
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("RUNBOOK_STATE_DIR", "state")
-    PLANS.mkdir(parents=True)
-    monkeypatch.setattr(run.HostFinder, "ask_hosts", lambda _, request: (request, seen, source))
-    monkeypatch.setattr(run.FormerManifestSearch, "search", lambda _, situation, *more: situation)
-    monkeypatch.setattr(run.PlanChecks, "find_blockers", lambda *_: [])
-
-    def triage(facts, out=PLANS):
-        monkeypatch.setattr(run, "_collect_facts", lambda *_: (facts, draft, seen))
-        return run.run_triage(asked, TriageOptions(0), out, lambda _: "0" * 64)
-
-    return triage
 
 
 def test_three_healthy_hosts_with_one_risk():

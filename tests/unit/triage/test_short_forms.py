@@ -16,8 +16,8 @@ from runbook.triage.run import replay
 from runbook.triage.verdict import Brevity, VerdictScreen
 from runbook.triage.way import advise_stopping_etcd, by_hand
 from tests.support.healthy_facts import healthy
+from tests.support.triage_reports import TERMINAL, check_report, last_screen
 from tests.unit.triage.sketches import API, ASIDE, NEEDED, changed, cluster, facts_of, report, situation, work_of
-from tests.unit.triage.test_report import TERMINAL, check_report, last_screen
 
 
 def form(made, saving):

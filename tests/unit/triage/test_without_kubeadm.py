@@ -15,14 +15,14 @@ from runbook.survey.facts.etcd import MemberDataState
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import deletions, member_data
 from runbook.triage.way import Way
-from tests.unit.members.recovery import test_election
-from tests.unit.members.recovery.test_election import Kept, member, wiped
+from tests.support import written_disks
+from tests.support.written_disks import Kept, member, wiped
 from tests.unit.triage.sketches import cluster, decide, work_of
 
 
 @pytest.fixture(autouse=True)
 def deployments(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(test_election, "CONFIG", "/registry/deployments/kube-system/coredns")
+    monkeypatch.setattr(written_disks, "CONFIG", "/registry/deployments/kube-system/coredns")
     monkeypatch.setattr(deletions, "read_events", lambda _disk: [])
 
 
@@ -122,5 +122,5 @@ def test_a_renewal_lets_no_api_server_read_wrong_data(data: MemberDataState) -> 
     ],
 )
 def test_a_cluster_needs_no_deployment_to_be_real(key: str, is_in_use: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(test_election, "CONFIG", key)
+    monkeypatch.setattr(written_disks, "CONFIG", key)
     assert way("up up up", *new(1, 2, 3, configured=True)).id == ("nothing" if is_in_use else "investigate")

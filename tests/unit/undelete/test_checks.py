@@ -13,8 +13,8 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import parcel
 from runbook.view.preview.repair import format_prompt
 from tests.support import repair_plans
+from tests.support.deleted_shop import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, packed, thing, volume
 from tests.support.golden import golden
-from tests.unit.undelete.test_rules import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, packed, thing, volume
 
 
 def judged(made, *live, plan=PLAN, unserved=""):

@@ -15,8 +15,8 @@ from runbook.members.recovery.rebuild import open_database
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
+from tests.support.deleted_shop import SHOP, thing
 from tests.support.snapshot_file import keyspace, snapshot
-from tests.unit.undelete.test_rules import SHOP, thing
 
 
 @pytest.fixture(autouse=True)

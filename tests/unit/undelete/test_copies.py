@@ -10,7 +10,7 @@ from runbook.operate.undelete import deleted_copies
 from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import undelete_doubts
-from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, thing, volume
+from tests.support.deleted_shop import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, thing, volume
 from tests.unit.undelete.world import now
 
 

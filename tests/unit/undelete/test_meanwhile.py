@@ -4,7 +4,7 @@ import pytest
 
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import undelete_doubts
-from tests.unit.undelete.test_rules import BOOK, CLAIM, SHOP, dying, key, names, thing, volume
+from tests.support.deleted_shop import BOOK, CLAIM, SHOP, dying, key, names, thing, volume
 
 OLD = thing("Secret", "db", owner=BOOK, data={"password": "old"})
 ROTATED = {**OLD, "data": {"password": "rotated"}}

@@ -7,7 +7,7 @@ import pytest
 from runbook.base.errors import NotFound
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import _undelete_tasks
-from tests.unit.undelete.test_rules import SHOP, WEB, key, thing
+from tests.support.deleted_shop import SHOP, WEB, key, thing
 
 PASSWORD = thing("Secret", "db", data={"password": "old"})
 LABELS = {"owner": "helm", "name": "web", "version": "2", "status": "uninstalling"}

@@ -3,107 +3,39 @@
 import gzip
 import json
 import subprocess
-import tempfile
-import uuid
 from dataclasses import replace
 
 import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
-from runbook.etcd_files.objects.index import Index, WantedKeys
-from runbook.members.recovery.rebuild import open_database
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
 from runbook.planfile.load import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import cluster_objects, parcel, scopes, undoing, volumes, work
-from runbook.undelete.deletion import capture
-from runbook.undelete.item import id_of
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.reading import ObjectReader
 from runbook.undelete.volumes import VolumeFate
 from runbook.view.preview import document, summary
 from tests.support import repair_plans
+from tests.support.deleted_shop import (
+    BOOK,
+    CLAIM,
+    DONE,
+    DYING,
+    PLAN,
+    SHOP,
+    WEB,
+    dying,
+    names,
+    packed,
+    patches,
+    seen,
+    thing,
+    volume,
+)
 from tests.support.golden import golden
-from tests.support.snapshot_file import keyspace
-
-VERSIONS = {"Book": "example.com/v1", "Deployment": "apps/v1", "Job": "batch/v1", "Lease": "coordination.k8s.io/v1"}
-VERSIONS |= dict.fromkeys(("ReplicaSet", "StatefulSet", "DaemonSet", "ControllerRevision"), "apps/v1")
-WIDE = {
-    "Tenant": "example.com/v1",
-    "CustomResourceDefinition": "apiextensions.k8s.io/v1",
-    "APIService": "apiregistration.k8s.io/v1",
-}
-VERSIONS |= {"CronJob": "batch/v1", **WIDE}
-PLAN = repair_plans.plan("undelete: namespace/shop")
-
-
-def thing(kind, name, meta=None, owner=None, **fields):
-    meta = {"name": name, "uid": str(uuid.uuid4()), **(meta or {})}
-    if kind not in ("Namespace", "PersistentVolume", *WIDE):
-        meta.setdefault("namespace", "shop")
-    if owner:
-        named = {key: owner["metadata"][key] for key in ("name", "uid")}
-        meta["ownerReferences"] = [
-            {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "controller": True, **named}
-        ]
-    return {"apiVersion": VERSIONS.get(kind, "v1"), "kind": kind, "metadata": meta, **fields}
-
-
-def key(body):
-    place = "services/specs" if body["kind"] == "Service" else f"{body['kind'].lower()}s"
-    if body["kind"] in ("Book", *WIDE):
-        place = f"{body['apiVersion'].partition('/')[0]}/{place}"
-    return "/".join(filter(None, ("/registry", place, *id_of(body)[1:]))).encode()
-
-
-def packed(root, *others, read=Index.object, partial=False):
-    """All of them are deleted in the end, so the index must go back."""
-    stored = [(key(one), one.get("stored") or json.dumps(one).encode()) for one in (root, *others)]
-    history = [(at, *pair) for at, pair in enumerate([*stored, *((name, None) for name, _ in stored)], 1)]
-    with tempfile.TemporaryFile(buffering=0) as file:
-        file.write(keyspace(history))
-        packing = ParcelBuilder(read, partial=partial)
-        index = Index("a.db", open_database(file), WantedKeys(), (), len(stored))
-        packing.add(capture(index, [key(root)], read), [key(root)], named=True)
-        return packing.build()
-
-
-def names(made):
-    return [item.id.name for item in parcel.read_items(made)]
-
-
-def seen(made, *others, own=()):
-    found = cluster_objects.parse_objects("".join(f"whole\t{json.dumps(one)}\n" for one in (*own, *others)))
-    found.items, uids = parcel.read_items(made), {id_of(one): one["metadata"]["uid"] for one in own}
-    found.created = {item.script_name: uids[item.id] for item in found.items if item.id in uids}
-    for one in found.live.values():
-        kind, dot, group = one.id.kind.partition(".")
-        found.served[one.id.kind] = cluster_objects.Resource(
-            f"{kind.lower()}s{dot}{group}", one.get("apiVersion"), True
-        )
-    return found
-
-
-def volume(policy="Retain", **claim):
-    reserved = {"namespace": "shop", "name": "data", "uid": "old", **claim}
-    return thing("PersistentVolume", "disk", spec={"persistentVolumeReclaimPolicy": policy, "claimRef": reserved})
-
-
-def dying(body):
-    return {**body, "metadata": body["metadata"] | DYING}
-
-
-def patches(changes):
-    return [json.loads(change.line.split("\t")[1]) for change in changes]
-
-
-SHOP, WEB, BOOK = thing("Namespace", "shop"), thing("Deployment", "web"), thing("Book", "main")
-CLAIM = thing("PersistentVolumeClaim", "data", spec={"volumeName": "disk"})
-DONE = thing("Job", "done", status={"conditions": [{"type": "Complete", "status": "True"}]})
-DYING = {"deletionTimestamp": "2026-04-09T14:00:00Z"}
 
 
 def test_a_namespace_comes_in_order_and_names_what_is_left_out():

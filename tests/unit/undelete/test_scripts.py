@@ -10,8 +10,8 @@ import pytest
 
 from runbook.undelete import cluster_objects, parcel, undoing
 from runbook.undelete.work import creation_list
-from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen, thing
-from tests.unit.undelete.test_what_returns import held_back
+from tests.support.deleted_shop import SHOP, WEB, names, packed, seen, thing
+from tests.support.held_back_objects import held_back
 
 CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
 

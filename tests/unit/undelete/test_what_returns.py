@@ -9,11 +9,10 @@ from runbook.model.step import Result, RunInputs
 from runbook.undelete import cluster_objects, managers, parcel, source_comparison, work
 from runbook.undelete.reading import ObjectReader
 from runbook.view.report.aftercare import undelete_shortfalls
-from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, patches, seen, thing
+from tests.support.deleted_shop import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, patches, seen, thing
+from tests.support.held_back_objects import HASH, READY, held_back, pod
 
 TENANT = thing("Tenant", "team")
-READY = {"conditions": [{"type": "Ready", "status": "True"}]}
-HASH = "controller-revision-hash"
 
 
 def definition(*versions, owner=None, **spec):
@@ -31,10 +30,6 @@ def order(made, *live):
 
 def body_of(made, name):
     return next(one for _, one in parcel.read_bodies(made) if one["metadata"]["name"] == name)
-
-
-def pod(name, owner, version="", status=READY, **meta):
-    return thing("Pod", name, {"labels": {HASH: version}, **meta}, owner, status=status)
 
 
 def test_owners_and_content_are_followed_until_nothing_is_added():
@@ -63,16 +58,6 @@ def test_a_deployment_finds_its_replica_sets_unless_somebody_has_made_it_anew():
     old = thing("ReplicaSet", "web-old", owner=WEB, spec={"replicas": 2})
     made = packed(WEB, old, pod("web-old-a", old))
     assert (order(made), order(made, thing("Deployment", "web"))) == (["web-old", "web"], [])
-
-
-def held_back():
-    spec = {"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 2}}}
-    spec["volumeClaimTemplates"] = [{"metadata": {"name": "data"}}]
-    status = {"currentRevision": "old", "updateRevision": "new", "replicas": 3, "updatedReplicas": 1}
-    db = thing("StatefulSet", "db", spec=spec, status=status)
-    template = {"metadata": {"labels": {}}, "spec": {"containers": [{"image": "old"}]}}
-    revision = thing("ControllerRevision", "old", owner=db, data={"spec": {"template": template}})
-    return db, revision, pod("db-0", db, "old"), pod("db-2", db, "new")
 
 
 def test_held_back_pods_and_their_revision_come_before_the_stateful_set():

@@ -24,8 +24,8 @@ from runbook.undelete import cluster_objects, parcel, work
 from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import id_of
 from tests.support import repair_plans
+from tests.support.deleted_shop import dying, key, thing
 from tests.support.snapshot_file import keyspace, revision
-from tests.unit.undelete.test_rules import dying, key, thing
 
 AHEAD = 400 * 86400
 """The host's clock is far from this machine's."""

@@ -24,7 +24,7 @@ from tests.fake.desk import Desk
 from tests.support import lifelike
 from tests.support.golden import golden
 from tests.support.page_site import ENGINE
-from tests.unit.view.test_report_page import SOME, skeleton, told
+from tests.support.report_pages import SOME, skeleton, told
 
 pytestmark = pytest.mark.slow
 

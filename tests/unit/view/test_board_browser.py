@@ -18,7 +18,7 @@ from runbook.view.status_page.content import OVER
 from tests.support import lifelike
 from tests.support.journal_chain import a_key, chained
 from tests.support.page_site import Site
-from tests.unit.view.test_report_page import SOME, told
+from tests.support.report_pages import SOME, told
 from tests.waits import set_waits
 
 CHROMIUM, DRIVER = shutil.which("chromium") or "", shutil.which("chromedriver") or ""

@@ -17,15 +17,11 @@ from runbook.view.report import document, html
 from runbook.view.status_page import content, server
 from tests.support import healthy_cluster
 from tests.support.golden import golden
+from tests.support.journal_lines import HEADER, line, step
+from tests.support.journalled_findings import journalled
+from tests.support.repair_journals import at
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import quorum_findings, serving, status
-from tests.unit.guidance.test_next_steps import HEADER, line, step
-from tests.unit.guidance.test_repairs import at
-
-
-def journalled(found):
-    fields = {key: getattr(found, key) for key in ("check", "host", "severity", "saw", "do", "data")}
-    return line("finding", 0, step="Preflight", **fields)
+from tests.support.repair_quorum import quorum_findings, serving, status
 
 
 def replacing_m2(state, up=(1, 3), more=()):

@@ -10,28 +10,14 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.cluster.key_listing import LIST
 from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan, Recovery
 from runbook.view.preview import consent
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, Change, findings, listing, says, where
+from tests.support.healthy_cluster import BOUND, PLAN, Change, findings
+from tests.support.question_cases import CASES
 
 SCREEN = Screen(80, 24)
-
-
-def accident(lines: list[str]) -> None:
-    lines[:] = [line for line in lines if not line.startswith(("roles", "secrets", "pods 2"))]
-    lines[:] = [line.replace("minions 9 9", "minions 9 99") for line in lines]
-    lines += [f"configmaps {at} {at} shop/order-{at}" for at in range(100, 486)]
-    lines += [f"{kind} 500 500 shop/web" for kind in ("deployments", "replicasets", "secrets", "services/specs")]
-
-
-CASES = {
-    "accident": where(LIST, says(listing(accident)), on="m1"),
-    "unchanged": where(LIST, says(listing()), on="m1"),
-    "dead": where(LIST, says("plain\nfailed context deadline exceeded\n"), on=""),
-}
 
 
 def question(change: Change, shown: Plan = PLAN, screen: Screen = SCREEN) -> list[str]:

@@ -5,7 +5,7 @@ import pytest
 from runbook.view.report import aftercare
 from runbook.view.report.data_loss import find_run_loss
 from runbook.view.status_page import content
-from tests.unit.guidance.test_repairs import at
+from tests.support.repair_journals import at
 
 
 def said(entries, last):

@@ -23,9 +23,9 @@ from runbook.view.report import aftercare, document, html
 from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.journal_lines import HEADER, line, step
+from tests.support.journalled_findings import journalled
 from tests.support.snapshot_file import keyspace, snapshot
-from tests.unit.guidance.test_next_steps import HEADER, line, step
-from tests.unit.view.test_dead_cluster import journalled
 
 TAKEN = datetime(2026, 4, 9, 14, tzinfo=UTC)
 NAMESPACE, CONFIG = b"/registry/namespaces/kube-system", b"/registry/configmaps/kube-system/kubeadm-config"

@@ -7,9 +7,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.procedures.replay import replay
 from runbook.runs.run_history import RECOVERED
 from runbook.view.report import aftercare
-from tests.unit.guidance.test_next_steps import HEADER, line
-from tests.unit.guidance.test_repairs import at
-from tests.unit.view.test_dead_cluster import journalled
+from tests.support.journal_lines import HEADER, line
+from tests.support.journalled_findings import journalled
+from tests.support.repair_journals import at
 
 
 @pytest.mark.parametrize("missing", [[], ["pod/shop/a"]])

@@ -6,16 +6,15 @@ import contextlib
 import json
 import os
 import shutil
-from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from runbook.etcd_files.changes import Changes
 from runbook.members.recovery import at_the_stop
-from runbook.members.recovery.disks import CopiedDisk, HostDisk
+from runbook.members.recovery.disks import HostDisk
+from tests.support.final_count import count, stop
 from tests.support.golden import golden
 from tests.support.members import Member, b64, cluster, noted, recover
 from tests.support.shell_host import ShellHost, target
@@ -48,20 +47,6 @@ def go_on(member: Member) -> Changes:
     deleted = [key("jobs/shop/old"), key("secrets/shop/token"), key("serviceaccounts/shop/ci")]
     bill = [key("jobs/shop/bill")]
     return Changes([key("configmaps/shop/last"), key("serviceaccounts/shop/ci")], bill, deleted, bill)
-
-
-def stop(members: Sequence[Member]) -> None:
-    for member in members:
-        member.wait()
-    for member in members:
-        member.kill()
-
-
-def count(members: Sequence[Member], snapshot: Path, account: Any = None, **how: bool) -> at_the_stop.LossAtStop:
-    with contextlib.ExitStack() as held:
-        disks = [held.enter_context(contextlib.closing(CopiedDisk(m.data, m.name))) for m in members]
-        at_the_stop.read_ends(disks)
-        return at_the_stop.count_loss(disks, lambda: held.enter_context(snapshot.open("rb")), account, **how)
 
 
 def start_empty(member: Member, writes: int) -> None:

@@ -19,13 +19,13 @@ from runbook.etcd_files.format import content
 from runbook.etcd_files.wal import records
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.recovery.rebuild import open_database
+from tests.support.built_snapshots import ALL, built
 from tests.support.forced_survivor import force_the_third
 from tests.support.members import Member, cluster, disks_of, noted, recover
 from tests.support.series import EVERY
 from tests.support.wal import proto, put
 
 pytestmark = pytest.mark.slow
-ALL = {"/early", "/late"}
 
 
 @pytest.fixture(scope="module")
@@ -50,10 +50,6 @@ def members(dead: list[Member], tmp_path: Path) -> list[Member]:
         subprocess.run(["cp", "-a", "--sparse=always", member.data, tmp_path], check=True)
         member.data = tmp_path / member.name
     return copies
-
-
-def built(members: list[Member]) -> set[str]:
-    return set(content.read(members[0].box.directory / "built.db", [*ALL, "/doubt"]).present)
 
 
 def refusal(*args: Any, **how: Any) -> str:

@@ -8,7 +8,7 @@ import pytest
 from runbook.cluster.identity import ClusterMarks
 from runbook.etcd_files.format.position import Position
 from runbook.members.recovery.election import Standing, elect, gather_evidence
-from tests.unit.members.recovery.test_election import corrupt, lost, member
+from tests.support.written_disks import corrupt, lost, member
 
 either = pytest.mark.parametrize("guarded", [False, True])
 

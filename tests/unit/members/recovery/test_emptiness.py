@@ -18,7 +18,7 @@ from runbook.members.recovery.keyspace import ENCRYPTED, Keyspace
 from runbook.members.recovery.rebuild import open_database
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from tests.support.wal import proto
-from tests.unit.members.recovery.test_election import Kept, member, wiped
+from tests.support.written_disks import Kept, member, wiped
 
 IN_USE = ClusterMarks("a", workloads=True)
 

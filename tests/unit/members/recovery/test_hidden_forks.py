@@ -13,7 +13,7 @@ from runbook.triage.history_contents import compare_histories
 from runbook.triage.member_data import judge_disks
 from runbook.triage.way import LostWrites
 from tests.support.members import noted
-from tests.unit.members.recovery.test_passed_over import (
+from tests.support.passed_over_disks import (
     LOG,
     REELECTED,
     WHOLE,

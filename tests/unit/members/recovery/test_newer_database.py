@@ -8,7 +8,7 @@ import pytest
 
 from runbook.etcd_files.format.position import Position
 from runbook.members.recovery.election import elect, elect_undisputed
-from tests.unit.members.recovery.test_election import member
+from tests.support.written_disks import member
 
 
 def hosts(**log):

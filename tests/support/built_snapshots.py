@@ -1,0 +1,12 @@
+"""Build a snapshot from members' disks."""
+
+from __future__ import annotations
+
+from runbook.etcd_files.format import content
+from tests.support.members import Member
+
+ALL = {"/early", "/late"}
+
+
+def built(members: list[Member]) -> set[str]:
+    return set(content.read(members[0].box.directory / "built.db", [*ALL, "/doubt"]).present)

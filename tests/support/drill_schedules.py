@@ -1,0 +1,11 @@
+"""The settings of a drill that is scheduled as a pod."""
+
+from __future__ import annotations
+
+from typing import Any
+
+POD: dict[str, Any] = {
+    "store": {"url": "s3://backups/prod"},
+    "evidence": {"sign": "/etc/runbook/keys/sign"},
+    "schedule": {"image": "registry.internal/runbook:0.2.0", "secret": "store", "keys": "drill-keys"},
+}

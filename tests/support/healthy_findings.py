@@ -1,0 +1,11 @@
+"""The findings of one check on a healthy cluster, after some changes."""
+
+from __future__ import annotations
+
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from tests.support.healthy_cluster import Change, findings
+
+
+def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
+    return [f for f in findings(*changes, plan=plan) if f.check == check]

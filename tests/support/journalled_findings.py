@@ -1,0 +1,8 @@
+"""A finding as a line of the journal."""
+
+from tests.support.journal_lines import line
+
+
+def journalled(found):
+    fields = {key: getattr(found, key) for key in ("check", "host", "severity", "saw", "do", "data")}
+    return line("finding", 0, step="Preflight", **fields)

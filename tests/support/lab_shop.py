@@ -1,0 +1,62 @@
+"""Create and delete an application on the lab, and check that it is back."""
+
+from __future__ import annotations
+
+import json
+
+from tests.faults.triage.kit import Responder
+from tests.lab.real_api import kubectl
+
+SHOP = """
+{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: c2VjcmV0}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {volumeName: shop}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: shop},
+  spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: shop, name: data, uid: old}}}
+"""
+
+
+def get(desk: Responder, name: str) -> dict:
+    return json.loads(kubectl(desk.lab, "get", "-nshop", name, "-ojson", "--ignore-not-found") or "{}")
+
+
+def open_shop(desk: Responder) -> None:
+    kubectl(desk.lab, "delete", "namespace/shop", "pv/shop", "--ignore-not-found")
+    kubectl(desk.lab, "create", "-nshop", "--validate=false", "-f-", input=f"---{SHOP}")
+    owner = {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "name": "web",
+        "uid": get(desk, "deploy/web")["metadata"]["uid"],
+    }
+    kubectl(
+        desk.lab,
+        "patch",
+        "-nshop",
+        "secret/db",
+        "--type=merge",
+        "-p",
+        json.dumps({"metadata": {"ownerReferences": [owner]}}),
+    )
+
+
+def delete(desk: Responder) -> None:
+    kubectl(desk.lab, "delete", "namespace", "shop")
+
+
+def compact(desk: Responder) -> None:
+    desk.put("era", "kept")
+    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+
+
+def assert_back(desk: Responder) -> None:
+    secret = get(desk, "secret/db")
+    assert secret["data"] == {"password": "c2VjcmV0"}
+    assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [get(desk, "deploy/web")["metadata"]["uid"]]
+    free = {"persistentVolumeReclaimPolicy": "Retain", "claimRef": {"namespace": "shop", "name": "data"}}
+    assert get(desk, "pv/shop")["spec"] == free

@@ -1,0 +1,15 @@
+"""Read a database of this machine as if it were on a host."""
+
+from __future__ import annotations
+
+import contextlib
+
+from runbook.members.recovery.byte_sources import CommandSource
+from runbook.members.recovery.disks import Disk
+from tests.support.local_hosts import Local
+
+
+def read_database(hosts: Local, directory: str) -> Disk:
+    with contextlib.closing(Disk("m1", CommandSource(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
+        disk.read_position()
+    return disk

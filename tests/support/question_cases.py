@@ -1,0 +1,20 @@
+"""The situations in which the question before a restore is shown."""
+
+from __future__ import annotations
+
+from runbook.cluster.key_listing import LIST
+from tests.support.healthy_cluster import listing, says, where
+
+
+def accident(lines: list[str]) -> None:
+    lines[:] = [line for line in lines if not line.startswith(("roles", "secrets", "pods 2"))]
+    lines[:] = [line.replace("minions 9 9", "minions 9 99") for line in lines]
+    lines += [f"configmaps {at} {at} shop/order-{at}" for at in range(100, 486)]
+    lines += [f"{kind} 500 500 shop/web" for kind in ("deployments", "replicasets", "secrets", "services/specs")]
+
+
+CASES = {
+    "accident": where(LIST, says(listing(accident)), on="m1"),
+    "unchanged": where(LIST, says(listing()), on="m1"),
+    "dead": where(LIST, says("plain\nfailed context deadline exceeded\n"), on=""),
+}

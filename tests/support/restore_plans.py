@@ -1,0 +1,16 @@
+"""A minimal plan that restores a given snapshot."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from runbook.model.plan import Plan
+from runbook.planfile.load import read
+from tests.support.backup_plan import NODES
+
+
+def restore(**snapshot: object) -> Plan:
+    head = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}}
+    spec = {"snapshot": snapshot, "nodes": NODES, "restore": {"strategy": "swap"}}
+    return read(json.dumps({**head, "spec": spec}).encode(), Path("plan.yaml"))[0]

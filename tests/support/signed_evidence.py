@@ -1,0 +1,14 @@
+"""The signed evidence of a drill."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.bench.tampering import Signed
+
+
+@pytest.fixture
+def signed(tmp_path: Path) -> Signed:
+    return Signed(tmp_path / "evidence")

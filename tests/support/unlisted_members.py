@@ -1,0 +1,28 @@
+"""The traces of a member that the plan does not list."""
+
+from __future__ import annotations
+
+import json
+
+from runbook.cluster import member_database
+from runbook.cluster.ports import REACH
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Result
+from tests.support.healthy_cluster import PLAN, Change, findings, says, where
+
+PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"
+M4 = {"id": 4, "peerURLs": [PEER], "name": "m4", "clientURLs": ["https://m4.internal:3379"]}
+LISTENS = "0 10.0.1.13 2380 \n"
+
+
+def data(*members: object) -> Change:
+    return where(member_database.NAMED, says("".join(f"{json.dumps(m)}\n" for m in members)))
+
+
+def knocks(text: str) -> Change:
+    return where(REACH, lambda n, r: Result(0, r.out + text))
+
+
+def told(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:
+    return [f for f in findings(*changes, plan=plan) if f.check == check]
