@@ -70,8 +70,9 @@ def adopt(scene: FakeScene) -> None:
 
 def adopt_and_complete(scene: FakeScene) -> None:
     adopt(scene)
-    scene.type(scene.colleague, ["resume", str(scene.plan)], Manner.YES)
-    scene.write(is_accepted=False)
+    # Directly after the locks, no host has a journal to adopt.
+    if scene.type(scene.colleague, ["resume", str(scene.plan)], Manner.YES).code == 0:
+        scene.write(is_accepted=False)
 
 
 def start_another_run(scene: FakeScene) -> None:
