@@ -19,7 +19,7 @@
 * 3.7 reads no ``.snap`` file, and starts from the last snapshot record in the WAL. So a rollback copies a member's
   database and WAL together.
 * 3.7.5 refuses ``--force-new-cluster`` if the database is ahead of the WAL. A rollback then takes the database alone.
-* ``snapshots.recovery.keyspace`` has the differences in what an alarm stops.
+* ``members.recovery.keyspace`` has the differences in what an alarm stops.
 
 Sources: etcd's CHANGELOG-3.5.md and CHANGELOG-3.6.md, kubeadm's ``etcd/local.go``, for the members ``Recover`` in
 etcd's ``membership/cluster.go``; tested with 3.5.16, 3.6.16 and 3.7.5.

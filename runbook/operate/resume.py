@@ -31,7 +31,7 @@ from runbook.operate.own_steps.step_options import (
     resolve_skipped_steps,
 )
 from runbook.operate.session import Session, open_engine
-from runbook.operate.snapshots.snapshot_supply import SnapshotSupply
+from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.undelete import deleted_objects
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay, replay_run

@@ -36,7 +36,7 @@ from runbook.operate.operation import EtcdOperation, ResponderChoices
 from runbook.operate.own_steps.step_runner import report_own_step_undos
 from runbook.operate.run_header import describe_this_build
 from runbook.operate.snapshots import point_in_time_copy
-from runbook.operate.snapshots.snapshot_supply import SnapshotSupply
+from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.undelete import deleted_copies
 from runbook.operate.wrap_up import regrow_plan
 from runbook.planfile import load as planfile

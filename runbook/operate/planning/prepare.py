@@ -21,7 +21,7 @@ from runbook.operate.planning.run_inputs import (
     inputs_for_checks,
     offline_inputs,
 )
-from runbook.operate.snapshots import snapshot_supply as supply
+from runbook.operate.snapshots import store_selection
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview import document as preview
 from runbook.view.progress import waiting
@@ -80,7 +80,7 @@ def prepare_run(
     """
     _require_ignorable(plan, without, ignored_checks)
     arguments = format_plan_arguments(plan, RunInputs(absent=tuple(without)).ignoring(ignored_checks))
-    plan = supply.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
+    plan = store_selection.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
     with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = hash_inputs_in_background(plan, unattended=unattended)
     inputs = inputs.ignoring(ignored_checks)

@@ -15,7 +15,7 @@ from runbook.model.plan import RestorePlan
 from runbook.model.reason import LAST_COPY
 from runbook.model.run_status import RunStatus
 from runbook.model.step import Effect
-from runbook.operate.snapshots import approved_data, snapshot_supply
+from runbook.operate.snapshots import approved_data, run_supply
 
 
 def require_snapshot_survives_undo(active_run: RunHandle, failure: str) -> None:
@@ -41,7 +41,7 @@ def require_snapshot_survives_undo(active_run: RunHandle, failure: str) -> None:
 
 def _is_still_in_source(plan: RestorePlan, active_run: RunHandle) -> bool:
     if plan.snapshot.needs_supply:
-        return snapshot_supply.can_fetch_again(plan, active_run.history, active_run.inputs.sha256)
+        return run_supply.can_fetch_again(plan, active_run.history, active_run.inputs.sha256)
     source_sha256 = approved_data.source_sha256(plan, active_run.inputs, active_run.history, active_run.hosts)
     return source_sha256 == active_run.inputs.sha256
 
@@ -67,7 +67,7 @@ def _shows_snapshot_quickly(plan: RestorePlan, active_run: RunHandle) -> bool:
     """Nothing is downloaded or built, so a snapshot that was built from a log is never shown."""
     inputs = active_run.inputs
     if plan.snapshot.needs_supply:
-        return snapshot_supply.is_shown_by_store(plan, active_run.history, inputs.sha256)
+        return run_supply.is_shown_by_store(plan, active_run.history, inputs.sha256)
     hurried_plan = replace(plan, timeouts=replace(plan.timeouts, restore=WAITS.source_proof))
     read_sha256 = partial(approved_data.source_sha256, hurried_plan, inputs, active_run.history, active_run.hosts)
     if plan.snapshot.node:  # the host enforces the timeout

@@ -23,7 +23,8 @@ from runbook.cluster.identity import Identity
 from runbook.members.followed import segment
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.recovered_snapshot import pin_source
-from runbook.operate.snapshots.snapshot_supply import local_snapshot, select_snapshot
+from runbook.operate.snapshots.snapshot_supply import local_snapshot
+from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore

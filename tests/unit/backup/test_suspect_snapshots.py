@@ -30,7 +30,7 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
-from runbook.operate.snapshots.snapshot_supply import select_snapshot
+from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.sources import selection
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble

@@ -139,7 +139,7 @@ def refuse_before_any_journal(team: Colleagues) -> None:
         raise Refused("the store is down", reference="snapshot-unavailable")
 
     with pytest.MonkeyPatch.context() as patch:
-        everywhere(patch, "runbook.operate.snapshots.snapshot_supply.select_snapshot", refuse)
+        everywhere(patch, "runbook.operate.snapshots.store_selection.select_snapshot", refuse)
         team.restore(code=3)
 
 

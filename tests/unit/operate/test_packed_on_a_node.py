@@ -12,7 +12,7 @@ from runbook.guidance import approved_plan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result
 from runbook.operate import run_header
-from runbook.operate.snapshots import snapshot_supply
+from runbook.operate.snapshots import run_supply, snapshot_supply, store_selection
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from runbook.stores.files import LocalStore
@@ -33,7 +33,7 @@ def plan(tmp_path, monkeypatch):
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(snapshot_supply, "host_connector", lambda *_: lambda _: Node())
-    monkeypatch.setattr(snapshot_supply, "open_store", lambda *_: LocalStore(tmp_path))
+    monkeypatch.setattr(store_selection, "open_store", lambda *_: LocalStore(tmp_path))
     return plan_of(f"host://m1{tmp_path}/etcd.db")
 
 
@@ -57,7 +57,7 @@ def test_it_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
     history = RunHistory(effects={}, header=header | {"snapshot_sha256": SHA256})
     resumed, _ = approved_plan.load_plan_and_inputs(SimpleNamespace(id="r", plan_path=file), history, "")
     for one in (resumed, approved_plan.apply_settings_file(resumed, file, history)):
-        with snapshot_supply.SnapshotSupply(history, SHA256, "") as supply:
+        with run_supply.SnapshotSupply(history, SHA256, "") as supply:
             assert supply.fetch(one).snapshot.path.read_bytes() == GOOD
 
 

@@ -273,7 +273,7 @@ def test_a_staged_run_says_that_its_source_has_changed(desk, shelf, is_packed_fi
 @pytest.mark.parametrize("is_packed_file", [False, True])
 def test_a_rollback_keeps_what_the_store_has_lost_and_downloads_nothing(desk, shelf, is_packed_file, change):
     pause_and_change_source(desk, shelf, is_packed_file, change)
-    desk.patch.setattr("runbook.operate.snapshots.snapshot_supply._fetch_snapshot", None)
+    desk.patch.setattr("runbook.operate.snapshots.run_supply.fetch_snapshot", None)
     desk.type("rollback")
     assert len(staged_on(desk)) == (change != "none")
 

@@ -27,7 +27,7 @@ from runbook.fleet import worker
 from runbook.model.drill_plan import Drill
 from runbook.model.finding import Severity
 from runbook.model.plan import StoreLocation, Verify
-from runbook.operate.snapshots import readable_copy, snapshot_supply
+from runbook.operate.snapshots import readable_copy, snapshot_supply, store_selection
 from runbook.planfile.builder import build_plan_snapshot
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flaw, Flawed, Use
@@ -93,7 +93,8 @@ def discover(file, *, for_triage):
 def check(file, supplied):
     plan = replace(PLAN, snapshot=build_plan_snapshot({"from": str(file)}, file.parent), verify=Verify())
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(snapshot_supply, "find_missing_login_files", lambda _: [])
+        for module in (snapshot_supply, store_selection):
+            patch.setattr(module, "find_missing_login_files", lambda _: [])
         with supplied(plan) as here:
             own = [one for one in findings(plan=here) if one.check in ("SnapshotWhole", "SnapshotContent")]
     return all(one.severity is not Severity.BLOCKS for one in own), " ".join(f"{one.saw} {one.do}" for one in own)

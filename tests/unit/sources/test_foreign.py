@@ -19,7 +19,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format import content
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
-from runbook.operate.snapshots import snapshot_supply
+from runbook.operate.snapshots import snapshot_supply, store_selection
 from runbook.planfile.sources import route_through_store
 from runbook.sources.foreign import names, unpacking
 from runbook.stores import catalogue
@@ -60,7 +60,7 @@ def cron(home):
 def supplied(source, **more):
     """Return the snapshot that a run would send to the hosts, and its revision."""
     plan = plan_of(source, **more)
-    with snapshot_supply.local_snapshot(snapshot_supply.select_snapshot(plan, "", io.StringIO()), "", None) as here:
+    with snapshot_supply.local_snapshot(store_selection.select_snapshot(plan, "", io.StringIO()), "", None) as here:
         return here.snapshot, content.read(here.snapshot.path).revision
 
 

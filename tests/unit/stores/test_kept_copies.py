@@ -17,7 +17,7 @@ from runbook.base.errors import Refused
 from runbook.hosts.upload import SourceError
 from runbook.model.step import Result
 from runbook.operate import rollback
-from runbook.operate.snapshots import snapshot_supply
+from runbook.operate.snapshots import snapshot_supply, store_selection
 from runbook.planfile.builder import build_plan_snapshot
 from runbook.sources.opening import held_copy
 from runbook.stores.copying import boot_key, shared_copy, spare_keys
@@ -39,7 +39,8 @@ class Bastion:
         self.up, self.downloads, self.said = {"m1", "m2", "m3"}, 0, ""
         write(home, {f"{name}.key": os.urandom(32) for name in self.up})
         patch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))
-        patch.setattr(snapshot_supply, "find_missing_login_files", lambda _: [])
+        for module in (snapshot_supply, store_selection):
+            patch.setattr(module, "find_missing_login_files", lambda _: [])
         patch.setattr(spare_keys, "_ask", self._ask)
         patch.setattr(spare_keys, "BOOT_ID", home / "of another machine")
         patch.setattr(LocalStore, "version", lambda _, name: hashlib.sha256(self._stored(name)).hexdigest())
@@ -67,7 +68,7 @@ class Bastion:
         held_copy.release_all()
         source = replace(build_plan_snapshot({"from": f"{self.shelf.url}?latest=verified"}, self.home), **fields)
         screen = io.StringIO()
-        chosen = snapshot_supply.select_snapshot(replace(self.plan, snapshot=source), "", screen)
+        chosen = store_selection.select_snapshot(replace(self.plan, snapshot=source), "", screen)
         with snapshot_supply.local_snapshot(chosen, "", screen) as here:
             self.said = screen.getvalue()
             return here.snapshot.path.read_bytes()

@@ -1,0 +1,140 @@
+"""Find the snapshot in a store that a plan names, or that its selector means now."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import TextIO
+
+from runbook.base.text import size, utc
+from runbook.hosts.connecting import find_missing_login_files
+from runbook.members import choice_warnings
+from runbook.model.plan import ChoiceWarning, Plan, RestorePlan, Snapshot
+from runbook.model.snapshot_url import SnapshotReference, is_store_reference, parse_reference
+from runbook.operate.snapshots.unavailable import (
+    SnapshotUnavailable,
+    refusing_if_unavailable,
+    required_store_location,
+    translating_store_errors,
+)
+from runbook.sources.foreign.belonging import WantedCluster
+from runbook.sources.selection import NoneFits, SelectedSnapshot, describe_age, find
+from runbook.stores import catalogue
+from runbook.stores.base import Store
+from runbook.stores.copying import shared_copy
+from runbook.stores.registry import open_store
+from runbook.stores.sidecar import is_signed
+from runbook.view.progress import waiting
+
+
+def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
+    """Return the plan with the name of the snapshot that it means now; print the name on ``stream``.
+
+    Only other tools' backups are read for that. ``retry_command`` is the command to type again. Raises Refused.
+    """
+    if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
+        return plan
+    source = plan.snapshot
+    with refusing_if_unavailable(retry_command):
+        store = open_snapshot_store(plan)
+        with caching_downloads(plan, stream), waiting.showing_activity(stream, f"choosing a snapshot in {store.url}"):
+            selection = find_in_store(store, plan)
+        warnings = find_selection_warnings(store, source, selection)
+    with contextlib.suppress(OSError):
+        stream.write(f"{source.source} selects {selection.name}: {_describe_selection(selection)}\n")
+        stream.writelines(f"warning: {warning}\n" for warning in warnings)
+        stream.flush()
+    named_source = replace(source, name=selection.name, fingerprints=list_fingerprints(selection), warnings=warnings)
+    return replace(plan, snapshot=named_source)
+
+
+def caching_downloads(plan: Plan, stream: TextIO | None) -> contextlib.AbstractContextManager[object]:
+    """Keep what comes from hosts and stores for the next command, if there is a screen on which to say so."""
+    if not stream or find_missing_login_files(plan):
+        return contextlib.nullcontext()
+    return shared_copy.keeping(partial(waiting.say, stream), plan)
+
+
+def find_selection_warnings(store: Store, source: Snapshot, selection: SelectedSnapshot) -> tuple[ChoiceWarning, ...]:
+    """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
+    with translating_store_errors(required_store_location(source)):
+        return source.warnings or tuple(
+            choice_warnings.find_choice_warnings(store, parse_reference(source.source), selection)
+        )
+
+
+def list_fingerprints(selection: SelectedSnapshot) -> tuple[tuple[str, str], ...]:
+    """Return the fingerprints of the CAs that the snapshot's sidecar records, by file."""
+    return tuple(sorted(selection.sidecar.fingerprints.items())) if selection.sidecar else ()
+
+
+def _describe_selection(selection: SelectedSnapshot) -> str:
+    """Describe the snapshot for the responder: age, size, cluster, revision, verification."""
+    sidecar = selection.sidecar
+    details = [size(selection.size)]
+    if selection.taken:
+        time_label = "taken" if sidecar else "written"
+        details.insert(0, f"{time_label} {utc(selection.taken)} ({describe_age(selection.taken, datetime.now(UTC))})")
+    if selection.choice and selection.choice.chosen:
+        details += [
+            f"not made by runbook, intact, revision {selection.choice.chosen.copy.revision}",
+            selection.choice.effort,
+        ]
+        return ", ".join(filter(None, details))
+    if sidecar is None:
+        return ", ".join([*details, "not made by runbook, not checked yet"])
+    verified = f"verified {utc(datetime.fromisoformat(sidecar.verified))}" if sidecar.verified else "never verified"
+    return ", ".join([*details, f"of {sidecar.cluster}, revision {sidecar.revision}", verified])
+
+
+def open_snapshot_store(plan: RestorePlan) -> Store:
+    """Open the store of the plan's snapshot. Raises SnapshotUnavailable."""
+    location = required_store_location(plan.snapshot)
+    with translating_store_errors(location):
+        return open_store(location, plan)
+
+
+def wanted_cluster(plan: RestorePlan) -> WantedCluster:
+    """The addresses of new machines say nothing of a backup."""
+    return WantedCluster(() if plan.fresh_hosts else plan.members)
+
+
+def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
+    """Return the snapshot that the plan names, or the one that it means now. Raises SnapshotUnavailable."""
+    source = plan.snapshot
+    reference = parse_reference(source.source)
+    if source.name:
+        reference = SnapshotReference(reference.store_url, source.name)
+    with translating_store_errors(required_store_location(source)):
+        selection = find(
+            store,
+            reference,
+            datetime.now(UTC),
+            plan.name,
+            own_only=bool(source.signed_by),
+            needs_bundle=bool(plan.fresh_hosts),
+            wanted=wanted_cluster(plan),
+        )
+        if source.signed_by and not is_signed(selection.sidecar, source.signed_by):
+            problem = f"{store.url}/{selection.name} is not signed by a key in spec.snapshot.signedBy"
+            raise NoneFits(problem, f"it may be forged; {_suggest_signed_snapshot(store, source.signed_by)}")
+    if source.sha256 and selection.sha256 and selection.sha256 != source.sha256:
+        problem = (
+            f"{store.url}/{selection.name}: its metadata has the sha256 {selection.sha256}, "
+            f"but the plan has {source.sha256}"
+        )
+        raise SnapshotUnavailable(problem, "correct spec.snapshot.from or spec.snapshot.sha256")
+    return selection
+
+
+def _suggest_signed_snapshot(store: Store, keys: Sequence[str]) -> str:
+    """Name the newest good snapshot that is signed."""
+    for item in catalogue.read(store, datetime.now(UTC)).items:
+        if item.is_good and item.sidecar and is_signed(item.sidecar, keys):
+            url = f"{store.url}/{item.name}"
+            url = url if is_store_reference(url) else f"{store.url}?at={item.sidecar.at}"
+            return f"for the newest signed snapshot, set spec.snapshot.from to {url}"
+    return "this store has no snapshot that these keys have signed"

@@ -1,0 +1,104 @@
+"""The error for a snapshot that cannot be had, and how the errors of stores and recoveries become one."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
+from runbook.base.errors import NextStep, Refused, Unavailable
+from runbook.base.references import references
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.hosts.upload import SourceError
+from runbook.model.plan import Snapshot, StoreLocation
+from runbook.model.snapshot_url import store_command
+from runbook.sources.opening import flaws
+from runbook.sources.opening.flaws import Flawed
+from runbook.sources.selection import NoneFits
+from runbook.stores.base import StoreTrouble
+from runbook.stores.sealing import Unsealable
+
+
+class SnapshotUnavailable(Exception):
+    """The snapshot is not available. ``next_steps`` are the commands for the ``remedy``."""
+
+    def __init__(self, problem: str, remedy: str, advice: Sequence[NextStep] = (), reference: str = "") -> None:
+        super().__init__(f"{problem}; {remedy}")
+        self.problem = problem
+        self.remedy = remedy
+        self.next_steps = tuple(advice)
+        self.reference = reference or "snapshot-unavailable"
+
+
+@contextlib.contextmanager
+def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
+    """Turn SnapshotUnavailable into Refused: nothing has been started."""
+    try:
+        yield
+    except SnapshotUnavailable as error:
+        raise Refused(
+            f"spec.snapshot.from: {error}",
+            reference=error.reference,
+            facts="no host is changed",
+            meaning="the run did not start, because it needs the snapshot",
+            next=(*error.next_steps, NextStep(retry_command, "after fixing the problem")),
+        ) from error
+
+
+@contextlib.contextmanager
+def translating_store_errors(location: StoreLocation, name: str = "", key_note: str = "") -> Iterator[None]:
+    """Turn errors of a store and of the snapshot ``name`` into SnapshotUnavailable.
+
+    ``key_note`` describes the decryption key, for the message.
+    """
+    url = f"{location.url}/{name}" if name else location.url
+    list_advice = (NextStep(store_command("list", location), "lists the other snapshots"),)
+    try:
+        yield
+    except StoreTrouble as error:
+        raise SnapshotUnavailable(error.what, error.do, list_advice if isinstance(error, NoneFits) else ()) from error
+    except Flawed as error:
+        is_archive_flaw = error.flaw.id in (error.reference, flaws.NO_SNAPSHOT)
+        reference = error.reference if is_archive_flaw else ""
+        raise SnapshotUnavailable(error.message, "nothing was sent to any host", list_advice, reference) from error
+    except Refused as error:
+        raise SnapshotUnavailable(
+            error.message, "nothing was sent to any host", list_advice, error.reference
+        ) from error
+    except NotBolt as error:
+        raise SnapshotUnavailable(f"{url} {error}", "use another snapshot", list_advice) from error
+    except Unsealable as error:
+        remedy = (
+            "the file or its metadata file was changed, or the key is wrong: use another snapshot, or the right key"
+        )
+        raise SnapshotUnavailable(f"{url}: {error}{key_note}", remedy, list_advice) from error
+    except Unavailable as error:
+        raise SnapshotUnavailable(error.message, "install the OpenSSH client, which verifies the signature") from error
+    except NoKey as error:
+        raise SnapshotUnavailable(
+            str(error), f"set spec.snapshot.identityFile or {IDENTITY_VARIABLE} to a file with a private key"
+        ) from error
+    except OSError as error:
+        raise SnapshotUnavailable(f"cannot download {url}: {error}", "no partial copy was kept") from error
+
+
+@contextlib.contextmanager
+def translating_recovery_errors() -> Iterator[None]:
+    """Turn the errors of a recovery from a write-ahead log into SnapshotUnavailable."""
+    try:
+        yield
+    except Refused as error:
+        raise SnapshotUnavailable(
+            error.message, references()[error.reference].remedy, reference=error.reference
+        ) from error
+    except StoreTrouble as error:
+        raise SnapshotUnavailable(error.what, error.do) from error
+    except (OSError, SourceError) as error:
+        raise SnapshotUnavailable(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
+
+
+def required_store_location(source: Snapshot) -> StoreLocation:
+    """Return the store of a snapshot that is known to be in one."""
+    if source.store is None:
+        raise AssertionError("the snapshot is not in a store")
+    return source.store
