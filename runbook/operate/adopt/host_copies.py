@@ -1,6 +1,6 @@
 """Read the hosts' copies of a run for a takeover: plan, journal, epoch, and the keys of started commands.
 
-Read-only. ``journal_choice`` chooses the journal to continue with; ``runs.evidence`` evaluates the commands.
+Read-only. ``journal_choice`` chooses the journal to continue with; ``runs.host_records`` evaluates the commands.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MAX_RUNS = 20
 MAX_CLAIMS = 1000
 """Maximum number of claims read per host. An honest host never has more in the output of ``LIST``."""
 RUN_ID_PATTERN = re.compile(r"[a-z0-9][a-z0-9-]*-[0-9]{8}t[0-9]{6}z-[0-9a-f]{4}")
-"""The format of ``runs.new_id``. The ID becomes a directory name here, and a host may send anything."""
+"""The format of ``new_run_id``. The ID becomes a directory name here, and a host may send anything."""
 
 
 @dataclass(frozen=True)

@@ -152,7 +152,8 @@ class Tracker:
     def take(self, line: Line) -> list[str]:
         """Add one line. Return the messages about it, without control characters."""
         self.lines.append(line)
-        outages, down = len(self.history.outages), self.history.in_outage
+        outage_count = len(self.history.outages)
+        was_down = self.history.in_outage
         were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
         entry = entry_of(line)
@@ -161,7 +162,7 @@ class Tracker:
         words = getattr(self, f"_{entry.event}", self._other)(entry)
         messages = [*findings, *words]
         if not isinstance(entry, Revival):  # that outage has ended, but not by this run, and nobody knows when
-            messages += describe_outage_change(self.history, outages, down=down)
+            messages += describe_outage_change(self.history, outage_count, down=was_down)
         if were_controllers_stopped and not self.history.are_controllers_stopped:
             messages.append(describe_controllers_back(self.history))
         return [_make_printable(message) for message in messages]

@@ -341,11 +341,12 @@ def format_summary(history: RunHistory) -> list[str]:
     """Return what the verification saw working, and what neither the loss nor the next commands say."""
     has_ended_well = has_restored(history) or history.status == RunStatus.COMPLETE
     works = list_verified(history) if has_ended_well and not leaves_cluster_down(history) else []
-    told = [
+    shown_elsewhere = [
         explanation.describe_discarded_data(history),
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),
     ]
-    meaning = "; ".join(said for said in explanation.list_statements(history) if said not in told)
+    statements = explanation.list_statements(history)
+    meaning = "; ".join(statement for statement in statements if statement not in shown_elsewhere)
     return [*_format_labelled("Verified:", "; ".join(works)), *format_closing("", meaning, ())]
 
 

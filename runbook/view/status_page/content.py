@@ -121,7 +121,7 @@ def build_content(
         "lost": lost,
         "lost-since": lost_since,
         "steps": [_step_item(row, history.own_steps.get(step_id)) for step_id, row in tracker.rows.items()],
-        "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
+        "means": [("", _prose(statement)) for statement in report["outcome"]["statements"]],
         "next": list(_next_items(history, engine, report)),
         "findings": _finding_items(history),
         "loss": [("", _prose(saw)) for saw in report["lost"].count.details]
