@@ -96,6 +96,9 @@ def screens_agree_with_a_client(case: Case, record: Record) -> Iterator[str]:
 def the_advice_leads_out(case: Case, record: Record) -> Iterator[str]:
     """It ends with free hosts, and with success or a refusal. Between two clusters, only a person can choose."""
     yield from (f"`{command}` is a crash" for command in record.commands if command.code == 1)
+    failures = [(one.verb, one.result["step"]) for one in record.commands if _has_failed_step(one)]
+    for verb, step in {failure for failure in failures if failures.count(failure) > 1}:
+        yield f"`{verb}` was advised, and fails at {step} again"
     last = [command for command in record.commands if command.verb in ON_A_RUN][-1]
     sight = record.turns[-1].sight
     was_told = any(command.code in (3, 7) for command in record.commands)
@@ -113,6 +116,10 @@ def an_outage_that_holds_asks_nothing(case: Case, record: Record) -> Iterator[st
     for command in record.commands:
         if command.verb == "resume" and (command.questions or command.result.get("reference") == "more-at-stake"):
             yield f"`{command}`"
+
+
+def _has_failed_step(command: Command) -> bool:
+    return command.result.get("reference") == "step-failed" and "step" in command.result
 
 
 def _losses(record: Record) -> Iterator[tuple[Command, list[Write]]]:
