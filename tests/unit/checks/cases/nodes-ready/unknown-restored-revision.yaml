@@ -8,3 +8,4 @@ finds:
 - host: plan
   severity: blocks
   saw: m2
+also: [serves-restored-data]
