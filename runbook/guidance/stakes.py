@@ -14,7 +14,7 @@ from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.stakes import DataState, Loss, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
-from runbook.runs.entries import CheckResult
+from runbook.runs.entries import CheckResult, Revival
 from runbook.runs.run_history import RunHistory
 
 ACCEPTED_STAKES_KEY = "stakes"
@@ -68,16 +68,21 @@ def count_revivals(history: RunHistory) -> int:
     return sum(history.generation.outgoing_data in revival.served for revival in history.revivals)
 
 
+def revivals_of_outgoing_data(history: RunHistory) -> list[Revival]:
+    """Return the revivals in which clients may have used the data that the newest generation sets aside."""
+    revivals = [*history.before_generation.revivals, *history.revivals]
+    return [revival for revival in revivals if history.generation.outgoing_data in revival.served]
+
+
 def accepted_before_revival(history: RunHistory) -> Stakes | None:
     """Return what was accepted before somebody else revived the outgoing data; all that was accepted if nobody has.
 
     Whoever goes on then has agreed to replace that data, but hardly knows what clients have written to it.
     """
-    revivals = [*history.before_generation.revivals, *history.revivals]
-    of_outgoing_data = [revival for revival in revivals if history.generation.outgoing_data in revival.served]
-    if not of_outgoing_data:
+    revivals = revivals_of_outgoing_data(history)
+    if not revivals:
         return accepted_stakes(history)
-    earlier_lines = [line for line in history.lines if line["seq"] < of_outgoing_data[0].seq]
+    earlier_lines = [line for line in history.lines if line["seq"] < revivals[0].seq]
     return accepted_stakes(replace(history, lines=earlier_lines))
 
 

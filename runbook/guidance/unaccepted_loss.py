@@ -49,15 +49,15 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
     only_copy = f"{data_label}, as counted on {count.member}, may be the only copy of"
     # An object that is back is not in the kept data, so nothing of it is removed.
     loss_in_kept_data = Loss(count.loss.created, count.loss.changed) if count.loss else Loss()
-    if count.unaccepted is None and loss_in_kept_data.exceeds(accepted.loss):
-        why = "That is more than was counted when you agreed."
-        if history.was_revived or history.before_generation.was_revived:
-            why = "Somebody else had started the cluster during the outage."
-        sentences.append(f"{only_copy} {loss_in_kept_data}. {why}")
-    elif count.unaccepted and count.unaccepted.count:
+    if count.unaccepted and count.unaccepted.count:
         objects = plural(count.unaccepted.count, "object")
         names = list_first_few(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)
         sentences.append(f"{only_copy} {objects} from after revision {accepted.revision}, which you accepted: {names}.")
+    elif stakes.revivals_of_outgoing_data(history) and loss_in_kept_data != Loss():
+        # They may have restored other data by hand, so neither its revisions nor its counts can be compared.
+        sentences.append(f"{only_copy} {loss_in_kept_data}. Somebody else had started the cluster during the outage.")
+    elif count.unaccepted is None and loss_in_kept_data.exceeds(accepted.loss):
+        sentences.append(f"{only_copy} {loss_in_kept_data}. That is more than was counted when you agreed.")
     # No prompt has counted the writes to these.
     sentences += [f"{data_label} may be the only copy of {cluster}." for cluster in count.other_clusters]
     if sentences and (command := listing_command(count)):

@@ -150,7 +150,9 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     if consent.ask and history.generation.is_rollback and is_same_direction:
         plan, inputs = load_plan_and_inputs(run, history, command)
         ask_before_continuing(consent, plan, inputs, history, options.without)
-    if consent.ask and history.is_data_exposed and not is_same_direction:
+    # Somebody else may have let clients use the data before the journal has the swap as done.
+    was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
+    if consent.ask and (history.is_data_exposed or was_served_by_revival) and not is_same_direction:
         plan, inputs = load_plan_and_inputs(run, history, command)
         assess = partial(connect_and_assess, assess_rollback, plan, inputs, history, options.without)
         assessment = assess()

@@ -454,6 +454,9 @@ class FakeHost(Files):
     def _now(self, args: list[str], out: list[str], err: list[str]) -> Step:
         figures = json.loads(self.read(args[0]) or "{}")
         out.append(f"{figures['revision'] + int(args[1])}\n")
+        if "--cluster" in args:  # etcdctl knows that flag only after `endpoint`
+            err.append("no member reports its revision\n")
+            return 3
         return (yield from self.program([*args[2:], "endpoint", "hashkv", "-w", "json"], out, err))
 
     def _compacted(self, args: list[str], out: list[str], err: list[str]) -> Step:

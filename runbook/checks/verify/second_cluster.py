@@ -30,9 +30,12 @@ class NoSecondCluster(Peers, id="NoSecondCluster"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block where ``Peers`` would. Its warnings, of silent hosts and of a copy's original, were given before."""
-        blocking = [finding for finding in super().judge(plan, inputs, answers) if finding.is_blocking]
+        findings = list(super().judge(plan, inputs, answers))
+        blocking = [finding for finding in findings if finding.is_blocking]
+        search_gaps = [finding for finding in findings if finding.host and not finding.is_blocking]
+        yield from search_gaps
         for finding in blocking:
             saw = f"there may be two clusters now: {finding.saw}"
             yield replace(finding, saw=saw, do=STOP_ONE, data={}, for_triage=None)
-        if not blocking:
+        if not (blocking or search_gaps):
             yield self.ok("", "no member of the old cluster runs outside the plan")

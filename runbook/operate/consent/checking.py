@@ -133,7 +133,8 @@ class RunChecks:
             inputs = replace(inputs, workers=replace(inputs.workers, required=True), earlier_look=earlier_look)
         elif step is not active_run.procedure.steps[0]:
             inputs = replace(inputs, earlier_look=recall_earlier_look(history))
-        return inspect(checks, active_run.plan, inputs, active_run.hosts, on, active_run.clock)
+        targets = [replace(target, inputs=inputs) for target in on]
+        return inspect(checks, active_run.plan, inputs, active_run.hosts, targets, active_run.clock)
 
     def _hosts_to_ask(self, step: Step) -> list[Target]:
         """Return the hosts that the step's checks ask: not the workers that an earlier check has found unfit."""

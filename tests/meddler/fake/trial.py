@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.meddler.cases import Case, Manner, Operation
+from tests.meddler.cases import Act, Case, Manner, Operation
 from tests.meddler.fake.acts import meddle
 from tests.meddler.fake.scene import FakeScene
 from tests.meddler.judge import Verdict, judge
@@ -24,8 +24,15 @@ def trial(case: Case, home: Path) -> Verdict:
     record, world = scene.record, scene.world
     record.locked_hosts = [host.name for host in world.members if host.exists(HOST_LOCK_PATH)]
     record.loss_reports = " ".join(write.name for write in record.writes)  # without etcd, no list has real names
-    broken_rules = [f"rule: {violation}" for violation in dict.fromkeys(world.violations)]
+    violations = [violation for violation in dict.fromkeys(world.violations) if not _is_harmless(case, violation)]
+    broken_rules = [f"rule: {violation}" for violation in violations]
     return Verdict([*judge(case, record), *broken_rules], record.commands)
+
+
+def _is_harmless(case: Case, violation: str) -> bool:
+    """The swap is what stops an API server that appears directly before it. Without etcd, that one serves nothing."""
+    appears_before_swap = case.act is Act.REWRITE and case.moment.place == "StopEtcd"
+    return appears_before_swap and "data moved under a running ['kube-apiserver']" in violation
 
 
 def _prepare(scene: FakeScene) -> list[str]:

@@ -119,3 +119,11 @@ def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group,
     assert any(finding.is_blocking for finding in later) == blocks
     commands = [command for asked in hosts.asked for on_host in asked.values() for command in on_host]
     assert not any(member_database.NAMED in command.argv for command in commands)
+
+
+def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
+    (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
+    earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
+    inputs = replace(BOUND, earlier_look=earlier_look, without_snapshot=True)
+    found = findings(where(outside_members.LISTS, says(code=127, err="not found")), group="verify", inputs=inputs)
+    assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"warns"}

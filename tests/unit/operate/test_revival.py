@@ -121,6 +121,18 @@ def test_a_rollback_completes_a_swap_whose_data_a_majority_has_served(cluster):
     assert (kinds_of_data(desk.world), desk.world.violations) == ({"old"}, [])
 
 
+def test_a_person_is_asked_also_if_an_earlier_command_has_seen_the_revival(cluster):
+    desk = cluster.desk
+    with swap_only(["m1", "m2"], "do"):
+        desk.type("run", str(desk.plan_path), "--yes", code=130)
+    put_back(desk.world)
+    desk.type("rollback", code=2)
+    cluster.agrees = 0
+    cluster.give_a_terminal()
+    desk.type("rollback", "--discard-writes", "--from", "m3", code=2)
+    assert len(cluster.prompts) == 1
+
+
 def test_a_rollback_does_without_a_member_that_has_swapped_back_while_the_others_served(cluster):
     desk = cluster.desk
     halt_before(cluster, "StartEtcd")
@@ -188,12 +200,13 @@ def test_writes_from_before_the_stop_and_a_reboot_are_no_sign(cluster, step):
     assert not cluster.history.was_revived
 
 
-def test_finish_names_the_writes_although_the_responder_has_agreed(cluster):
+@pytest.mark.parametrize("fields", [{}, {"unaccepted": {"count": 0}}], ids=["uncompared", "restored by hand"])
+def test_finish_names_the_writes_although_the_responder_has_agreed(cluster, fields):
     halt_before(cluster, "SwapData")
     put_back(cluster.desk.world)
     cluster.write()
     cluster.desk.type("resume", "--yes")
     lines = cluster.history.lines
     loss = {**lines[-1], "event": "loss", "why": "", "member": "m1", "created": 70, "changed": 0, "deleted": 0}
-    (warning,) = unaccepted_loss.list_warnings(replay([*lines, loss]))
+    (warning,) = unaccepted_loss.list_warnings(replay([*lines, loss | fields]))
     assert "70 objects" in warning
